@@ -143,8 +143,8 @@ const procedures: Readonly<Record<ProcedureName, Procedure>> = {
 
   async list_families({ state }, [table]) {
     const families = await withSession(state, session => listFamilies(session, String(table)));
-    const rows = families.map(({ family, maxVersions, ttlSeconds }) => [family, maxVersions, ttlSeconds]);
-    return rowsAnswer(['name', 'maxVersions', 'ttlSeconds'], rows);
+    const rows = families.map(each => [each.family, each.maxVersions, each.ttlSeconds, each.table]);
+    return rowsAnswer(['name', 'maxVersions', 'ttlSeconds', 'table'], rows);
   },
 };
 

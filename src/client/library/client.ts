@@ -16,7 +16,13 @@ import {
 import { ProxyRouter } from './router.ts';
 import { type Statement, statementOf } from './statement.ts';
 import { Table } from './table.ts';
-import { type FamilyOptions, type TableHost, tableDefinition } from './table-schema.ts';
+import {
+  checkSpelling,
+  type FamilyOptions,
+  familyQuery,
+  type TableHost,
+  tableDefinition,
+} from './table-schema.ts';
 import {
   runTransaction,
   type TransactionMode,
@@ -97,7 +103,9 @@ export class Client {
     families: Readonly<Record<string, FamilyOptions>>,
     options: CallOptions = {},
   ): Promise<Table> {
-    for (const statement of tableDefinition(name, families)) await this.#run(statement, options);
+    const statements = tableDefinition(name, families);
+    checkSpelling(name, Object.keys(families), (await this.#run(familyQuery(name), options)).rows);
+    for (const statement of statements) await this.#run(statement, options);
     return this.table(name);
   }
 

@@ -99,6 +99,24 @@ export function settingsOf(options: ClientOptions): Settings {
   throw invalidArgument(issues.join('; '));
 }
 
+/** The fields of `ReadOptions`. Applications may share one such object among reads and writes. */
+export const callFields: readonly string[] = [
+  'timeoutMs',
+  'signal',
+  'consistency',
+  'maxLagMs',
+  'readYourWrites',
+];
+
+/** For an argument that limits what a call destroys: ignoring a mistyped field would lift the limit. */
+export function checkFields(what: string, given: object, known: readonly string[]): void {
+  if (Object.prototype.toString.call(given) !== '[object Object]')
+    throw invalidArgument(`${what} must be an object`);
+  for (const [name, value] of Object.entries(given))
+    if (value !== undefined && !known.includes(name))
+      throw invalidArgument(`'${name.slice(0, 64)}' is unknown in ${what}; use ${known.join(', ')}`);
+}
+
 export function wholeNumber(what: string, value: number, min: number, max = Number.MAX_SAFE_INTEGER): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw invalidArgument(`${what} must be a whole number from ${min} to ${max}`);

@@ -1,4 +1,5 @@
 /** Checks an application's statement, and decides how it may be retried. */
+import { procedureCall } from '../../api/client-protocol.ts';
 import { classifiedBytesMax, classify } from '../retry-rules.ts';
 import type { Value } from './link.ts';
 import { invalidArgument } from './options.ts';
@@ -13,6 +14,9 @@ export interface Statement {
   readonly hasWeakHint?: boolean;
 }
 
+/** The table API also calls this procedure inside transactions. */
+const listFamilies = procedureCall('list_families', 1);
+
 const scalarTypes = new Set(['string', 'number', 'bigint', 'boolean']);
 
 const isValue = (value: unknown): boolean =>
@@ -26,6 +30,7 @@ export function statementOf(text: string, given: readonly Value[]): Statement {
       throw invalidArgument(`value ${index + 1} is ${typeof value}, which SQL cannot take`);
     return value instanceof Uint8Array && !Buffer.isBuffer(value) ? Buffer.from(value) : value;
   });
+  if (text === listFamilies) return { sql: text, values, kind: 'read' };
   const trimmed = text.trimEnd();
   // A clause may be appended.
   const sql = trimmed.endsWith(';') ? trimmed.slice(0, -1) : trimmed;

@@ -2,8 +2,8 @@
 import { procedureCall } from '../../api/client-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import { familiesMax, qualifierBytesMax, rowKeyBytesMax } from './limits.ts';
-import type { Outcome } from './link.ts';
-import { type CallOptions, invalidArgument, type ReadOptions, wholeNumber } from './options.ts';
+import type { Outcome, Row } from './link.ts';
+import { type CallOptions, checkFields, invalidArgument, type ReadOptions, wholeNumber } from './options.ts';
 import type { Statement } from './statement.ts';
 import type { TransactionMode, TransactionWork } from './transaction.ts';
 
@@ -79,8 +79,9 @@ export function tableDefinition(
   const entries = Object.entries(families);
   if (entries.length === 0) throw invalidArgument('a table needs a column family');
   checkSize('families in a table', entries.length, familiesMax);
-  return entries.flatMap(([family, { maxVersions = 1, ttlSeconds, ...unknown }]) => {
-    if (Object.keys(unknown).length > 0) throw invalidArgument('a family takes maxVersions and ttlSeconds');
+  return entries.flatMap(([family, options]) => {
+    checkFields("a family's options", options, ['maxVersions', 'ttlSeconds']);
+    const { maxVersions = 1, ttlSeconds } = options;
     const create = `CREATE TABLE IF NOT EXISTS ${sqlNameOf(table, family)} (K VARBINARY(${rowKeyBytesMax}) NOT NULL,
       Q VARBINARY(${qualifierBytesMax}) NOT NULL, T BIGINT NOT NULL, V LONGBLOB NOT NULL, PRIMARY KEY (K, Q, T))`;
     const values = [
@@ -96,24 +97,44 @@ export function tableDefinition(
   });
 }
 
+export const familyQuery = (table: string): Statement => ({
+  sql: procedureCall('list_families', 1),
+  values: [table],
+  kind: 'read',
+});
+
+/**
+ * SQL names ignore case, so a name that differs only in case would redefine an existing table or family. `existing` is the result
+ * of `familyQuery`, which lacks the table's name up to release 0.3.0.
+ */
+export function checkSpelling(table: string, families: readonly string[], existing: readonly Row[]): void {
+  const check = (what: string, name: string, known: readonly unknown[]): void => {
+    const other = known.find(each => typeof each === 'string' && each.toLowerCase() === name.toLowerCase());
+    if (typeof other === 'string' && !known.includes(name))
+      throw invalidArgument(
+        `${what} '${name}' differs only in case from '${other}'; use that name or a new one`,
+      );
+  };
+  check(
+    'table',
+    table,
+    existing.map(row => row['table']),
+  );
+  const names = existing.map(row => row['name']);
+  for (const [at, family] of families.entries())
+    check('family', family, [...names, ...families.slice(0, at)]);
+}
+
 export class TableSchema {
   readonly families: readonly Family[];
   readonly #table: string;
 
-  private constructor(table: string, families: readonly Family[]) {
-    this.#table = table;
-    this.families = families;
-  }
-
-  static async read(host: TableHost, table: string, options: CallOptions): Promise<TableSchema> {
-    const statement = { sql: procedureCall('list_families', 1), values: [table], kind: 'read' } as const;
-    const { rows } = await host.run(statement, options);
+  /** `rows` is the result of `familyQuery`. */
+  constructor(table: string, rows: readonly Row[]) {
     if (rows.length === 0) throw new ObError('OBS_CLIENT_NO_SUCH_TABLE', { table });
     const families = rows as unknown as Omit<Family, 'sqlName'>[];
-    return new TableSchema(
-      table,
-      families.map(family => ({ ...family, sqlName: sqlNameOf(table, family.name) })),
-    );
+    this.#table = table;
+    this.families = families.map(family => ({ ...family, sqlName: sqlNameOf(table, family.name) }));
   }
 
   /** `family`, or `family:qualifier`. */

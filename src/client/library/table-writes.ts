@@ -1,7 +1,7 @@
 /** Translates the mutations of the table API into SQL, and enforces their limits before anything is sent. */
 import { batchBytesMax, batchCellsMax, cellsPerStatementMax, valueBytesMax } from './limits.ts';
 import type { Value } from './link.ts';
-import { invalidArgument, wholeNumber } from './options.ts';
+import { type CallOptions, callFields, checkFields, invalidArgument, wholeNumber } from './options.ts';
 import type { Statement } from './statement.ts';
 import { type Bytes, bytesOf, checkSize, type Family, keyOf, type TableSchema } from './table-schema.ts';
 
@@ -20,6 +20,28 @@ export type Mutation =
       /** Deletes only the versions with this timestamp. */
       readonly timestamp?: number | undefined;
     };
+
+export const deletesRow = (mutation: Mutation): boolean =>
+  !('put' in mutation) && mutation.columns === undefined;
+
+const isList = (value: unknown): boolean =>
+  typeof value === 'object' && value !== null && Symbol.iterator in value;
+
+/** Returns a copy, because a call reads its mutations more than once. Throws OBS_CLIENT_ARGUMENT. */
+export function checkedMutations(mutations: readonly Mutation[], options: CallOptions): Mutation[] {
+  if (!isList(mutations)) throw invalidArgument('mutations must be an array');
+  return Array.from(mutations, mutation => {
+    if (typeof mutation !== 'object' || mutation === null)
+      throw invalidArgument('a mutation must be an object');
+    if ('put' in mutation) return mutation;
+    checkFields('the options of a call with mutations', options, callFields);
+    checkFields('a delete', mutation, ['delete', 'columns', 'timestamp']);
+    const { columns, timestamp } = mutation;
+    if (columns !== undefined && !isList(columns)) throw invalidArgument('columns must be an array');
+    if (timestamp !== undefined) wholeNumber('timestamp', timestamp, 0);
+    return { delete: mutation.delete, columns: columns && [...columns], timestamp };
+  });
+}
 
 /** `now`: the timestamp of puts that have none. */
 export function statementsOf(schema: TableSchema, mutations: readonly Mutation[], now: number): Statement[] {

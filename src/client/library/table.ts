@@ -1,7 +1,7 @@
 /** The HBase-style table API. Every call that writes is atomic, and commits exactly once. */
 import { isObError, ObError } from '../../base/errors.ts';
 import { batchCellsMax, familiesCacheMs, scanPageRowsDefault, valueBytesMax } from './limits.ts';
-import { type CallOptions, invalidArgument, wholeNumber } from './options.ts';
+import { type CallOptions, callFields, checkFields, wholeNumber } from './options.ts';
 import type { Statement } from './statement.ts';
 import {
   type Condition,
@@ -17,12 +17,13 @@ import {
   type Bytes,
   bytesOf,
   checkName,
+  familyQuery,
   keyOf,
   liveUpTo,
   type TableHost,
   TableSchema,
 } from './table-schema.ts';
-import { type Mutation, statementsOf } from './table-writes.ts';
+import { checkedMutations, deletesRow, type Mutation, statementsOf } from './table-writes.ts';
 import type { Transaction } from './transaction.ts';
 
 export class Table {
@@ -38,7 +39,7 @@ export class Table {
   /** Undefined if the row has none of the columns. */
   async get(key: Bytes, options: GetOptions = {}): Promise<TableRow | undefined> {
     const from = keyOf(key);
-    const selection = await this.#withSchema(options, schema => new Selection(schema, options));
+    const selection = await this.#select(options);
     const { rows } = await this.#host.run(selection.cellQuery({ from, to: successor(from) }), options);
     return selection.rowsOf(rows)[0];
   }
@@ -49,7 +50,7 @@ export class Table {
     let remaining = limit === undefined ? Infinity : wholeNumber('limit', limit, 0);
     wholeNumber('pageSize', pageSize, 1, batchCellsMax);
     let range = rangeOf(options);
-    const selection = await this.#withSchema(options, schema => new Selection(schema, options));
+    const selection = await this.#select(options);
     while (remaining > 0) {
       const count = options.where === undefined ? Math.min(pageSize, remaining) : pageSize;
       const keys: Buffer[] = [];
@@ -74,24 +75,59 @@ export class Table {
     values: Readonly<Record<string, Bytes>>,
     options: CallOptions & { readonly timestamp?: number } = {},
   ): Promise<void> {
-    return this.batch([{ put: key, values, timestamp: options.timestamp }], options);
+    return this.#mutate([{ put: key, values, timestamp: options.timestamp }], options);
   }
 
   /** Deletes the row, or its `columns`; with a `timestamp`, only those versions. */
-  delete(
+  async delete(
     key: Bytes,
     options: CallOptions & { readonly columns?: readonly string[]; readonly timestamp?: number } = {},
   ): Promise<void> {
-    return this.batch([{ delete: key, columns: options.columns, timestamp: options.timestamp }], options);
+    checkFields('the options of a delete', options, ['columns', 'timestamp', ...callFields]);
+    const { columns, timestamp, timeoutMs, signal } = options;
+    return this.batch([{ delete: key, columns, timestamp }], { timeoutMs, signal });
   }
 
   /** Applies all mutations in order, or none. They may concern different rows. */
   async batch(mutations: readonly Mutation[], options: CallOptions = {}): Promise<void> {
-    const statements = await this.#withSchema(options, schema => statementsOf(schema, mutations, Date.now()));
+    return this.#mutate(checkedMutations(mutations, options), options);
+  }
+
+  async #mutate(mutations: readonly Mutation[], options: CallOptions): Promise<void> {
+    const needsAll = mutations.some(deletesRow);
+    const { schema, statements } = await this.#withSchema(
+      options,
+      each => ({ schema: each, statements: statementsOf(each, mutations, Date.now()) }),
+      needsAll,
+    );
     const [first, second] = statements;
-    if (second !== undefined)
+    if (needsAll)
+      await this.#host.transaction(
+        'serializable',
+        open => this.#apply(open, schema, mutations, Date.now()),
+        options,
+      );
+    else if (second !== undefined)
       await this.#host.transaction('read-write', open => runAll(open, statements), options);
     else if (first !== undefined) await this.#host.run(first, options);
+  }
+
+  /**
+   * A family may have been added before the transaction took the writer, and a deleted row must lose its cells there too. Repeating
+   * the mutations changes nothing in the other families.
+   */
+  async #apply(
+    open: Transaction,
+    schema: TableSchema,
+    mutations: readonly Mutation[],
+    now: number,
+  ): Promise<void> {
+    await runAll(open, statementsOf(schema, mutations, now));
+    if (!mutations.some(deletesRow)) return;
+    const { sql, values } = familyQuery(this.name);
+    const current = new TableSchema(this.name, await open.query(sql, values));
+    if (current.families.length !== schema.families.length)
+      await runAll(open, statementsOf(current, mutations, now));
   }
 
   /** Adds to a counter of 8 bytes, big-endian, which starts at 0. Returns the new value. */
@@ -127,18 +163,23 @@ export class Table {
     mutations: readonly Mutation[],
     options: CallOptions = {},
   ): Promise<boolean> {
-    if (!Array.isArray(mutations)) throw invalidArgument('mutations must be an array');
+    checkFields('a condition', condition, ['column', 'is', 'value']);
+    const changes = checkedMutations(mutations, options);
     const holds = predicateOf(condition);
-    const schema = await this.#withSchema(options, checked => {
-      checked.cell(condition.column);
-      statementsOf(checked, mutations, 0);
-      return checked;
-    });
+    const schema = await this.#withSchema(
+      options,
+      checked => {
+        checked.cell(condition.column);
+        statementsOf(checked, changes, 0);
+        return checked;
+      },
+      changes.some(deletesRow),
+    );
     return this.#host.transaction(
       'serializable',
       async open => {
         const { value, now } = await readNewest(open, schema, key, condition.column);
-        if (holds(value)) await runAll(open, statementsOf(schema, mutations, now));
+        if (holds(value)) await this.#apply(open, schema, changes, now);
         return holds(value);
       },
       options,
@@ -172,18 +213,26 @@ export class Table {
     );
   }
 
-  /** Another client may have added a family, so an unknown one is looked up before it is reported. */
+  /** A weak read may miss a new family, because only the leader lists them. */
+  #select(options: ScanOptions): Promise<Selection> {
+    const needsAll = options.columns === undefined && options.consistency !== 'weak';
+    return this.#withSchema(options, schema => new Selection(schema, options), needsAll);
+  }
+
+  /** Another client may have added a family, so the cache serves neither an unknown one nor a call that needs them all. */
   async #withSchema<Result>(
     { timeoutMs, signal }: CallOptions,
     use: (schema: TableSchema) => Result,
+    needsAll = false,
   ): Promise<Result> {
     try {
-      if (this.#cached !== undefined && performance.now() < this.#cached.until)
+      if (!needsAll && this.#cached !== undefined && performance.now() < this.#cached.until)
         return use(this.#cached.schema);
     } catch (error) {
       if (!isObError(error, 'OBS_CLIENT_NO_SUCH_FAMILY')) throw error;
     }
-    const schema = await TableSchema.read(this.#host, this.name, { timeoutMs, signal });
+    const { rows } = await this.#host.run(familyQuery(this.name), { timeoutMs, signal });
+    const schema = new TableSchema(this.name, rows);
     this.#cached = { schema, until: performance.now() + familiesCacheMs };
     return use(schema);
   }

@@ -35,7 +35,7 @@ import {
 import { changedRows, digestOf, type RowChanges, TableTree } from './table-tree.ts';
 
 /** Raise this when hashes, types or conversions change. Every table is then loaded again. */
-const format = 1;
+const format = 2;
 
 interface Table {
   /** Undefined until this process has read the table's pages. */

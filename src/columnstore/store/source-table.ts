@@ -87,7 +87,7 @@ export class TableReader {
       types ??
       columns.map(
         ({ name, type }, index) =>
-          declaredColumnType(declared[name]?.type, type) ?? this.#typeOfValues(index),
+          declaredColumnType(declared[name]?.type, type) ?? this.#typeOfValues(index, type),
       );
     this.conversions = this.types.map(conversionOf);
   }
@@ -116,11 +116,14 @@ export class TableReader {
   }
 
   /** The names of the storage classes sort as blob, integer, real, text. So integers among reals give `real`, which may hold both. */
-  #typeOfValues(index: number): ColumnType {
+  #typeOfValues(index: number, declared: string): ColumnType {
     const column = quoted(this.columns[index] ?? '');
     const sql = `SELECT max(typeof(${column})), ${this.#rowid} FROM ${this.#table} WHERE ${column} IS NOT NULL`;
     const [kind, rowid] = this.#prepare(sql).get() ?? [];
     if (typeof rowid === 'bigint') this.#examples.set(index, rowid);
+    // Without values the declaration is the best guess. A first value of another type makes the loader choose again.
+    if (kind === null && /DEC|NUM|FIXED|MONEY|BOOL|BIT|YEAR|SERIAL/i.test(declared))
+      return { kind: 'integer' };
     return { kind: kind === 'blob' || kind === 'integer' || kind === 'real' ? kind : 'text' };
   }
 

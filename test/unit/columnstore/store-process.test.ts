@@ -108,6 +108,15 @@ test('a column without a type follows its values', async () => {
   await commit('DROP TABLE loose');
 });
 
+test('a column without values has the type that its declaration suggests, until it gets one', async () => {
+  await commit('CREATE TABLE bare (d DECIMAL(8,2), b BOOLEAN, day DATE); INSERT INTO bare DEFAULT VALUES');
+  const sql = "SELECT sum(d), avg(b) FROM bare WHERE d > 0.5 OR day LIKE '2%'";
+  expect(await rows(sql)).toEqual([[null, null]]);
+  await commit("INSERT INTO bare VALUES (1.25, 1, '2026-01-02')");
+  expect(await rows(sql)).toEqual([[1.25, 1]]);
+  await commit('DROP TABLE bare');
+});
+
 test('defaults, generated columns, odd names and tables without a rowid are copied', async () => {
   await commit(`CREATE TABLE "o'd""d" (rowid TEXT, k INT, twice INT AS (k * 2)); INSERT INTO "o'd""d" VALUES ('r', 4);
     CREATE TABLE keyed (a TEXT, b INT, PRIMARY KEY (a, b)) WITHOUT ROWID; INSERT INTO keyed VALUES (char(65533), 1)`);

@@ -1,5 +1,6 @@
 /** The table API, in both dialects, and the removal of expired cells. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Table } from '../../../../src/client/library/table.ts';
 import { expireCells, listFamilies } from '../../../../src/tenant/column-families.ts';
 import { directClient, loseNext } from '../../../support/client-rig.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../../support/whole-front-end.ts';
@@ -114,6 +115,55 @@ describe.each(['mysql', 'sqlite'])('in the %s dialect', dialect => {
     const [family] = await listFamilies(session, table.name);
     expect(await expireCells(session, family, Date.now())).toBe(0);
     await session.close();
+  });
+
+  test('reads and deletes of a whole row follow the families that are added and dropped elsewhere', async () => {
+    const { client, table } = await start();
+    const add = async (family: string) =>
+      (await client.createTable(table.name, { [family]: {} })).put('k', { [`${family}:x`]: 'v' });
+    await table.get('k');
+    await add('c');
+    expect(cellsOf(await table.get('k'))).toEqual(['c:x=v']);
+    await add('d');
+    await client.execute(`DROP TABLE \`${table.name}$b\``);
+    await table.checkAndMutate('k', { column: 'a:x', value: null }, [{ delete: 'k' }]);
+    expect(await table.get('k')).toBeUndefined();
+
+    // This family appears after the delete has listed the others.
+    const host = {
+      run: async ({ sql, values }) => ({ rows: await client.query(sql, values) }),
+      transaction: (_mode, work) => add('e').then(() => client.transaction(work)),
+    };
+    await new Table(host, table.name).batch([{ delete: 'k' }, { put: 'k', values: { 'a:x': 'kept' } }]);
+    expect(cellsOf(await table.get('k'))).toEqual(['a:x=kept']);
+  });
+
+  test('a mistyped argument destroys nothing', async () => {
+    const { client, table } = await start();
+    for (const timestamp of [1, 2]) await table.put('k', { 'a:x': `v${timestamp}` }, { timestamp });
+    const limits = [
+      'b:x',
+      ['b:x'],
+      5,
+      new Date(5),
+      null,
+      { column: 'b:x' },
+      { columns: null },
+      { columns: 'ab' },
+      { ts: 5 },
+    ];
+    for (const call of [
+      ...limits.map(options => () => table.delete('k', options)),
+      () => table.batch([{ delete: 'k', values: { 'b:x': '' } }]),
+      () => table.batch([{ delete: 'k' }], { columns: ['b'] }),
+      () => table.checkAndMutate('k', { column: 'a:x', op: '!=', value: 'v2' }, [{ delete: 'k' }]),
+      () => client.createTable(table.name.toUpperCase(), { a: {} }),
+      () => client.createTable(table.name, { A: {} }),
+      () => client.createTable(table.name, { z: {}, Z: {} }),
+      () => client.createTable(table.name, { a: 2 }),
+    ])
+      await expect(call()).rejects.toMatchObject({ code: 'OBS_CLIENT_ARGUMENT' });
+    expect(cellsOf(await table.get('k', { versions: 2 }))).toEqual(['a:x=v2', 'a:x=v1']);
   });
 
   test('bad input gets a typed error and writes nothing', async () => {
