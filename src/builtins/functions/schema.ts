@@ -1,4 +1,5 @@
 /** Gives `information_schema` the declarations in SQLite's CREATE texts, as JSON. */
+import type { Cell } from '../../base/cell.ts';
 import { sqliteTokens } from '../../base/sqlite-script.ts';
 import {
   declarationOf,
@@ -10,7 +11,11 @@ import {
   unquoted,
 } from '../../base/stored-schema.ts';
 import { storesRows, virtualTableOf } from '../../base/virtual-table.ts';
+import { valueType } from '../values/value-type.ts';
 import type { FunctionTable } from './definition.ts';
+
+/** A type that was declared in the SQLite dialect may name any scale. */
+const scaleMax = 30;
 
 /** A query asks for the columns of one table in a row. */
 let last = { name: '', sql: '', table: storedTable('', '') };
@@ -32,12 +37,45 @@ function triggerOf(name: string, sql: string): object {
   };
 }
 
+/** A view records only the types of its columns. */
+function columnOf(name: string, sql: string, column: string): object {
+  if (!sql.startsWith('CREATE VIEW')) return tableOf(name, sql).columns[column] ?? {};
+  return { type: declarationOf(sql).types?.[column.toLowerCase()] };
+}
+
+/** The text after a view's AS, in MySQL's spelling if that was kept. */
+function viewQuery(stored: string): string {
+  const { text, sql } = splitSource(stored.slice(Math.max(0, stored.indexOf('/*mysql '))));
+  const definition = text ?? sql;
+  for (const token of sqliteTokens(definition))
+    if (token.text === 'as') return definition.slice(token.end).trim();
+  return definition;
+}
+
+/** MySQL shows the default of a DECIMAL with all its fraction digits, and that of a BIT as bits. */
+function shownDefault(declared: string, value: Cell): Cell {
+  const [, whole, fraction = ''] = /^(-?\d+)(?:\.(\d*))?$/.exec(String(value)) ?? [];
+  if (whole === undefined) return value;
+  const type = valueType(declared);
+  if (type.kind === 'bit') return `b'${BigInt(whole).toString(2)}'`;
+  return type.kind === 'decimal' && type.scale > fraction.length
+    ? `${whole}.${fraction.padEnd(Math.min(type.scale, scaleMax), '0')}`
+    : value;
+}
+
 export const schemaFunctions: FunctionTable = {
   declared_table: { scalar: (name, sql) => JSON.stringify(tableOf(String(name), String(sql))) },
   declared_column: {
-    scalar: (name, sql, column) =>
-      JSON.stringify(tableOf(String(name), String(sql)).columns[String(column)] ?? {}),
+    scalar: (name, sql, column) => JSON.stringify(columnOf(String(name), String(sql), String(column))),
   },
+  shown_default: { scalar: (type, value) => shownDefault(String(type), value) },
+  set_length: {
+    scalar: declared => {
+      const type = valueType(String(declared));
+      return type.kind === 'set' ? BigInt(Array.from(type.members.join()).length) : null;
+    },
+  },
+  view_query: { scalar: sql => viewQuery(String(sql)) },
   declared_trigger: { scalar: (name, sql) => JSON.stringify(triggerOf(String(name), String(sql))) },
   // mysqldump writes no rows for a FEDERATED table.
   table_engine: {

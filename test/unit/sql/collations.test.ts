@@ -50,8 +50,8 @@ test('keys keep their collation through schema changes, and their hidden indexes
     );
   }
   expect(await firsts('SELECT index_name FROM information_schema.statistics ORDER BY 1')).toEqual([
-    'PRIMARY',
     'b',
+    'PRIMARY',
     'two',
   ]);
   await rows("DROP INDEX two ON t; ALTER TABLE t DROP COLUMN b; INSERT INTO t VALUES (2, 'E')");

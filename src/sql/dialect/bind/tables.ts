@@ -8,7 +8,8 @@ import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import type * as syntax from '../parse/tree.ts';
 import type { Name } from '../parse/tree.ts';
 import { type Fragment, nameSql, quoteName } from '../print/fragment.ts';
-import { informationSchemaTable } from '../session/information-schema.ts';
+import { metadataTable } from '../session/information-schema.ts';
+import type { MetadataTable } from '../session/metadata-table.ts';
 import type { Binder } from './binder.ts';
 import { bindQuery } from './queries.ts';
 import { lower, outputsOfTable, type Scope, sourceOf, unknownOutputs } from './scope.ts';
@@ -78,8 +79,8 @@ function bindTable(binder: Binder, table: syntax.TableName, scope: Scope): Singl
   const system = systemTable(binder, table);
   if (system !== undefined)
     return bound(
-      system,
-      sourceOf(alias ?? name, unknownOutputs),
+      system.sql,
+      sourceOf(alias ?? name, system.outputs),
       alias ?? { kind: 'quoted', text: name.text },
     );
   return bound([nameSql(name)], storedSource(binder, table));
@@ -106,17 +107,17 @@ function isChecked(statement: StatementText, { at }: syntax.TableName): boolean 
   return checked.has(at);
 }
 
-/** The SQLite text of a table of `oceanbase` or `information_schema`. */
+/** A table of `oceanbase`, `information_schema` or `mysql`. */
 function systemTable(
   { options: { views } }: Binder,
   { database, name }: syntax.TableName,
-): Fragment | undefined {
+): MetadataTable | undefined {
   const isAssumed = views?.kind === 'information_schema' && views.unqualified;
-  if (database === null) return isAssumed ? informationSchemaTable(name.text) : undefined;
-  if (lower(database) === 'oceanbase') return [`oceanbase.${quoteName(name.text)}`];
-  if (lower(database) !== 'information_schema') return undefined;
-  const table = informationSchemaTable(name.text);
-  if (table === undefined)
+  if (database === null) return isAssumed ? metadataTable('information_schema', name.text) : undefined;
+  if (lower(database) === 'oceanbase')
+    return { sql: [`oceanbase.${quoteName(name.text)}`], outputs: unknownOutputs };
+  const table = metadataTable(database.text, name.text);
+  if (table === undefined && lower(database) === 'information_schema')
     throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `information_schema.${name.text}` });
   return table;
 }

@@ -44,6 +44,8 @@ export interface Call {
 /** A column of a table or of a query's result. */
 export interface Output {
   readonly name: string;
+  /** A result has this name however the query spells it, as MySQL does for `information_schema`. */
+  readonly keepsName?: boolean;
   readonly type: SqlType;
   /** the table's column, if this is one or passes one on unchanged */
   readonly origin?: { readonly shape: TableShape; readonly typed: TypedColumn } | undefined;

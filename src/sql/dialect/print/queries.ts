@@ -233,7 +233,10 @@ export function printItems(
     // SQLite names a column as it was declared, and any other value by its text.
     const isNamed =
       value.kind === 'column'
-        ? (value.field?.output.name ?? name) === name && value.type.unrounded !== true
+        ? (value.field === undefined ||
+            value.field.output.keepsName === true ||
+            value.field.output.name === name) &&
+          value.type.unrounded !== true
         : value.kind === 'number' && textOf(result) === name;
     return isNamed || reader === 'expression' ? result : sql`${result} AS ${quoteName(nameOfColumn(name))}`;
   };

@@ -7,7 +7,7 @@ import { ObError } from '../../../base/errors.ts';
 import { isSystemDatabase } from '../../database-names.ts';
 import type { DialectContext } from '../../plan.ts';
 import { viewNames } from '../../views/view-definitions.ts';
-import { informationSchemaTable } from './information-schema.ts';
+import { metadataTable } from './information-schema.ts';
 import { TableNeeded } from '../bind/shape-lookup.ts';
 import { StatementText } from '../lex/statement-text.ts';
 import { shownDatabase, type TableReference, tableReferences } from '../lex/table-references.ts';
@@ -50,7 +50,7 @@ export function checkDatabases(statement: StatementText, context: DialectContext
   return { statement: new StatementText(text, context), databases: [...databases] };
 }
 
-/** Whether the rewriter resolves the reference within `oceanbase` or `information_schema`. */
+/** Whether the rewriter resolves the reference as a system view or a metadata table. */
 function readsSystemTable(
   { database, table, use, from }: TableReference,
   statement: StatementText,
@@ -63,7 +63,9 @@ function readsSystemTable(
   const isQuery = /^(select|with|values|)$/.test(statement.word(0));
   if (!isQuery && (database === null || from === 1 || statement.word(0) === 'show')) return false;
   if (place === 'oceanbase') return viewNames.has(table.toLowerCase());
-  return place === 'information_schema' && informationSchemaTable(table) !== undefined;
+  return (
+    (database !== null || isSystemDatabase(context.schema)) && metadataTable(place ?? '', table) !== undefined
+  );
 }
 
 const noDatabase = (): ObError => new ObError('OBS_SQL_NO_DATABASE');

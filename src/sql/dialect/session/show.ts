@@ -11,19 +11,13 @@ import { shapeOrThrow } from '../schema/alter-table.ts';
 import { type Fragment, bindTemplate, finish, quoteName, quoteText, sql, textOf } from '../print/fragment.ts';
 import {
   collationRows,
-  columnRowsOf,
+  informationSchema,
   informationSchemaNames,
-  isTextColumn,
-  keyRowsOf,
-  tableCollation,
-  tableComment,
-  tableEngine,
-  tableOfRows,
   tenantCollation,
   triggerMode,
   triggerRows,
-  visibleObjects,
 } from './information-schema.ts';
+import { tableOfRows } from './metadata-table.ts';
 import type { ShapeLookup } from '../bind/shape-lookup.ts';
 import { hasQuery, reading } from '../schema/reading.ts';
 import { translateData, translateExpression } from '../data-statements.ts';
@@ -68,6 +62,13 @@ const noRows = (names: readonly string[]): RowsAnswer => answer(names, []);
 
 /** If a trigger's collation is not the database's, mysqldump writes an ALTER DATABASE, which ties the dump to this database's name. */
 const triggerCharsets = sql`'utf8mb4' AS character_set_client, ${tenantCollation} AS collation_connection, ${tenantCollation} AS "Database Collation"`;
+
+/** Selects the columns of `information_schema` that SHOW has under the same names, in SHOW's spelling. */
+const capitalized = (names: string): string =>
+  names
+    .split(' ')
+    .map(name => `"${name}" AS "${name}"`)
+    .join(', ');
 
 const explained = new Set(['select', 'insert', 'update', 'delete', 'replace', 'with', 'table', 'values']);
 
@@ -114,11 +115,11 @@ function showColumns(
   filter: Fragment,
 ): Plan {
   const shape = shapeOrThrow(shapeOf, table);
-  const collation = `CASE WHEN ${isTextColumn} THEN collation END AS "Collation", `;
-  const privileges = `, 'select,insert,update,references' AS "Privileges", comment AS "Comment"`;
-  const columns = `column_name AS "Field", column_type AS "Type", ${full ? collation : ''}nullable AS "Null", key AS "Key", default_value AS "Default", extra AS "Extra"${full ? privileges : ''}`;
+  const collation = 'COLLATION_NAME AS "Collation", ';
+  const privileges = ', PRIVILEGES AS "Privileges", COLUMN_COMMENT AS "Comment"';
+  const columns = `COLUMN_NAME AS "Field", COLUMN_TYPE AS "Type", ${full ? collation : ''}IS_NULLABLE AS "Null", COLUMN_KEY AS "Key", COLUMN_DEFAULT AS "Default", EXTRA AS "Extra"${full ? privileges : ''}`;
   return enginePlan(
-    sql`SELECT * FROM (SELECT ${columns} FROM ${columnRowsOf(shape.name)} ORDER BY position)${filter}`,
+    sql`SELECT * FROM (SELECT ${columns} FROM ${informationSchema.columns.sql} WHERE TABLE_NAME = ${quoteText(shape.name)} ORDER BY ORDINAL_POSITION)${filter}`,
     context,
   );
 }
@@ -216,7 +217,7 @@ class ShowPlanner {
     if (cursor.done) return answer(names, rows);
     const filter = this.#filter(names[0] ?? '');
     if (rows.length === 0) return answer(names, rows);
-    const plan = enginePlan(sql`SELECT * FROM ${tableOfRows(names, rows)}${filter}`, this.#context);
+    const plan = enginePlan(sql`SELECT * FROM ${tableOfRows(names, rows).sql}${filter}`, this.#context);
     return mayNameTable(textOf(filter)) ? plan : { ...plan, weak: true };
   }
 
@@ -234,14 +235,14 @@ class ShowPlanner {
         full ? [heading, 'Table_type'] : [heading],
         informationSchemaNames.map(name => (full ? [name, 'SYSTEM VIEW'] : [name])),
       );
-    const type = `, CASE type WHEN 'view' THEN 'VIEW' ELSE 'BASE TABLE' END AS "Table_type"`;
+    const type = ', TABLE_TYPE AS "Table_type"';
     if (database === 'oceanbase')
       return this.#view(
         `SELECT name AS ${quoteName('Tables_in_oceanbase')} FROM oceanbase.sqlite_schema ORDER BY name`,
         'Tables_in_oceanbase',
       );
     return enginePlan(
-      sql`SELECT * FROM (SELECT name AS ${quoteName(heading)}${full ? type : ''} FROM ${visibleObjects} ORDER BY name)${this.#filter(heading)}`,
+      sql`SELECT * FROM (SELECT TABLE_NAME AS ${quoteName(heading)}${full ? type : ''} FROM ${informationSchema.tables.sql} ORDER BY TABLE_NAME COLLATE BINARY)${this.#filter(heading)}`,
       this.#context,
     );
   }
@@ -261,11 +262,11 @@ class ShowPlanner {
   #keys(): Plan {
     const shape = shapeOrThrow(this.#shapeOf, this.#fromTable());
     const columns =
-      `table_name AS "Table", 1 - is_unique AS "Non_unique", key_name AS "Key_name", position AS "Seq_in_index", column_name AS "Column_name", ` +
-      `CASE descending WHEN 1 THEN 'D' ELSE 'A' END AS "Collation", 0 AS "Cardinality", prefix AS "Sub_part", NULL AS "Packed", ` +
-      `CASE is_primary WHEN 1 THEN '' ELSE 'YES' END AS "Null", index_type AS "Index_type", '' AS "Comment", '' AS "Index_comment", 'YES' AS "Visible", NULL AS "Expression"`;
+      `TABLE_NAME AS "Table", ${capitalized('Non_unique')}, INDEX_NAME AS "Key_name", ` +
+      `${capitalized('Seq_in_index Column_name Collation Cardinality Sub_part Packed')}, NULLABLE AS "Null", ` +
+      `${capitalized('Index_type Comment Index_comment')}, IS_VISIBLE AS "Visible", ${capitalized('Expression')}`;
     return enginePlan(
-      sql`SELECT * FROM (SELECT ${columns} FROM ${keyRowsOf(shape.name)} ORDER BY is_primary DESC, key_name, position)${this.#filter('Key_name')}`,
+      sql`SELECT * FROM (SELECT ${columns} FROM ${informationSchema.statistics.sql} WHERE TABLE_NAME = ${quoteText(shape.name)} ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX)${this.#filter('Key_name')}`,
       this.#context,
     );
   }
@@ -313,15 +314,13 @@ class ShowPlanner {
   }
 
   #tableStatus(): Plan {
-    const objects = isSystemDatabase(this.#database())
-      ? `${visibleObjects} AS t WHERE 0`
-      : `${visibleObjects} AS t`;
+    const condition = isSystemDatabase(this.#database()) ? ' WHERE 0' : '';
     const columns =
-      `name AS "Name", ${tableEngine} AS "Engine", 10 AS "Version", 'Dynamic' AS "Row_format", 0 AS "Rows", 0 AS "Avg_row_length", ` +
-      `0 AS "Data_length", 0 AS "Max_data_length", 0 AS "Index_length", 0 AS "Data_free", NULL AS "Auto_increment", NULL AS "Create_time", NULL AS "Update_time", ` +
-      `NULL AS "Check_time", ${tableCollation} AS "Collation", NULL AS "Checksum", '' AS "Create_options", ${tableComment} AS "Comment"`;
+      `TABLE_NAME AS "Name", ${capitalized('Engine Version Row_format')}, TABLE_ROWS AS "Rows", ` +
+      `${capitalized('Avg_row_length Data_length Max_data_length Index_length Data_free Auto_increment Create_time Update_time Check_time')}, ` +
+      `TABLE_COLLATION AS "Collation", ${capitalized('Checksum Create_options')}, TABLE_COMMENT AS "Comment"`;
     return enginePlan(
-      sql`SELECT * FROM (SELECT ${columns} FROM ${objects} ORDER BY name)${this.#filter('Name')}`,
+      sql`SELECT * FROM (SELECT ${columns} FROM ${informationSchema.tables.sql}${condition} ORDER BY TABLE_NAME COLLATE BINARY)${this.#filter('Name')}`,
       this.#context,
     );
   }
@@ -405,7 +404,7 @@ class ShowPlanner {
       case 'triggers':
         this.#database();
         return enginePlan(
-          sql`SELECT * FROM (SELECT name AS "Trigger", event AS "Event", table_name AS "Table", body AS "Statement", timing AS "Timing", NULL AS "Created", ${triggerMode} AS sql_mode, 'root@%' AS "Definer", ${triggerCharsets} FROM ${triggerRows} ORDER BY table_name, position, name)${this.#filter('Table')}`,
+          sql`SELECT * FROM (SELECT name COLLATE NOCASE AS "Trigger", event AS "Event", table_name COLLATE NOCASE AS "Table", body AS "Statement", timing AS "Timing", NULL AS "Created", ${triggerMode} AS sql_mode, 'root@%' AS "Definer", ${triggerCharsets} FROM ${triggerRows} ORDER BY table_name, position, name)${this.#filter('Table')}`,
           this.#context,
         );
       case 'events':

@@ -38,9 +38,9 @@ test('SHOW CREATE TABLE returns the declaration, also after a rebuild', async ()
       'SELECT constraint_name, constraint_type FROM information_schema.table_constraints ORDER BY 1',
     ),
   ).toEqual([
-    ['PRIMARY', 'PRIMARY KEY'],
     ['lowered', 'UNIQUE'],
     ['positive', 'CHECK'],
+    ['PRIMARY', 'PRIMARY KEY'],
     ['up', 'FOREIGN KEY'],
   ]);
 });
