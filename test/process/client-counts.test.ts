@@ -112,6 +112,14 @@ test(`counters equal their successful calls after ${kills} leader kills and ${sw
   expect(await Promise.all(writers.map(writer => writer.read()))).toEqual(counts);
 }, 1_800_000);
 
+test('a row delete through the proxy covers a family that another client has added', async () => {
+  const table = await proxied.createTable('grown', { a: {} });
+  await table.put('k', { 'a:x': 'v' });
+  await (await direct.createTable('grown', { b: {} })).put('k', { 'b:x': 'v' });
+  await table.delete('k');
+  expect(await direct.table('grown').get('k')).toBeUndefined();
+});
+
 test('the expire-cells job deletes expired cells at the primary', async () => {
   const table = await direct.createTable('visits', { f: { ttlSeconds: 3_600 } });
   await table.put('old', { 'f:x': 'v' }, { timestamp: 1 });
