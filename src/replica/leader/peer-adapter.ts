@@ -115,13 +115,13 @@ async function rememberPeer(
   const route = { addresses: addressesOf(address), tenant: localTenant, credential };
   try {
     await host.store.rememberFollower(record.id, { address, site, route });
+    leader.role.standbySeen({ site, address });
     // A primary that restarts at another address announces it by its restart check.
     const { pull } = leader;
     if (!pull.hasMoved(site, address) || !replica.hasEngine) return;
     const isTrusted =
       peer.user === leader.route?.credential.user || (await host.mayChangeRoles(replica.engine, peer.user));
     if (isTrusted && pull.hasMoved(site, address)) await pull.addSourceNodes(address);
-    leader.role.standbySeen({ site, address });
   } catch (error) {
     if (!isObError(error)) {
       host.onFatal(error);
