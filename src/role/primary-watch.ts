@@ -26,7 +26,7 @@ export function stillAlive(row: RoleRow, address: string, witnesses: readonly Wi
   const { tenant, epoch } = row;
   const instead = witnesses.includes('archive')
     ? `To rehearse a recovery, run obstandby drill ${tenant}.`
-    : `Repair the connection and run obstandby switchover ${tenant}, which loses no data.`;
+    : `Use obstandby switchover ${tenant}, which loses no data.`;
   return new ObError('OBS_ROLE_PRIMARY_ALIVE', {
     address,
     site: primarySiteOf(row) ?? 'unknown',

@@ -172,7 +172,9 @@ export class RoleBatch {
     if (why !== null) return skipped(why);
     const silent = await this.#silentSource(info);
     if (kind === 'switchover') {
-      if (silent !== null && info.switchoverStatus === 'NORMAL')
+      // A slow link fails the probe although it carries the log.
+      const isFollowing = info.standby?.transport === 'network' && info.standby.syncStatus === 'NORMAL';
+      if (silent !== null && !isFollowing && info.switchoverStatus === 'NORMAL')
         throw new ObError('OBS_SITE_SOURCE_SILENT', { address: silent.addresses });
       const { steps, newEpoch } = await operations.switchover(info.name, { planOnly });
       return planOnly ? planOf(steps) : resultFor(info, steps, `primary here, epoch ${newEpoch}`);

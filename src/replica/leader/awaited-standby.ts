@@ -24,12 +24,10 @@ export async function mustKeepConfirming(
     return mustNotBeAwaited(tenant, 'have a delay or read only an archive');
   const { name: localTenant, incarnation } = tenant.record;
   const link = new PeerLink({ host, localTenant, incarnation, isUnlisted: true });
-  const reached = await link
-    .connect(source.service, tenant.role.view().row.epoch, host.settings.probeMs)
-    .catch((error: unknown) => {
-      if (!isObError(error)) throw error;
-      return error;
-    });
+  const reached = await link.connect(source.service, tenant.role.view().row.epoch).catch((error: unknown) => {
+    if (!isObError(error)) throw error;
+    return error;
+  });
   if (reached instanceof ObError)
     return mustNotBeAwaited(tenant, `change to a source that fails (${reached.message})`);
   reached.close();

@@ -20,6 +20,7 @@ import type { SiteLease } from '../site-lease.ts';
 import { SiteSightings } from '../site-sightings.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { SiteArchives } from './known-archives.ts';
+import { LoginDeadlines } from './login-deadlines.ts';
 import { MemberReleases } from './member-releases.ts';
 import { PeerLink, routesTo } from './peer-link.ts';
 import { PrimaryWitnesses } from './primary-witnesses.ts';
@@ -47,6 +48,7 @@ export class LeaderServices {
   readonly archive: TenantArchive;
   readonly local: RoleTarget;
   readonly sharedProbe: SharedProbe;
+  readonly loginDeadlines: LoginDeadlines;
   readonly retries: RetryTimer;
   readonly standbyCall: StandbyCall;
   readonly #options: TenantLeaderOptions;
@@ -65,6 +67,14 @@ export class LeaderServices {
     // A member applies nothing until its row has been read.
     replica.apply.limit.set(stored.isMember === true ? { scn: scn(0), members: [] } : null);
     this.#link = new PeerLink({ host, localTenant: name, incarnation });
+    this.loginDeadlines = new LoginDeadlines({
+      clock: host.clock,
+      probeMs: () => host.settings.probeMs,
+      isSubscribed: address => this.pull.isConnectedTo(address),
+      isFailingOver: () =>
+        this.#row?.operation?.kind === 'activate' ||
+        this.#role?.view().running?.startsWith('activate') === true,
+    });
     this.#peers = this.#createPeers();
     const present = () => host.followers(incarnation);
     this.standbyCall = new StandbyCall({ host, log: replica.log, peers: this.#peers, present });
@@ -203,7 +213,8 @@ export class LeaderServices {
       knownEpoch: () => (this.#row ?? this.#stored).epoch,
       foundSilent: address => this.sharedProbe.foundSilent(address),
       onFenceNoticed: () => host.roleRetries?.startNext(),
-      connectMs: () => host.settings.probeMs,
+      onLogin: address => this.loginDeadlines.loggedIn(address),
+      connectMs: (address, op) => this.loginDeadlines.next(address, op),
       requestMs: () => host.settings.drainMs + host.settings.catchUpMs,
     });
   }

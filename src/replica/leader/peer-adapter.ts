@@ -112,6 +112,7 @@ async function rememberPeer(
   host.siteNames.learn(peer.site, peer.cluster);
   if (peer.address === null) return;
   const { address, site, localTenant } = peer;
+  leader.loginDeadlines.loggedIn(address);
   const route = { addresses: addressesOf(address), tenant: localTenant, credential };
   try {
     await host.store.rememberFollower(record.id, { address, site, route });

@@ -30,8 +30,9 @@ export interface RolePeersOptions {
   readonly foundSilent?: (address: string) => boolean;
   /** Called when a site has responded to a fence notice. */
   readonly onFenceNoticed?: () => void;
+  readonly onLogin?: (address: string) => void;
   /** The timeouts of the login and of the request. */
-  readonly connectMs: () => number;
+  readonly connectMs: (address: string, op: ControlRequest['op']) => number;
   readonly requestMs: () => number;
 }
 
@@ -83,7 +84,7 @@ export class RolePeers implements Peers {
     const { link, routesTo, knownEpoch, connectMs } = this.#options;
     const { connection } = await link
       .unlisted()
-      .login(address, await routesTo(address), knownEpoch(), connectMs());
+      .login(address, await routesTo(address), knownEpoch(), connectMs(address, 'describe'));
     connection.close();
     return connection.peer.role === 'PRIMARY' && connection.peer.group === undefined;
   }
@@ -104,11 +105,13 @@ export class RolePeers implements Peers {
       });
     this.hasChecked ||= request.op === 'vouch';
     const routes = await routesTo(address);
-    const login = (): Promise<PeerLogin> => link.login(address, routes, knownEpoch(), connectMs());
+    const login = (): Promise<PeerLogin> =>
+      link.login(address, routes, knownEpoch(), connectMs(address, request.op));
     const isCheck = request.op === 'vouch' && checkLogins !== undefined;
     const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();
     if (isCheck && this.#options.isWanted?.() === true) this.hurry();
     const { connection } = await loggedIn;
+    this.#options.onLogin?.(address);
     try {
       const { op, ...body } = request;
       const reply = decodeControlReply(await connection.control(op, body, requestMs()));

@@ -139,6 +139,11 @@ export class StandbyPull implements TenantPull {
     };
   }
 
+  isConnectedTo(address: string): boolean {
+    const named = siteAddressText(this.#source?.service?.addresses ?? []);
+    return this.#connection?.open === true && (address === named || address === this.sourceNodes);
+  }
+
   /** Unlike `contact`, this leaves out what was read from an archive in this leadership. */
   get lastMessage(): LastMessage | null {
     if ((this.#source?.service ?? null) === null) return null;
