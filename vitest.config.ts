@@ -38,7 +38,7 @@ const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 
 
 export const projects = [
   { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...simulation },
-  { name: 'quick:smoke', include: ['test/{smoke,compat}/**/*.test.ts'], ...servers },
+  { name: 'quick:smoke', include: ['test/smoke/*.test.ts', 'test/compat/surface.test.ts'], ...servers },
   { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...cached },
   { name: 'quick:isolated', include: isolated, ...cached },
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
@@ -46,7 +46,11 @@ export const projects = [
   { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...cached },
   {
     name: 'long:real',
-    include: ['test/{process,mysql}/**/*.test.ts', 'test/s3/minio*.test.ts'],
+    include: [
+      'test/{process,mysql}/**/*.test.ts',
+      'test/s3/minio*.test.ts',
+      'test/compat/!(surface*).test.ts',
+    ],
     ...bundledServers,
   },
   // Ceph listens on fixed ports, and is heavy enough to starve another test's servers.

@@ -1,14 +1,13 @@
 /** Runs the servers of any checkout from configuration files in a directory. Shared by the fixture writer and the tests. */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { setTimeout as sleep } from 'node:timers/promises';
+import Database from 'better-sqlite3';
 import { createConnection } from 'mysql2/promise';
 import { parse } from 'yaml';
 import { ApiClient } from '../../src/client/api-client.ts';
 import { reservePort } from '../../src/lab/free-port.ts';
+import { LocalProcess } from '../../src/lab/local-process.ts';
+import { until } from '../support/wait.ts';
 
 export const thisCheckout = join(import.meta.dirname, '../..');
 export const fixtures = join(import.meta.dirname, 'fixtures');
@@ -17,36 +16,33 @@ export const releases = (): string[] => readdirSync(fixtures);
 /** The releases that have tokens, jobs, proxies, page checksums and encrypted archives. */
 export const hasOperations = (release: string): boolean => release !== '0.1.0';
 
+/** The releases that have an observer, tenant groups, Unicode collations and FULLTEXT keys. */
+export const hasObserver = (release: string): boolean => hasOperations(release) && release !== '0.2.0';
+
 export const password = 'fixture-password';
 export const clusterServers = ['cluster-1', 'cluster-2', 'cluster-3'];
 export const allServers = ['single', ...clusterServers];
+export const groupMembers = ['orders', 'payments'];
+const allProcesses = [...allServers, 'remote', 'observer'];
 
 const firstPort = 19_400;
 const listeners = ['sql', 'peer', 'http', 'cluster'] as const;
-const waitMs = 90_000;
 
 /** Data directories store their addresses, so the ports are fixed. They lie below the range of `freePort`. */
 export const portOf = (server: string, listener: (typeof listeners)[number]): number =>
-  firstPort + allServers.indexOf(server) * listeners.length + listeners.indexOf(listener);
+  firstPort + allProcesses.indexOf(server) * listeners.length + listeners.indexOf(listener);
 
 /** Waits for any other process that uses the fixed ports, then holds them until this process exits. */
 export async function reserveFixedPorts(): Promise<void> {
-  for (const port of allServers.flatMap(server => listeners.map(listener => portOf(server, listener))))
-    await retry(async () => {
+  for (const port of allProcesses.flatMap(server => listeners.map(listener => portOf(server, listener))))
+    await until(async () => {
       if (!(await reservePort(port))) throw new Error(`port ${port} is in use; the fixtures need it`);
     });
 }
 
-/** Repeats `attempt` until it succeeds; throws its last error after a generous timeout. */
-export async function retry<Value>(attempt: () => Promise<Value>): Promise<Value> {
-  const deadline = performance.now() + waitMs;
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-      await sleep(50);
-    }
+class ConfiguredProcess extends LocalProcess {
+  async start(command: string): Promise<void> {
+    await this.launch([...command.split(' '), '--config', `${this.name}.yaml`])();
   }
 }
 
@@ -54,7 +50,7 @@ export async function retry<Value>(attempt: () => Promise<Value>): Promise<Value
 export class Deployment {
   readonly directory: string;
   readonly #program: string;
-  readonly #children: ChildProcess[] = [];
+  readonly #processes = new Map<string, LocalProcess>();
 
   constructor(checkout: string, directory: string) {
     this.directory = directory;
@@ -62,30 +58,18 @@ export class Deployment {
   }
 
   /** Resolves when the process has printed its first line: it serves, or waits for its cluster. */
-  async start(name: string, command: 'server' | 'arbiter' | 'proxy run' = 'server'): Promise<void> {
-    const child = spawn(
-      process.execPath,
-      [this.#program, ...command.split(' '), '--config', `${name}.yaml`, '--json'],
-      {
-        cwd: this.directory,
-      },
-    );
-    this.#children.push(child);
-    let log = '';
-    child.stderr.on('data', chunk => {
-      log += chunk;
-    });
-    const [line] = await Promise.race([once(createInterface(child.stdout), 'line'), once(child, 'close')]);
-    if (typeof line !== 'string' || !JSON.parse(line).ok)
-      throw new Error(`${name} did not start: ${line}\n${log}`);
+  async start(name: string, command = name === 'observer' ? name : 'server'): Promise<void> {
+    const logs = join(this.directory, 'logs');
+    mkdirSync(logs, { recursive: true });
+    const started = new ConfiguredProcess(name, join(logs, `${name}.log`));
+    started.program = this.#program;
+    started.wrapper = ['env', `--chdir=${this.directory}`];
+    this.#processes.set(name, started);
+    await started.start(command);
   }
 
-  async kill(): Promise<void> {
-    const running = this.#children
-      .splice(0)
-      .filter(child => child.exitCode === null && child.signalCode === null);
-    for (const child of running) child.kill('SIGKILL');
-    await Promise.all(running.map(child => once(child, 'exit')));
+  async kill(names = [...this.#processes.keys()]): Promise<void> {
+    await Promise.all(names.map(async name => this.#processes.get(name)?.kill()));
   }
 
   http(name: string): { url: string; token: string } {
@@ -116,7 +100,7 @@ export class Deployment {
   /** Runs a write on whichever of the servers leads. The statement must be idempotent. */
   write(names: readonly string[], tenant: string, sql: string, values: unknown[] = []): Promise<unknown> {
     let attempt = 0;
-    return retry(() => this.query(names[attempt++ % names.length] ?? '', `root@${tenant}`, sql, values));
+    return until(() => this.query(names[attempt++ % names.length] ?? '', `root@${tenant}`, sql, values));
   }
 
   /** The rows that this server's replica has applied. */
@@ -137,6 +121,21 @@ export class Deployment {
       site: await api.call('site-status', {}),
       events: await api.call('event-list', { limit: 200 }),
     };
+  }
+
+  /** The rows of a table of the sys tenant, read from the running server's file. */
+  sysRows(name: string, table: string): unknown[] {
+    const database = new Database(join(this.directory, name, 'tenants/1/db/tenant.db'), { readonly: true });
+    try {
+      return database.prepare(`SELECT * FROM ${table}`).all();
+    } finally {
+      database.close();
+    }
+  }
+
+  async observerStatus() {
+    const { url, token } = this.http('observer');
+    return (await fetch(`${url}/status`, { headers: { authorization: `Bearer ${token}` } })).json();
   }
 
   #config(name: string) {

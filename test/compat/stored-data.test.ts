@@ -10,14 +10,16 @@ import {
   clusterServers,
   Deployment,
   fixtures,
+  groupMembers,
+  hasObserver,
   hasOperations,
   releases,
   reserveFixedPorts,
-  retry,
   thisCheckout,
 } from './deployment.ts';
+import { until } from '../support/wait.ts';
 
-beforeAll(reserveFixedPorts, 120_000);
+beforeAll(reserveFixedPorts);
 
 async function open(release: string, name: string, servers: string[]) {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-compat-'));
@@ -34,7 +36,7 @@ async function open(release: string, name: string, servers: string[]) {
 /** Reads as `reader`, so the stored account and its grant are checked too. */
 async function expectRows(sites: Deployment, servers: string[], tenant: string, rows: unknown[]) {
   for (const server of servers)
-    await retry(async () =>
+    await until(async () =>
       expect(await sites.rows(server, tenant, 'reader'), `${tenant} on ${server}`).toEqual(rows),
     );
 }
@@ -46,7 +48,7 @@ async function append(sites: Deployment, servers: string[], tenant: string, id: 
 }
 
 async function expectSiteRecords(sites: Deployment, { token, records: { events, ...records } }) {
-  const found = await retry(() => sites.siteRecords('cluster-2'));
+  const found = await until(() => sites.siteRecords('cluster-2'));
   expect(found).toMatchObject(records);
   expect(found.events.slice(0, events.length)).toMatchObject(events);
   const reader = new ApiClient({ url: sites.http('cluster-3').url, token });
@@ -72,15 +74,15 @@ describe.each(releases())('release %s', release => {
 
     if (hasOperations(release)) await expectSiteRecords(sites, expected);
 
-    const show = (server: string) => retry(() => sites.api(server).call('tenant-show', { name: 'orders' }));
+    const show = (server: string) => until(() => sites.api(server).call('tenant-show', { name: 'orders' }));
     expect(await show('single')).toMatchObject({ role: 'PRIMARY', roleEpoch: 2 });
     expect(await show('cluster-1')).toMatchObject({ role: 'STANDBY' });
     const rule = release < '0.3.0' ? 'integer' : 'real';
     const ruleAt = (server: string, tenant: string) =>
       sites.query(server, `root@${tenant}`, 'SELECT @@ob_whole_doubles');
     for (const server of allServers)
-      await retry(async () => expect(await ruleAt(server, 'orders')).toEqual([[rule]]));
-    await retry(() => sites.api('cluster-1').call('switchover', { name: 'orders' }));
+      await until(async () => expect(await ruleAt(server, 'orders')).toEqual([[rule]]));
+    await until(() => sites.api('cluster-1').call('switchover', { name: 'orders' }));
     expected.orders.push(await append(sites, clusterServers, 'orders', 1001));
     await expectRows(sites, allServers, 'orders', expected.orders);
   });
@@ -123,10 +125,63 @@ describe.each(releases().filter(hasOperations))('release %s', release => {
     bytes[bytes.indexOf('11\0'.repeat(1_000)) + 100] ^= 1;
     writeFileSync(path, bytes);
     await sites.start('single');
-    await retry(async () =>
+    await until(async () =>
       expect(JSON.stringify(await sites.api('single').call('tenant-show', { name: 'notes' }))).toContain(
         'OBS_TENANT_PAGE_DAMAGED',
       ),
     );
+  });
+});
+
+/** Finds the release's rows through the indexes that it built, and adds a row to them. */
+async function expectTextIndexes(sites: Deployment, server: string): Promise<void> {
+  const query = (sql: string) => sites.query(server, 'root@orders', sql);
+  const ids = async (where: string) =>
+    (await query(`SELECT id FROM posts WHERE ${where} ORDER BY id`)).flat();
+  expect(await query('SELECT @@collation_database')).toEqual([['utf8mb4_0900_ai_ci']]);
+  await expect(query("INSERT INTO posts (id, title) VALUES (3, 'EMILE')")).rejects.toMatchObject({
+    errno: 1062,
+  });
+  await query("INSERT INTO posts VALUES (3, 'Other', 'ZOE', 'upgraded replication')");
+  expect(await ids("title = 'grosse'")).toEqual([2]);
+  expect(await ids("author = 'zoe'")).toEqual([1, 3]);
+  expect(await ids("MATCH (body) AGAINST ('replication')")).toEqual([1, 3]);
+  await query('DELETE FROM posts WHERE id = 1');
+  expect(await ids("MATCH (body) AGAINST ('replication')")).toEqual([3]);
+}
+
+describe.each(releases().filter(hasObserver))('release %s', release => {
+  test("a group's automatic failover stays in force, and the old primary is reinstated", async () => {
+    const { sites, expected } = await open(release, 'pair', ['observer']);
+    // No site is running yet, so the observer knows this from its journal alone.
+    const [pair] = expected.observer.pairs;
+    for (const site of pair.sites) delete site.silentMs;
+    expect(pair).toMatchObject({ waivers: 1, sites: [{ isRevoked: true }, { isRevoked: false }] });
+    expect((await sites.observerStatus()).pairs).toMatchObject([pair]);
+
+    await sites.start('remote');
+    const remote = sites.api('remote');
+    await expect
+      .poll(() => remote.call('site-status', {}))
+      .toMatchObject({ autoFailover: { ...expected.settings, replaced: 'other', holdsLease: true } });
+    await expect
+      .poll(() => remote.call('group-list', {}))
+      .toMatchObject([{ name: 'shop', role: 'PRIMARY', certificate: expected.certificate }]);
+    expect(sites.sysRows('remote', '__obs_waiver')).toMatchObject(expected.waivers);
+    // These markers keep earlier releases from leading sys.
+    const markers = expect.arrayContaining([{ version: 1_000 }, { version: 1_001 }]);
+    expect([expected.versions, sites.sysRows('remote', '__obs_version')]).toEqual([markers, markers]);
+
+    await sites.start('single');
+    for (const name of groupMembers) {
+      await expect(sites.query('single', `root@${name}`, 'DELETE FROM items')).rejects.toThrow();
+      const row = await append(sites, ['remote'], name, 1000);
+      await expectRows(sites, ['remote', 'single'], name, [...expected.rows[name], row]);
+    }
+    expect(await remote.call('tenant-token-list', { tenant: 'orders' })).toMatchObject(expected.tokens);
+    await expectTextIndexes(sites, 'remote');
+
+    await until(() => sites.api('single').call('group-role-change', { name: 'shop', kind: 'switchover' }));
+    for (const name of [...groupMembers, 'notes']) await append(sites, ['single'], name, 1001);
   });
 });

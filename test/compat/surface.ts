@@ -1,4 +1,4 @@
-/** Lists the public names of a checkout, one per line. Routes, operations and metrics come from a running server, arbiter and proxy. */
+/** Lists the public names of a checkout, one per line. Routes, operations and metrics come from a running process of each kind. */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,6 +19,7 @@ const routes = [
   'GET /status',
   'GET /metrics',
   'GET /api/v1',
+  'GET /api/v1/openapi.json',
   'POST /api/v1/tenant-list',
   'GET /tenants/t/primary',
   'GET /services?Action=ObRootServiceInfo&ObCluster=surface',
@@ -32,8 +33,7 @@ export async function surfaceOf(checkout: string): Promise<string[]> {
   const views: ViewTable[] = [...(await load('sql/views/view-definitions.ts')).viewTables.values()];
   const names = [
     ...commandNames(program, 'obstandby'),
-    ...configNames(checkout, 'server'),
-    ...configNames(checkout, 'arbiter'),
+    ...servicesOf(checkout).flatMap(service => configNames(checkout, service)),
     ...(hasProxy(checkout) ? [...configNames(checkout, 'proxy run'), ...(await libraryNames(load))] : []),
     ...errors.flatMap(([code, { mysql }]) => [
       `error ${code}`,
@@ -47,6 +47,12 @@ export async function surfaceOf(checkout: string): Promise<string[]> {
 }
 
 const hasProxy = (checkout: string): boolean => existsSync(join(checkout, 'src/proxy'));
+
+const servicesOf = (checkout: string): string[] => [
+  'server',
+  'arbiter',
+  ...(existsSync(join(checkout, 'src/server/observer')) ? ['observer'] : []),
+];
 
 async function libraryNames(
   load: (path: string) => Promise<Record<string, { prototype: object }>>,
@@ -107,16 +113,17 @@ async function httpNames(checkout: string): Promise<string[]> {
       log: { blockBytes: 262_144 },
     },
     arbiter: { listen: await listener(), clusters: [{ name: 'surface', secretFile: 'secret' }] },
+    observer: { listen: await listener() },
   };
   const names: string[] = [];
   try {
     writeFileSync(join(directory, 'secret'), 'surface'.repeat(8), { mode: 0o600 });
-    for (const name of ['server', 'arbiter'] as const) {
+    for (const name of servicesOf(checkout)) {
       const config = { ...configs[name], dataDirectory: name, http: await listener() };
       writeFileSync(join(directory, `${name}.yaml`), stringify(config));
       await deployment.start(name, name);
     }
-    const targets = new Map(['server', 'arbiter'].map(name => [name, deployment.http(name)]));
+    const targets = new Map(servicesOf(checkout).map(name => [name, deployment.http(name)]));
     await deployment.api('server').call('tenant-create', { name: 't', rootPassword: password });
     if (hasProxy(checkout)) {
       const port = String(await freePort());

@@ -13,10 +13,14 @@
  *
  * From 0.2.0 on, the cluster also has a token, a job schedule and run, a proxy fleet, a pairing and events, and `orders` is in maximum
  * availability. `encrypted.tar.gz` is an encrypted archive of a tenant that went idle, with its key and watermark.
+ *
+ * From 0.3.0 on, `pair.tar.gz` has two paired sites and their observer. `single` was killed, and does not know
+ * that a tenant group then failed over to `remote` automatically. `orders` has collations, a FULLTEXT key and a
+ * libSQL token. `notes` gave up its synchronous mode before that, which left a waiver.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
@@ -26,13 +30,17 @@ import {
   clusterServers,
   Deployment,
   fixtures,
+  groupMembers,
+  hasObserver,
   hasOperations,
   password,
   portOf,
   reserveFixedPorts,
-  retry,
 } from './deployment.ts';
 import { surfaceOf } from './surface.ts';
+import { until } from '../support/wait.ts';
+import { untilFollowing } from '../../src/lab/paired-sites.ts';
+import { untilReady } from '../process/auto-failover/pair.ts';
 
 const [, , path, release] = process.argv;
 assert(path && release, 'usage: node test/compat/write-fixtures.ts CHECKOUT VERSION');
@@ -48,6 +56,7 @@ try {
   await record('sites', allServers, writeSites);
   await record('archive', ['single'], writeArchive);
   if (hasOperations(release)) await record('encrypted', ['single'], writeEncrypted);
+  if (hasObserver(release)) await record('pair', ['single', 'remote', 'observer'], writePair);
   writeFileSync(join(output, 'surface.txt'), `${(await surfaceOf(checkout)).join('\n')}\n`);
   cpSync(output, target, { recursive: true });
 } finally {
@@ -67,12 +76,21 @@ async function record(name: string, servers: string[], write: (sites: Deployment
     await sites.kill();
   }
   // The server that wrote the archive has stored its absolute path, and `server.json` holds a process id.
-  const omitted = name === 'sites' ? 'server.json' : './single';
-  const flags = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', `--exclude=${omitted}`];
+  const omitted = servers.length > 1 ? 'server.json' : './single';
+  const flags = [
+    '--sort=name',
+    '--owner=0',
+    '--group=0',
+    '--numeric-owner',
+    '--exclude=./logs',
+    `--exclude=${omitted}`,
+  ];
   execFileSync('tar', [...flags, '-czf', join(output, `${name}.tar.gz`), '-C', directory, '.']);
 }
 
 function configOf(server: string): object {
+  const http = { port: portOf(server, 'http') };
+  if (server === 'observer') return { dataDirectory: server, listen: { port: portOf(server, 'peer') }, http };
   const cluster = {
     zone: `zone${clusterServers.indexOf(server) + 1}`,
     cluster: { port: portOf(server, 'cluster'), secretFile: 'secret' },
@@ -82,9 +100,9 @@ function configOf(server: string): object {
     dataDirectory: server,
     sql: { port: portOf(server, 'sql') },
     peer: { port: portOf(server, 'peer') },
-    http: { port: portOf(server, 'http') },
+    http,
     log: { blockBytes: 262_144 },
-    ...(server === 'single' ? {} : cluster),
+    ...(clusterServers.includes(server) ? cluster : {}),
   };
 }
 
@@ -100,7 +118,7 @@ async function writeSites(sites: Deployment): Promise<object> {
   const source = `SERVICE=${service} USER=root@orders PASSWORD=${password}`;
   await sites.api('single').call('standby-create', { name: 'orders', source });
   await change(sites, clusterServers, 'orders', 100);
-  await retry(() => sites.api('single').call('switchover', { name: 'orders' }));
+  await until(() => sites.api('single').call('switchover', { name: 'orders' }));
 
   const records = hasOperations(release) ? await writeSiteRecords(sites) : {};
   const tenants = [
@@ -123,7 +141,7 @@ async function writeSites(sites: Deployment): Promise<object> {
 
 async function writeSiteRecords(sites: Deployment): Promise<object> {
   const api = sites.api('cluster-1');
-  await retry(() =>
+  await until(() =>
     sites.api('single').call('tenant-protection', { name: 'orders', mode: 'maximum-availability' }),
   );
   const { token } = await api.call('token-create', { name: 'reader', scope: 'read' });
@@ -136,11 +154,58 @@ async function writeSiteRecords(sites: Deployment): Promise<object> {
   // A paused job adds no run when the fixture is opened later.
   await api.call('job-pause', job);
   await api.call('job-run', job);
-  return retry(async () => {
+  return until(async () => {
     const records = await sites.siteRecords('cluster-1');
     assert.equal(records.runs[0]?.state, 'succeeded');
     return { token, records };
   });
+}
+
+async function writePair(sites: Deployment): Promise<object> {
+  const [single, remote] = [sites.api('single'), sites.api('remote')];
+  const tenants = [...groupMembers, 'notes'];
+  for (const name of tenants) await createTenant(sites, ['single'], name);
+  for (const sql of [
+    'ALTER DATABASE COLLATE utf8mb4_0900_ai_ci',
+    `CREATE TABLE posts (id INT PRIMARY KEY, title VARCHAR(40) UNIQUE,
+       author VARCHAR(40) COLLATE utf8mb4_general_ci, body TEXT, KEY (author), FULLTEXT KEY (body))`,
+    "INSERT INTO posts VALUES (1, 'Émile', 'Zoë', 'standby replication'), (2, 'Größe', 'Åsa', 'archive backup')",
+  ])
+    await sites.query('single', 'root@orders', sql);
+  await single.call('tenant-token-create', { tenant: 'orders', name: 'web' });
+  await single.call('group-create', { name: 'shop', members: groupMembers });
+  await remote.call('standby-follow', await single.call('standby-credential', { site: 'remote' }));
+  await untilFollowing({ api: remote }, tenants.length);
+  for (const name of tenants)
+    await until(() => single.call('tenant-protection', { name, mode: 'maximum-availability' }));
+  const observer = `127.0.0.1:${portOf('observer', 'peer')}`;
+  const secret = readFileSync(join(sites.directory, 'observer/observer.secret'), 'utf8');
+  const settings = { others: 'leave', thresholdMs: 15_000, reinstates: true } as const;
+  await until(() => single.call('auto-failover-enable', { observer, secret, ...settings }));
+  await untilReady(single, tenants.length);
+  await single.call('tenant-protection', { name: 'notes', mode: 'maximum-performance' });
+  await untilReady(single, groupMembers.length);
+
+  await sites.kill(['single']);
+  const rows: Record<string, unknown[]> = {};
+  for (const name of groupMembers) {
+    await change(sites, ['remote'], name, 100);
+    rows[name] = await settledRows(sites, ['remote'], name, 100);
+  }
+  const [{ certificate }] = await until(
+    "the group's certificate",
+    () => remote.call('group-list', {}),
+    ([group]) => Boolean(group.certificate),
+  );
+  return {
+    rows,
+    certificate,
+    settings,
+    tokens: await remote.call('tenant-token-list', { tenant: 'orders' }),
+    versions: sites.sysRows('remote', '__obs_version'),
+    waivers: sites.sysRows('remote', '__obs_waiver'),
+    observer: await sites.observerStatus(),
+  };
 }
 
 async function writeEncrypted(sites: Deployment): Promise<object> {
@@ -156,7 +221,7 @@ async function writeEncrypted(sites: Deployment): Promise<object> {
   await change(sites, ['single'], name, 100);
   const rows = await settledRows(sites, ['single'], name, 100);
   // Only the watermark shows that the archive is complete up to this SCN.
-  const idleScn = await retry(async () => {
+  const idleScn = await until(async () => {
     const { log, archive } = (await api.call('tenant-show', { name })) as TenantInfo;
     assert(archive !== null && archive.checkpointScn > log.endScn + 5_000_000);
     return archive.checkpointScn;
@@ -180,12 +245,12 @@ async function writeArchive(sites: Deployment): Promise<object> {
   await change(sites, ['single'], name, 200);
   const rows = await settledRows(sites, ['single'], name, 200);
   const { endLsn } = (await show()).log;
-  await retry(async () => assert(((await show()).archive?.archivedLsn ?? 0) >= endLsn));
+  await until(async () => assert(((await show()).archive?.archivedLsn ?? 0) >= endLsn));
   return { rows, earlier };
 }
 
 async function createTenant(sites: Deployment, servers: string[], name: string): Promise<void> {
-  await retry(() =>
+  await until(() =>
     sites.api(servers[0] ?? '').call('tenant-create', { name, rootPassword: password, ifNotExists: true }),
   );
   for (const sql of [
@@ -215,7 +280,7 @@ async function change(sites: Deployment, servers: string[], tenant: string, base
 
 /** The rows, once every replica has applied the last statement of the `change` at `base`. */
 function settledRows(sites: Deployment, servers: string[], tenant: string, base: number): Promise<unknown[]> {
-  return retry(async () => {
+  return until(async () => {
     const [rows = [], ...others] = await Promise.all(servers.map(server => sites.rows(server, tenant)));
     const ids = (rows as number[][]).map(([id]) => id);
     assert(ids.includes(base + 12) && !ids.includes(base + 1));
