@@ -116,7 +116,9 @@ async function expectOrderly(site: LocalSite, writer: Writer): Promise<void> {
 async function expectRecovered(site: LocalSite, writer: Writer, release: () => void): Promise<void> {
   release();
   if (!site.isRunning) await site.start();
-  await until('writes go on', async () => (await writerAt(site)).write(1));
+  await until('writes go on', async () =>
+    (await connect(site, 'orders')).query("REPLACE INTO note VALUES (0, 'recovered')"),
+  );
   await writer.settled;
   const rows = new Set(await notesOf(site, 'orders'));
   expect(writer.acknowledged.filter(n => !rows.has(n))).toEqual([]);

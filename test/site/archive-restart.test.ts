@@ -1,11 +1,13 @@
 /** Log that a dead archive still lacks: kept for a Mandatory one, over restarts of all who have it; let go for an Optional one. */
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { recycleAtShare } from '../../src/base/limits.ts';
 import type { StoredArchiveDest } from '../../src/sys/sys-store.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { run, TenantNodes } from '../support/tenant-nodes.ts';
+import { TenantReplica } from '../../src/replica/tenant-replica.ts';
+import { until } from '../support/wait.ts';
 
 const logDiskBytesMax = 1_048_576;
 let cluster: TenantNodes;
@@ -40,6 +42,7 @@ test.each([
   expect(begins()).toEqual(none);
 
   await Promise.all(cluster.running.map(node => node.close()));
+  using guidance = vi.spyOn(TenantReplica.prototype, 'guidance');
   for (const id of cluster.ids) await cluster.startNode(id);
   const led = await cluster.led();
   await cluster.until(
@@ -49,10 +52,15 @@ test.each([
   await cluster.until('engines', () =>
     cluster.running.every(({ userTenant }) => userTenant.replica.hasEngine),
   );
-  // Longer than a leader waits before it lets go of what was only guessed at.
-  await new Promise(resolve => setTimeout(resolve, 1_000));
-  for (const { userTenant } of cluster.running) await userTenant.engine.checkpoint();
-  await new Promise(resolve => setTimeout(resolve, 200));
+  // A follower keeps its whole log until the leader has answered its poll.
+  await until(() => guidance.mock.results.filter(({ type }) => type === 'return').length >= none.length - 1);
+  for (const { userTenant } of cluster.running) {
+    await until(async () => {
+      await userTenant.engine.checkpoint();
+      return userTenant.log.kept().checkpointLsn > logDiskBytesMax * recycleAtShare;
+    });
+    expect(userTenant.log.kept().from, 'the log that may be recycled').toBe(0);
+  }
   expect(begins()).toEqual(none);
 });
 

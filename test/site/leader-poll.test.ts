@@ -308,8 +308,11 @@ test('a delayed standby is delayed in all its replicas, over restarts and change
   await leader.userTenant.log.transfer(must(other, 'another follower').id);
   await there.until('another leader', () => there.running.some(node => node !== leader && node.leads));
   await there.restart(leader);
-  // Everybody was told anew by now.
-  await new Promise(resolve => setTimeout(resolve, 2_500));
+  // A strong read asks the leader for the delay, and waits until the replica has applied all that is due.
+  for (const node of there.running)
+    await expect
+      .poll(() => rows(node, 'SELECT count(*) FROM t').catch(error => error.code))
+      .toBe('OBS_SQL_NO_SUCH_TABLE');
   expect(await all()).toEqual(['no table', 'no table', 'no table']);
   const led = await there.led();
   const source = must(led.userTenant.pull.source, 'a source');

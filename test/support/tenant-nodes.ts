@@ -47,6 +47,7 @@ import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { DirectEngine } from './direct-engine.ts';
 import { verifierOf } from './peer-sites.ts';
 import { deadlineMs } from './wait.ts';
+import { borrowPool, type BorrowedPool } from './spare-pools.ts';
 
 const blockBytes = 65_536;
 /** long enough that a busy machine changes no leader by itself */
@@ -199,6 +200,7 @@ export class TenantNode {
   readonly id: NodeId;
   readonly directory: string;
   readonly pool: WorkerPool;
+  readonly #workers: BorrowedPool;
   readonly host: TenantHost;
   readonly fatal: unknown[] = [];
   readonly server: LogServer;
@@ -212,7 +214,8 @@ export class TenantNode {
   constructor(cluster: TenantNodes, id: NodeId, directory: string, hostOf: (node: TenantNode) => TenantHost) {
     this.id = id;
     this.directory = directory;
-    this.pool = new WorkerPool({ workers: 1, onFatal: error => this.fatal.push(error) });
+    this.#workers = borrowPool(WorkerPool, this.fatal);
+    this.pool = this.#workers.pool;
     this.host = hostOf(this);
     this.verifier = new Verifier(this.host);
     this.server = new LogServer({
@@ -272,7 +275,7 @@ export class TenantNode {
     await this.server.stop();
     this.address = null;
     await userTenant?.close();
-    await this.pool.close();
+    await this.#workers.release();
   }
 }
 

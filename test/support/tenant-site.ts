@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import type { Cell } from '../../src/base/cell.ts';
 import { ObError } from '../../src/base/errors.ts';
 import type { LogPosition } from '../../src/base/log-access.ts';
@@ -15,6 +16,7 @@ import type { EngineSession, TenantEngine } from '../../src/tenant/engine.ts';
 import { openTenantEngine, type TenantEngineOptions } from '../../src/tenant/main/sqlite-engine.ts';
 import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { HeldLog } from './held-log.ts';
+import { borrowPool, type BorrowedPool } from './spare-pools.ts';
 
 export interface SiteOptions {
   /** shared with other sites, and closed by the caller */
@@ -34,14 +36,19 @@ export class TenantSite {
   readonly fatal: Error[];
   engine!: TenantEngine;
   readonly #options: SiteOptions;
+  readonly #workers: BorrowedPool;
 
   private constructor(
     directory: string,
-    parts: { readonly pool: WorkerPool; readonly stream: LogStream; readonly fatal: Error[] },
+    parts: { readonly stream: LogStream; readonly fatal: Error[] },
     options: SiteOptions,
   ) {
     this.directory = directory;
-    this.pool = parts.pool;
+    const { pool } = options;
+    this.#workers = pool
+      ? { pool, release: async () => {} }
+      : borrowPool(WorkerPool, parts.fatal, options.engine?.clock);
+    this.pool = this.#workers.pool;
     this.stream = parts.stream;
     this.fatal = parts.fatal;
     this.log = new HeldLog(parts.stream);
@@ -65,8 +72,7 @@ export class TenantSite {
       onFatal,
       ...options.log,
     });
-    const pool = options.pool ?? new WorkerPool({ workers: 1, onFatal });
-    const site = new TenantSite(directory, { pool, stream, fatal }, options);
+    const site = new TenantSite(directory, { stream, fatal }, options);
     await site.openEngine();
     return site;
   }
@@ -99,10 +105,17 @@ export class TenantSite {
     }
   }
 
+  /** Resolves when the worker has run the statements sent so far, and every reply that is not held is out. */
+  async drained(): Promise<void> {
+    await setImmediate();
+    await this.engine.channel.ask('barrier', {});
+    await setImmediate();
+  }
+
   /** Stops everything; the directory stays if it was given. */
   async close(): Promise<void> {
     await this.engine.close();
-    if (this.#options.pool === undefined) await this.pool.close();
+    await this.#workers.release();
     await this.stream.close();
     if (this.#options.directory === undefined) rmSync(this.directory, { recursive: true, force: true });
   }

@@ -15,6 +15,7 @@ type Read<Value> = () => Value | Promise<Value>;
 /**
  * Calls `read` until its result satisfies `holds`, and returns that result. By default, any result but
  * `false` does. An error means "not yet". At the deadline, it throws with the last result or error.
+ * Vitest never forgives a failed `.resolves` or `.rejects`, so `read` must not use them.
  */
 export function until<Value>(read: Read<Value>): Promise<Value>;
 export function until<Value>(

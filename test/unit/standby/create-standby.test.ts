@@ -28,6 +28,7 @@ import {
   temporaryDirectory,
   testTenant,
 } from '../../support/peer-sites.ts';
+import { until } from '../../support/wait.ts';
 
 afterEach(closeSites);
 
@@ -151,7 +152,7 @@ test('the primary keeps the log of the copy until the new standby pulls, and onl
   expect(primary.state().beginLsn).toBe(0);
   server.forget(incarnation);
   await primary.advanceBase((await append(primary, 'z')).lsn);
-  while (primary.state().beginLsn === 0) await new Promise(resolve => setImmediate(resolve));
+  await until(() => primary.state().beginLsn > 0);
   expect(created.log.state().end.lsn).toBeGreaterThanOrEqual(created.minimumLsn);
 });
 

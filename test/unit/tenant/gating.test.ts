@@ -4,6 +4,7 @@ import { ObError } from '../../../src/base/errors.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { undoMarksMax } from '../../../src/tenant/limits.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
+import { until } from '../../support/wait.ts';
 
 let site: TenantSite;
 let one: EngineSession;
@@ -24,7 +25,7 @@ afterEach(async () => {
 
 /** Resolves when the engine has handed `count` more entries to its log. */
 const appended = async (count: number) => {
-  while (site.log.appended.length < count) await new Promise(resolve => setImmediate(resolve));
+  await until(() => site.log.appended.length >= count);
 };
 
 test('no write and no read that saw it is answered before the log has committed', async () => {
@@ -41,7 +42,7 @@ test('no write and no read that saw it is answered before the log has committed'
   const duplicate = outcomeOf(run(third, 'INSERT INTO t VALUES (2, 3)'));
   void duplicate.then(() => outcomes.push('duplicate'));
   const described = third.close().then(() => outcomes.push('closed'));
-  await new Promise(resolve => setTimeout(resolve, 50));
+  await site.drained();
   expect(outcomes).toEqual([]);
   await site.log.release();
   await Promise.all([write, read, duplicate, described]);
@@ -159,7 +160,7 @@ test('a full window is waited for while something in it can still commit', async
     return full ? new ObError('OBS_LOG_WINDOW_FULL', { stream: 1001, bytes: 1 }) : undefined;
   });
   const second = run(two, 'INSERT INTO t VALUES (3, 3)');
-  while (asked === 0) await new Promise(resolve => setImmediate(resolve));
+  await until(() => asked > 0);
   full = false;
   await site.log.release();
   await Promise.all([first, second]);
@@ -175,7 +176,7 @@ test('a read that saw what is taken back is run again', async () => {
   const read = two.execute(weak);
   const third = site.engine.openSession();
   const begun = third.begin('read');
-  await new Promise(resolve => setTimeout(resolve, 20));
+  await site.drained();
   site.log.lose();
   expect(await write).toBe('OBS_TENANT_OUTCOME_UNKNOWN');
   expect(await read).toMatchObject({ rows: [[1]] });

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
+import { until } from '../../support/wait.ts';
 
 let site: TenantSite;
 let one: EngineSession;
@@ -23,7 +24,7 @@ afterEach(async () => {
 });
 
 const appended = async (count: number) => {
-  while (site.log.appended.length < count) await new Promise(resolve => setImmediate(resolve));
+  await until(() => site.log.appended.length >= count);
 };
 
 const weak = (session: EngineSession, sql: string) =>
@@ -135,7 +136,7 @@ test('commits that wait behind a full window have failed, those the log took are
     return new ObError('OBS_LOG_WINDOW_FULL', { stream: 1001, bytes: 1 });
   });
   const waiting = outcomeOf(run(two, 'INSERT INTO t VALUES (3, 3)'));
-  while (asked === 0) await new Promise(resolve => setImmediate(resolve));
+  await until(() => asked > 0);
   site.engine.leadershipEnded();
   site.log.lose();
   expect(await taken).toBe('OBS_TENANT_OUTCOME_UNKNOWN');
@@ -223,7 +224,7 @@ test('a read that ran while this engine led is not let out as if a follower had 
   const strong = outcomeOf(rows(two, 'SELECT id FROM t'));
   const session = site.engine.openSession({ weak: true });
   const old = rows(session, 'SELECT id FROM t');
-  await new Promise(resolve => setTimeout(resolve, 20));
+  await site.drained();
   site.engine.leadershipEnded();
   site.log.lose();
   const demoting = site.engine.demote();

@@ -142,7 +142,7 @@ test('such a read shows nothing that is taken back, before it began or while it 
   site.log.hold();
   const before = site.log.appended.length;
   const write = outcomeOf(run(one, 'INSERT INTO t VALUES (3, 3)'));
-  while (site.log.appended.length === before) await new Promise(resolve => setImmediate(resolve));
+  await until(() => site.log.appended.length > before);
   const late = site.engine.openSession().execute(counts);
   site.log.lose();
   expect(await write).toBe('OBS_TENANT_OUTCOME_UNKNOWN');

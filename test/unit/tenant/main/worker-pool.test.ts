@@ -2,12 +2,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { lsn, scn } from '../../../../src/base/scalars.ts';
 import { CheckpointMeta } from '../../../../src/tenant/pages/checkpoint-meta.ts';
 import { WorkerPool } from '../../../../src/tenant/main/worker-pool.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { incarnation, outcomeOf, TenantSite } from '../../../support/tenant-site.ts';
+import { until } from '../../../support/wait.ts';
 
 test('a worker that meets a broken invariant is fatal, once', async () => {
   const fatal: Error[] = [];
@@ -20,7 +22,7 @@ test('a worker that meets a broken invariant is fatal, once', async () => {
   expect(await failed).toBe('OBS_TENANT_NOT_OPEN');
   await channel.ask('start', { mode: 'leader', pageBytes: 4096 });
   channel.send('promote', {}, { settle: () => undefined });
-  while (fatal.length === 0) await new Promise(resolve => setImmediate(resolve));
+  await until(() => fatal.length > 0);
   expect(fatal.map(error => error.message)).toEqual([expect.stringContaining('a follower is promoted')]);
   await pool.close();
   rmSync(directory, { recursive: true });
@@ -42,8 +44,8 @@ test('a worker that one statement keeps for too long is fatal', async () => {
   const sql =
     'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000000) SELECT count(*) FROM n';
   const counting = channel.ask('read', { statement: { ...statement, sql }, mayLeave: false });
-  // sent after some turns of the event loop
-  await new Promise(resolve => setTimeout(resolve, 50));
+  // The pool gathers requests for two turns of the event loop before it sends them.
+  for (let turn = 0; turn < 3; turn += 1) await setImmediate();
   clock.advance(60_000);
   expect(fatal).toEqual([]);
   clock.advance(60_000);

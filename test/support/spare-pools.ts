@@ -1,0 +1,51 @@
+/** Reuses worker threads within a test file, because starting one costs more than most tests do. */
+import { type Clock, nodeClock } from '../../src/platform/clock.ts';
+import type { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
+
+interface Spare {
+  readonly pool: WorkerPool;
+  /** The current borrower's list of fatal errors. */
+  fatal: Error[];
+}
+
+export interface BorrowedPool {
+  readonly pool: WorkerPool;
+  release(): Promise<void>;
+}
+
+/** Null outside a test file, where a spare thread would keep the process alive. */
+let spares: Spare[] | null = null;
+
+/** Keeps released pools until the returned function closes them. */
+export function keepSparePools(): () => Promise<void> {
+  const kept: Spare[] = [];
+  spares = kept;
+  return async () => {
+    spares = null;
+    await Promise.all(kept.map(({ pool }) => pool.close()));
+  };
+}
+
+/**
+ * Returns a pool of one worker for the caller alone. The caller passes the class, so that the setup of other
+ * test files does not load the engine.
+ */
+export function borrowPool(Pool: typeof WorkerPool, fatal: Error[], clock: Clock = nodeClock): BorrowedPool {
+  // A pool's scrub keeps the clock of its first tenant.
+  const isReusable = clock === nodeClock;
+  const spare: Spare = (isReusable ? spares?.pop() : undefined) ?? {
+    pool: new Pool({ workers: 1, onFatal: error => spare.fatal.push(error) }),
+    fatal,
+  };
+  spare.fatal = fatal;
+  let isReleased = false;
+  return {
+    pool: spare.pool,
+    async release() {
+      if (isReleased) return;
+      isReleased = true;
+      if (isReusable && spares !== null && fatal.length === 0 && spare.pool.tenants === 0) spares.push(spare);
+      else await spare.pool.close();
+    },
+  };
+}
