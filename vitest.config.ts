@@ -9,13 +9,15 @@ import { deadlineMs } from './test/support/wait.ts';
 /** Generous: a slow machine must not fail a test, only a hang. */
 const timeouts = { testTimeout: 300_000, hookTimeout: 300_000, expect: { poll: { timeout: deadlineMs } } };
 
-/** Simulations use virtual time, so they can yield the CPU to tests that have real leases and timeouts. */
-const simulation = { testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
-
 /** Worker threads and child processes load the sources again; with this cache they do not compile them again. */
 const cached = {
   env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/obstandby-test') },
 };
+
+/** Simulations use virtual time, so they can yield the CPU to tests that have real leases and timeouts. */
+const simulation = { ...cached, testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
+
+const inProcess = { ...cached, setupFiles: ['test/support/use-spare-pools.ts'] };
 const reportLogs = 'test/support/report-logs.ts';
 const servers = { ...cached, setupFiles: [reportLogs], globalSetup: ['test/support/compile-cache.ts'] };
 const bundledServers = {
@@ -25,10 +27,12 @@ const bundledServers = {
 
 /**
  * Loading the sources takes longer than most unit tests do, so their files share a process. A file gets its own if it may change
- * that process: with a mock, through `process`, or by lowering its limits.
+ * that process: with a mock, through `process`, by lowering its limits, or by blocking its file access on a pipe.
+ * So does a file that counts what the process has open.
  */
 const unitTests = 'test/{unit,house}/**/*.test.ts';
-const changesProcess = /\b(vi|process)\.|support\/(descriptors|file-size)/;
+const changesProcess =
+  /\bvi\s*\.(?!fn\b)|\bprocess\.(?!execPath\b|ts\b|cwd\b)|support\/(descriptors|file-size)|mkfifo|\/proc\/self/;
 const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path =>
   changesProcess.test(readFileSync(join(import.meta.dirname, path), 'utf8')),
 );
@@ -36,13 +40,21 @@ const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path =
 /** Many quick tests wait for timers, so one more file than there are cores keeps the cores busy. Another worker count needs its own group. */
 const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
 
+/** These assert that no unplanned election, degrade or failover happens, so no other servers run beside them. */
+const leaseSensitive = [
+  'test/compat/rolling-upgrade.test.ts',
+  'test/process/arbitration-kill.test.ts',
+  'test/process/auto-failover-faults.test.ts',
+  'test/process/proxy-counts.test.ts',
+];
+
 export const projects = [
-  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...simulation },
+  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...cached, testTimeout: 900_000 },
   { name: 'quick:smoke', include: ['test/smoke/*.test.ts', 'test/compat/surface.test.ts'], ...servers },
-  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...cached },
-  { name: 'quick:isolated', include: isolated, ...cached },
+  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...inProcess },
+  { name: 'quick:isolated', include: isolated, ...inProcess },
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
-  { name: 'long:site', include: ['test/site/**/*.test.ts'], ...cached },
+  { name: 'long:site', include: ['test/site/**/*.test.ts'], ...inProcess },
   { name: 'long:crash', include: ['test/crash/**/*.test.ts'], ...cached },
   {
     name: 'long:real',
@@ -51,8 +63,11 @@ export const projects = [
       'test/s3/minio*.test.ts',
       'test/compat/!(surface*).test.ts',
     ],
+    exclude: leaseSensitive,
     ...bundledServers,
   },
+  { name: 'long:alone', include: leaseSensitive, fileParallelism: false, ...bundledServers },
+  { name: 'long:nfs', include: ['test/nfs/*.test.ts'] },
   // Ceph listens on fixed ports, and is heavy enough to starve another test's servers.
   { name: 'long:ceph', include: ['test/s3/!(minio*).test.ts'], fileParallelism: false, ...servers },
 ];

@@ -1,12 +1,20 @@
-/** A vitest reporter that records each test file's time and counts, and each failure, for the summary of `.ci/run`. */
+/** A vitest reporter that records each test file's time and counts, failures and skips, for the summary of `.ci/run`. */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-const append = (file, text) => appendFileSync(join(process.env.OBSTANDBY_CI_RESULTS, file), `${text}\n`);
+const append  = (file, text) => appendFileSync(join(process.env.OBSTANDBY_CI_RESULTS, file), `${text}\n`);
 
 function recordFailure(place, errors) {
   const text = errors.map(error => error.stack || error.message).join('\n');
   append('failures', `FAILED ${place}\n${text.slice(0, 1_500)}`);
+}
+
+/** Whether the run's shards leave the test out. `--only-shards` also leaves out the tests that are in no shard. */
+function isDeselected({ tags }) {
+  const { OBSTANDBY_SHARDS: shards = '1,2,3,4', OBSTANDBY_CI_ONLY_SHARDS: onlyShards } = process.env;
+  const own = tags.filter(tag => /^shard\d$/.test(tag));
+  if (own.length > 0) return own.some(tag => !shards.includes(tag.at(-1)));
+  return Boolean(onlyShards) && !tags.includes('sharded');
 }
 
 export default class Reporter {
@@ -18,6 +26,8 @@ export default class Reporter {
       // A file can fail outside its tests, in an import or a hook. That counts as one failure.
       const errors = [module, ...module.children.allSuites()].flatMap(suite => suite.errors());
       if (errors.length > 0) recordFailure(path, errors);
+      for (const test of module.children.allTests('skipped'))
+        if (!isDeselected(test)) append('skips', `SKIPPED ${path}: ${test.fullName.replaceAll('\n', ' ')}`);
       const { collectDuration, duration } = module.diagnostic();
       const seconds = ((collectDuration + duration) / 1_000).toFixed(1);
       const passed = [...module.children.allTests('passed')].length;

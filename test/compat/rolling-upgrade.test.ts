@@ -18,15 +18,17 @@ import { settled } from '../support/settled.ts';
 import { retryMs } from '../support/two-sites.ts';
 import { deadlineMs, until } from '../support/wait.ts';
 import { hasPreviousRelease, previousRelease, unpackPreviousRelease } from './previous-release.ts';
+import { fillCompileCache } from '../support/compile-cache.ts';
 
 const writers = 2;
-const thinkMs = 50;
+const thinkMs = 100;
 
 afterAll(endAll);
 
 /** One tenant is synchronous and written directly. The other is asynchronous and written through the proxy. */
 async function startPreviousRelease() {
   const oldProgram = unpackPreviousRelease(temporaryDirectory());
+  await fillCompileCache({}, oldProgram);
   const directory = temporaryDirectory();
   const rome = await LocalCluster.make('rome', directory);
   const oslo = await LocalCluster.make('oslo', directory, { servers: 1 });

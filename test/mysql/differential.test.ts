@@ -2,7 +2,6 @@
 // @module-tag sharded
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { isOnPath } from '../../src/lab/minio.ts';
 import { asText, type Difference, differencesOf, prepareTables } from '../support/differential/comparison.ts';
 import { listedAs } from '../support/differential/listed.ts';
 import { setup, statementOf } from '../support/differential/statements.ts';
@@ -11,9 +10,9 @@ import { inShards } from '../support/shards.ts';
 import { useSqlClients } from '../support/sql-clients.ts';
 import { DialectSession } from '../support/dialect-session.ts';
 import { differencesBetweenPaths } from '../support/differential/paths.ts';
+import { isPresent } from '../support/requirement.ts';
 
-const runs = isOnPath('mysqld');
-if (!runs) console.warn('SKIPPED: the comparison with MySQL needs mysqld');
+const runs = isPresent('the comparison with MySQL', ['mysqld']);
 
 const batchSize = 1_000;
 const firstSeeds = Array.from({ length: 20 }, (_, batch) => batch * batchSize);

@@ -22,6 +22,7 @@ import {
   upTo,
   writeNotes,
 } from '../support/lone-site.ts';
+import { isPresent } from '../support/requirement.ts';
 
 afterEach(endAll);
 
@@ -166,8 +167,7 @@ function makeReadOnly(directory: string): boolean {
   try {
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'ro,size=64k', 'tmpfs', directory], { stdio: 'ignore' });
   } catch {
-    console.warn('SKIPPED: a read-only data directory needs the right to mount');
-    return false;
+    return isPresent('a read-only data directory', ['the right to mount'], () => false);
   }
   atEnd(() => {
     execFileSync('umount', [directory]);

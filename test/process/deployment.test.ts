@@ -1,4 +1,4 @@
-/** The files in `deploy`, read by the real tools and run as plain processes. Skipped where conda-forge's tools are missing. */
+/** The files in `deploy`, read by the real tools and run as plain processes. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,17 +8,13 @@ import { expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { connectTarget } from '../../src/cli/target.ts';
 import { endProcess } from '../../src/lab/local-process.ts';
-import { isOnPath } from '../../src/lab/minio.ts';
 import { Containers, image } from '../support/containers.ts';
+import { isPresent } from '../support/requirement.ts';
 
 const root = join(import.meta.dirname, '../..');
 const slowly = { interval: 1_000 };
 
-function has(...programs: string[]): boolean {
-  const missing = programs.filter(program => !isOnPath(program));
-  if (missing.length > 0) console.warn(`SKIPPED: a test of the deployment files needs ${missing.join(', ')}`);
-  return missing.length === 0;
-}
+const has = (...programs: string[]): boolean => isPresent('a test of the deployment files', programs);
 
 function containersFor(hosts: readonly string[]): Containers {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-deploy-'));

@@ -1,18 +1,18 @@
-/** The archive on MinIO, which not every platform can install: the tests are skipped without it, also in CI. */
+/** The archive on MinIO. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand, PutObjectLockConfigurationCommand, S3Client } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { openObjectStore } from '../../src/archive/store/open.ts';
-import { isOnPath, type Minio, startMinio } from '../../src/lab/minio.ts';
+import { type Minio, startMinio } from '../../src/lab/minio.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { endAll, notesOf, startSite, upTo, writeNotes } from '../support/lone-site.ts';
 import { conformsAsObjectStore } from '../support/store-conformance.ts';
+import { isPresent } from '../support/requirement.ts';
 
-const runs = isOnPath('minio');
-if (!runs) console.warn('SKIPPED: the archive on MinIO needs minio');
+const runs = isPresent('the archive on MinIO', ['minio']);
 
 describe.runIf(runs)('on MinIO', () => {
   let directory: string;

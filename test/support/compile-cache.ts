@@ -10,9 +10,10 @@ import { LocalSite } from '../../src/lab/local-site.ts';
 
 export default (project: TestProject): Promise<void> => fillCompileCache(project.config.env);
 
-export async function fillCompileCache(environment: NodeJS.ProcessEnv): Promise<void> {
+export async function fillCompileCache(environment: NodeJS.ProcessEnv, program?: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-warm-up-'));
   const site = new LocalSite('warm-up', directory, { ...process.env, ...environment });
+  site.program = program ?? site.program;
   try {
     await site.start();
   } finally {

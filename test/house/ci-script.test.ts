@@ -1,0 +1,49 @@
+/** The verdict and the choice of shard of `.ci/run`, in a copy whose installers and stages are stubs. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { readSource } from './source-tree.ts';
+
+let home: string;
+
+const stub = (name: string, script: string): void =>
+  writeFileSync(join(home, '.ci', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+
+function run(commit: string, variables = {}) {
+  stub('git', `echo ${commit}`);
+  const env = { HOME: home, PATH: `${home}/.ci:/usr/bin:/bin`, ...variables };
+  const { status, stdout } = spawnSync('bash', [join(home, '.ci/run')], { env, encoding: 'utf8' });
+  return { status, shard: /^Shards: (\d)/.exec(stdout)?.[1], summary: stdout.trimEnd().split('\n').at(-1) };
+}
+
+beforeEach(() => {
+  home = mkdtempSync(join(tmpdir(), 'obstandby-ci-'));
+  mkdirSync(join(home, '.ci'));
+  writeFileSync(join(home, '.ci/run'), readSource('.ci/run'));
+  for (const name of ['npm', 'micromamba', 'install-check']) stub(name, 'true');
+  stub('dpkg-query', 'echo install ok installed');
+});
+afterEach(() => rmSync(home, { recursive: true }));
+
+test.for(['ci', 'check', 'long:sim', 'long:alone', 'long:real'])(
+  'after the stage %s has failed, later commits repeat the shard until it passes',
+  word => {
+    stub('npm', `case " $* " in *" ${word} "*) exit 1; esac`);
+    expect(run('0000001')).toMatchObject({ status: 1, shard: '2' });
+    stub('npm', 'true');
+    expect(run('0000002')).toMatchObject({ status: 0, shard: '2' });
+    expect(run('0000002')).toMatchObject({ status: 0, shard: '3' });
+  },
+);
+
+test('a failed installation fails the run; where skips are allowed, they are counted', () => {
+  stub('micromamba', 'false');
+  stub('npm', '[ "$1" != test ] || echo SKIPPED >>"$OBSTANDBY_CI_RESULTS/skips"');
+  expect(run('0000000').status).toBe(1);
+  expect(run('0000000', { OBSTANDBY_REQUIRE_ALL: '0' })).toMatchObject({
+    status: 0,
+    summary: '0 passed, 0 failed, 1 skipped',
+  });
+});
