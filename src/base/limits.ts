@@ -162,3 +162,27 @@ export const clockSaveMs = 600_000;
 export const clockCorrectionsMax = 16;
 /** Tenants in one group. */
 export const groupMembersMax = 32;
+
+/** An open database has two SQLite connections and four files of its own, and its log has a file. */
+export const databaseDescriptors = 10;
+/** The part of the descriptor limit that databases leave free. */
+export const descriptorReserve = { share: 1 / 8, min: 24, max: 1_024 } as const;
+export const spareDescriptors = 16;
+/** At these shares of its memory, a server closes idle databases, refuses tenants, and refuses connections. */
+export const memoryShares = { tight: 0.8, full: 0.9, critical: 0.95 } as const;
+export const databasesAlwaysAdmitted = 16;
+export const connectionsAlwaysAdmitted = 64;
+export const evictionsAtOnce = 4;
+export const budgetTiming = {
+  checkMs: 1_000,
+  /** The interval of measurements and evictions during a shortage. */
+  reliefMs: 25,
+  /** A database that has just opened gets this long to serve the request that opened it. */
+  graceMs: 250,
+  /** Until others have to wait, only databases that have been idle this long are closed. */
+  idleMs: 2_000,
+  /** The longest wait of a database for room. */
+  waitMs: 20_000,
+  /** `status` reports a refusal for this long. */
+  reportMs: 10_000,
+} as const;

@@ -13,6 +13,7 @@ import type {
 import type { Progress, StepReport } from '../api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { apiLineBytesMax } from '../base/limits.ts';
+import type { Resources } from '../base/resource-plan.ts';
 
 export interface ApiTarget {
   /** http://host:port or https://host:port, and the path prefix of a reverse proxy */
@@ -44,6 +45,8 @@ export interface AboutServer {
   readonly version: string;
   readonly pid: number;
   readonly uptimeSeconds: number;
+  /** Servers report this from release 0.4.0 on. */
+  readonly resources?: Resources;
   /** whether root@sys has a password; null or absent if the server does not know */
   readonly sysPasswordSet?: boolean | null;
   readonly sqlAddress: string;

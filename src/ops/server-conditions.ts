@@ -1,6 +1,7 @@
 /** Collects what is wrong with the machines of a cluster for `status`, and confirms steps of their clocks. */
 import { z } from 'zod';
 import type { SiteFinding } from '../api/site-types.ts';
+import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { clockCheckMs, rootCallMs } from '../base/limits.ts';
 import { secondsText } from '../base/quantities.ts';
@@ -8,6 +9,7 @@ import type { NodeId } from '../base/scalars.ts';
 import { type HeldStep, othersAgree } from '../base/steady-time.ts';
 import { type Clock, systemWall } from '../platform/clock.ts';
 import { Periodic } from '../platform/periodic.ts';
+import type { ResourceBudget } from '../platform/resource-budget.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { conditionCallMs } from './limits.ts';
@@ -15,6 +17,7 @@ import { conditionCallMs } from './limits.ts';
 const conditionSchema = z.object({
   wall: z.number(),
   step: z.object({ ms: z.number(), acceptedInMs: z.number() }).nullable(),
+  shortage: z.string().nullable(),
 });
 type Condition = z.output<typeof conditionSchema>;
 
@@ -28,6 +31,7 @@ export interface ServerConditionsOptions {
   readonly calls: Pick<NodeCalls, 'request' | 'onRequest'>;
   readonly servers: () => readonly Server[];
   readonly clock: Clock;
+  readonly budget?: Pick<ResourceBudget, 'shortage'> | undefined;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -41,7 +45,11 @@ export class ServerConditions {
     this.#comparison = new Periodic(clock, clockCheckMs, () => this.#compare(), onFatal);
     calls.onRequest(
       'node.condition',
-      async (): Promise<Condition> => ({ wall: clock.wall(), step: clock.steady?.time().step ?? null }),
+      async (): Promise<Condition> => ({
+        wall: clock.wall(),
+        step: clock.steady?.time().step ?? null,
+        shortage: options.budget?.shortage ?? null,
+      }),
     );
     calls.onRequest('node.accept-clock', async () => clock.steady?.confirm());
   }
@@ -57,9 +65,12 @@ export class ServerConditions {
 
   async findings(): Promise<SiteFinding[]> {
     const servers = this.#options.servers();
-    return (await this.#ask(servers)).flatMap(({ address, step }) => {
+    return (await this.#ask(servers)).flatMap(({ address, step, shortage }) => {
       const name = servers.length > 1 ? ` ${address}` : '';
-      return step === null ? [] : stepFinding(name, step);
+      return [
+        ...(step === null ? [] : [stepFinding(name, step)]),
+        ...(shortage === null ? [] : [shortageFinding(name, shortage)]),
+      ];
     });
   }
 
@@ -101,4 +112,10 @@ const stepFinding = (name: string, { ms, acceptedInMs }: HeldStep): SiteFinding 
     `its system clock jumped ${secondsText(Math.abs(ms) / 1_000)} ${ms > 0 ? 'forward' : 'back'}, and the ` +
     `server keeps its own time for another ${secondsText(acceptedInMs / 1_000)}`,
   nextStep: `If the system clock is wrong, correct it. If it is right: obstandby cluster accept-clock${name}`,
+});
+
+const shortageFinding = (name: string, lack: string): SiteFinding => ({
+  subject: `server${name}`,
+  problem: `it refuses work, because it is short of ${lack}`,
+  nextStep: catalogue.OBS_SERVER_EXHAUSTED.hint,
 });

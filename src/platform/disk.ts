@@ -151,6 +151,11 @@ export function codeOf(error: unknown): string | undefined {
 /** Nothing was damaged, and there may be room later. */
 export const isNoRoom = (error: unknown): boolean => ['ENOSPC', 'EDQUOT'].includes(codeOf(error) ?? '');
 
+/** Whether a call, or the one that caused its error, found no free file descriptor. */
+export const lacksDescriptor = (error: unknown): boolean =>
+  ['EMFILE', 'ENFILE'].includes(codeOf(error) ?? '') ||
+  (error instanceof Error && lacksDescriptor(error.cause));
+
 class NodeFile implements DiskFile {
   readonly path: string;
   readonly #durable: number;
@@ -238,12 +243,12 @@ const openFile = (path: string, flags: number): Promise<number> =>
 let waiting = 0;
 
 /** Makes a call again until the system has a descriptor for it. What it did before it needed one, it must do again. */
-async function withDescriptor<T>(call: () => Promise<T>): Promise<T> {
+export async function withDescriptor<T>(call: () => T | Promise<T>): Promise<T> {
   const attempt = async (): Promise<{ readonly result: T } | undefined> => {
     try {
       return { result: await call() };
     } catch (error) {
-      if (!['EMFILE', 'ENFILE'].includes(codeOf(error) ?? '')) throw error;
+      if (!lacksDescriptor(error)) throw error;
       return undefined;
     }
   };

@@ -25,7 +25,7 @@ const passingKinds: ReadonlySet<ErrorKind> = new Set(['disk', 'unavailable', 'un
  * retried, because they could be opened in the middle of a repair.
  */
 export function retryMsOf({ code, kind }: ObError): number | null {
-  if (code === 'OBS_TENANT_FILE_IN_USE') return leadRetryHopelessMs;
+  if (code === 'OBS_TENANT_FILE_IN_USE' || code === 'OBS_SERVER_EXHAUSTED') return leadRetryHopelessMs;
   return passingKinds.has(kind) ? costlyRetryMs : null;
 }
 

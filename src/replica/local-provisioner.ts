@@ -44,6 +44,16 @@ export class LocalProvisioner implements Provisioner {
   }
 
   async finish(id: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void> {
+    this.#options.host.pool.budget?.admitTenant();
+    await this.#initialize(id, rootPassword, autoVacuum, collation);
+  }
+
+  async #initialize(
+    id: TenantId,
+    rootPassword: string,
+    autoVacuum: boolean,
+    collation?: string,
+  ): Promise<void> {
     const { host, registry, createUsers } = this.#options;
     const userTenant = registry.replica(id)?.userTenant;
     if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
@@ -63,6 +73,7 @@ export class LocalProvisioner implements Provisioner {
   ): Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>> {
     const { host, registry } = this.#options;
     const { settings, siteId, store } = host;
+    host.pool.budget?.admitTenant();
     const spec = {
       replicaId,
       tenant: record,
@@ -128,7 +139,7 @@ export class LocalProvisioner implements Provisioner {
       return { incarnation, pageBytes };
     });
     await userTenant.whenLed();
-    await this.finish(record.id, rootPassword, false);
+    await this.#initialize(record.id, rootPassword, false);
     return { incarnation, pageBytes: userTenant.record.pageBytes };
   }
 

@@ -5,7 +5,7 @@
  * Must never apply, promote or checkpoint an engine that holds log which a flashback has removed.
  */
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
-import { type Lsn, lsn, scn } from '../base/scalars.ts';
+import { type Lsn, lsn, scn, sysTenantId } from '../base/scalars.ts';
 import { FollowerApply } from '../standby/follower-apply.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import { openTenantEngine } from '../tenant/main/sqlite-engine.ts';
@@ -14,7 +14,7 @@ import { ReplayTap } from './replay-tap.ts';
 import { tenantPaths } from './tenant-paths.ts';
 import type { ReplicaOptions, TenantReplica } from './tenant-replica.ts';
 
-/** A corrupt replica needs a rebuild, a file that another program has locked needs a retry, and any other failure a new engine. */
+/** A corrupt replica needs a rebuild, a file that cannot be opened for now needs a retry, and any other failure a new engine. */
 export type EngineFailure = 'corrupt' | 'in use' | 'other';
 
 interface EngineListener {
@@ -95,6 +95,7 @@ export class ReplicaEngine {
 
   fail(error: unknown): void {
     if (isObError(error) && error.kind === 'corrupt') this.failure = 'corrupt';
+    else if (isObError(error, 'OBS_SERVER_EXHAUSTED')) this.failure = 'in use';
     else this.failure = isObError(error, 'OBS_TENANT_FILE_IN_USE') ? 'in use' : 'other';
     this.#listener.onFailed(error);
   }
@@ -134,6 +135,8 @@ export class ReplicaEngine {
     try {
       this.current = await openTenantEngine({
         pool: host.pool,
+        // Every role change and command needs the sys tenant, so it never waits.
+        budget: tenant.id === sysTenantId ? undefined : host.pool.budget,
         directory: tenantPaths(host.dataDirectory, tenant.id).directory,
         tenant: tenant.name,
         incarnation: tenant.incarnation,

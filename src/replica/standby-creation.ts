@@ -368,15 +368,13 @@ async function pullTo(
     let giveUpAt = clock.now() + standbyPullMs;
     for (;;) {
       signal.throwIfAborted();
-      const { status, comment, problem, received, sync } = puller.status();
+      const { status, comment, received, sync } = puller.status();
       const isAtBound = target.until === null || status === 'RESTORE SUSPEND';
       // What has arrived up to the bound must be durable too: closing the puller forgets it.
       const neededLsn = target.until === null ? target.lsn : Math.max(target.lsn, received.lsn);
       if (isAtBound && sync.lsn >= neededLsn) break;
-      // Nothing is applied yet, so no log can be recycled to make room. A write that is only slow has this status too.
-      const lacksSpace = problem === 'OBS_LOG_DISK_FULL' || log.state().noRoom !== null;
-      if (status === 'STANDBY LOG DISK IS FULL' && lacksSpace)
-        throw noSpace(tenant.name, `${comment} (log.diskBytesMax)`);
+      // Nothing is applied yet, so no log can be recycled to make room.
+      if (status === 'STANDBY LOG DISK IS FULL') throw noSpace(tenant.name, `${comment} (log.diskBytesMax)`);
       // One failed read may be followed by a good one, and a failure after the target does not matter.
       const [, again] = breaks;
       if (again !== undefined && (!isAtBound || received.lsn < target.lsn)) throw again;

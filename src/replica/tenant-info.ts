@@ -205,7 +205,9 @@ function replicaInfo({ record, log, replica }: UserTenant): TenantInfo {
 /** Explains why writes are refused for lack of space, or why commits wait for this disk without an error. */
 function stuckText({ isStuck, noRoom }: LogState): string | null {
   if (noRoom !== null) return `the log disk is full: ${noRoom}`;
-  return isStuck ? 'a log write has not completed: the disk is full or unresponsive' : null;
+  return isStuck
+    ? 'a log write is stalled: the disk is slow or unresponsive, or no file descriptor is free'
+    : null;
 }
 
 /** The defaults for a tenant whose replicas cannot be read. */

@@ -23,6 +23,8 @@ import { LoadShedder } from '../platform/load-shedder.ts';
 import { nodeLogger, type ProcessLogger } from '../platform/logger.ts';
 import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
+import { ResourceBudget } from '../platform/resource-budget.ts';
+import { ResourceGauge } from '../platform/resource-gauge.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
 import { flushArchives } from '../replica/final-flush.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
@@ -315,7 +317,10 @@ async function join(
 function createTenants(context: Context, cluster: Cluster | null): Tenants {
   const { config, directory, version, logger, onFatal, instruments, listeners, addresses } = context;
   const { peer } = context.certificates;
+  const gauge = new ResourceGauge();
+  context.shutdown.add('resource gauge', () => gauge.close());
   const pool = new WorkerPool({
+    budget: new ResourceBudget(gauge, nodeClock, logger),
     workers: config.tenant.workerThreads,
     extraWorkers: config.tenant.dedicatedThreadsMax,
     stuckMs: config.tenant.stuckMs,
@@ -385,6 +390,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
 
 async function openTenants({ shutdown, logger }: Context, { parts, configServer }: Tenants): Promise<void> {
   shutdown.add('tenants', () => parts.close());
+  shutdown.add('resource budget', () => parts.host.pool.budget?.stop());
   shutdown.add('archives', () => flushArchives(parts.registry, logger));
   shutdown.add('config server', () => configServer.stop());
   await parts.open();
@@ -471,6 +477,7 @@ async function listenForSql(
     services,
     hasOlderServer: () => parts.control.node.topology?.servers.some(runsOlderRelease) === true,
     limits: frontEndLimitsOf(config),
+    budget: parts.host.pool.budget,
     observer: instruments,
     logger,
     clock: context.clock,
@@ -542,6 +549,7 @@ async function createHttpBackend(
       pid: process.pid,
       nodeId: directory.nodeId,
       zone: config.zone,
+      resources: host.pool.budget?.resources,
       uptimeSeconds: (nodeClock.now() - startedAt) / 1000,
     }),
   };

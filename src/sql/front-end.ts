@@ -19,6 +19,7 @@ import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
 import type { Random } from '../platform/random.ts';
+import type { ResourceBudget } from '../platform/resource-budget.ts';
 import { Connection, type ConnectionHost } from './connection.ts';
 import type { DirectoryOwner, LoginOptions } from './connection-login.ts';
 import type { TenantAccess, TenantDirectory } from './directory.ts';
@@ -42,6 +43,7 @@ export interface MysqlFrontEndOptions {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly random: Random;
+  readonly budget?: ResourceBudget | undefined;
   readonly observer?: SqlObserver;
   readonly hasOlderServer?: () => boolean;
   /** without it, no proxy can log in */
@@ -72,6 +74,7 @@ export class MysqlFrontEnd implements ConnectionHost {
   login: LoginOptions;
   readonly writer = new PacketWriter();
   readonly #address: { readonly host: string; readonly port: number };
+  readonly #budget: ResourceBudget | undefined;
   readonly #onFatal: (error: unknown) => void;
   readonly #connections = new Map<number, Connection>();
   /** oldest first */
@@ -95,6 +98,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.logger = options.logger;
     this.observer = options.observer;
     this.hasOlderServer = options.hasOlderServer;
+    this.#budget = options.budget;
     this.#address = options.address;
     this.#onFatal = options.onFatal;
     this.#startedAt = options.clock.now();
@@ -226,8 +230,12 @@ export class MysqlFrontEnd implements ConnectionHost {
   /** Takes a connection of its own listener, or a proxy's connection to the peer port. */
   accept(socket: Socket): void {
     if (this.#server === undefined) return void socket.destroy();
-    if (this.#connections.size >= this.limits.connectionsMax && !this.#makeRoom()) {
-      const error = new ObError('OBS_SQL_TOO_MANY_CONNECTIONS');
+    const { size } = this.#connections;
+    const error =
+      size >= this.limits.connectionsMax
+        ? new ObError('OBS_SQL_TOO_MANY_CONNECTIONS')
+        : this.#budget?.refuseConnection(size);
+    if (error && !this.#makeRoom()) {
       this.observer?.failed(error);
       encodeEarlyError(this.writer.start(0), error);
       socket.on('error', () => socket.destroy());

@@ -6,7 +6,14 @@
 import { must, unreachable } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
 import { isFatal, ObError } from '../base/errors.ts';
-import type { LogChunk, LogPosition, LogRawWriter, LogReader, LogTailReader } from '../base/log-access.ts';
+import type {
+  LogChunk,
+  LogPosition,
+  LogRawWriter,
+  LogState,
+  LogReader,
+  LogTailReader,
+} from '../base/log-access.ts';
 import { type Lsn, type RoleEpoch, type Scn } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
@@ -254,10 +261,11 @@ export class StandbyPuller {
   status(): StandbyStatus {
     this.#refresh();
     const view = this.#core.view();
-    const { end: sync, isStuck } = this.#options.log.state();
+    const state = this.#options.log.state();
+    const sync = state.end;
     const applied = this.#options.apply?.applied ?? sync;
     return {
-      ...this.#shownStatus(view, isStuck),
+      ...this.#shownStatus(view, state),
       transport: view.transport,
       lag: lagBehind(
         view.sourceEnd,
@@ -277,19 +285,24 @@ export class StandbyPuller {
     };
   }
 
-  #shownStatus(view: PullerView, isStuck: boolean): Pick<StandbyStatus, 'status' | 'comment' | 'problem'> {
+  #shownStatus(
+    view: PullerView,
+    { isStuck, noRoom }: LogState,
+  ): Pick<StandbyStatus, 'status' | 'comment' | 'problem'> {
     const problem = this.#options.apply?.problem ?? null;
     if (problem !== null) {
       const why = problem instanceof Error ? problem.message : 'unknown failure';
       return { status: 'NOT AVAILABLE', comment: `log apply stopped: ${why}` };
     }
     // A stuck write waits for space instead of failing, and the source stays connected, so the core cannot see it.
-    if (isStuck) {
-      return {
-        status: 'STANDBY LOG DISK IS FULL',
-        comment: 'a log write has not completed: the disk is full or unresponsive',
-      };
-    }
+    if (isStuck)
+      return noRoom === null
+        ? {
+            status: 'NOT AVAILABLE',
+            comment:
+              'a log write is stalled: the disk is slow or unresponsive, or no file descriptor is free',
+          }
+        : { status: 'STANDBY LOG DISK IS FULL', comment: noRoom };
     const { status, comment, problem: code } = view;
     return { status, comment, ...(code === undefined ? {} : { problem: code }) };
   }

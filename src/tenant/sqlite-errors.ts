@@ -5,6 +5,7 @@
  */
 import { ObError } from '../base/errors.ts';
 import { type TypeViolation, typeViolationIn } from '../base/stored-schema.ts';
+import { isOutOfDescriptors } from '../platform/resource-gauge.ts';
 import { firstWord } from './statement-guard.ts';
 
 interface SqliteError extends Error {
@@ -48,6 +49,8 @@ function fromSqlite(error: SqliteError, sql: string): ObError {
   const { code, message } = error;
   if (code.startsWith('SQLITE_CONSTRAINT')) return fromConstraint(error, sql);
   if (code === 'SQLITE_ERROR') return fromText(error);
+  if (code === 'SQLITE_CANTOPEN' && isOutOfDescriptors())
+    return new ObError('OBS_SERVER_EXHAUSTED', { lack: 'file descriptors' }, error);
   if (code.startsWith('SQLITE_IOERR') || code.startsWith('SQLITE_CANTOPEN')) {
     return new ObError('OBS_SQL_IO', { message: `${code}: ${message}` }, error);
   }

@@ -61,6 +61,8 @@ test('beside a running server, its ports are fine and its archivers are asked', 
       { detail: expect.stringContaining('restore-test') },
     ],
     permissions: [{ grade: 'ok' }],
+    descriptors: [{ check: 'descriptors' }],
+    memory: [{ detail: expect.stringContaining('the server uses') }],
     ports: [{ grade: 'ok', detail: expect.stringContaining(`sql ${site.sqlPort} listening`) }],
     archive: [{ grade: 'ok', detail: '1 tenant archiving without errors' }],
   });

@@ -84,6 +84,14 @@ export const tenantErrors = {
     hint: 'Try again. Keep write transactions short: a tenant has one writer.',
     mysql: { number: 1205, sqlState: 'HY000' },
   },
+  OBS_SERVER_EXHAUSTED: {
+    kind: 'unavailable',
+    message: 'the server is short of {lack}',
+    hint:
+      'Close idle connections and try again, or raise the limit of the server: LimitNOFILE or ulimit -n for ' +
+      'descriptors, MemoryMax or that of its container for memory. To see the limits, run obstandby doctor.',
+    mysql: { number: 1040, sqlState: '08004' },
+  },
   OBS_TENANT_OVERLOADED: {
     kind: 'unavailable',
     message: 'tenant {tenant} is overloaded: it already has {count} {what}',

@@ -44,6 +44,7 @@ export function addDoctor(program: CliCommand): void {
             const { state, sqlAddress, peerAddress } = await connectTarget(target).about();
             return state === 'SERVING' ? [sqlAddress, peerAddress] : [];
           },
+          resources: async () => (await connectTarget(target).about()).resources,
           tenants: async () => connectTarget(target).call('tenant-list', {}),
           async site() {
             const api = connectTarget(target);

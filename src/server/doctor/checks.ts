@@ -14,10 +14,12 @@ import { openObjectStore } from '../../archive/store/open.ts';
 import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { isObError } from '../../base/errors.ts';
+import type { Resources } from '../../base/resource-plan.ts';
 import { readClusterSecret } from '../../cluster/cluster-secret.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { codeOf, needsFlushAfterWrite, nodeDisk } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
+import { ResourceGauge } from '../../platform/resource-gauge.ts';
 import { readCertificates } from '../certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
@@ -28,7 +30,9 @@ import {
   failed,
   gradeArchives,
   gradeClock,
+  gradeDescriptors,
   gradeFsync,
+  gradeMemory,
   gradePermissions,
   gradeSpace,
   ok,
@@ -48,6 +52,7 @@ export interface DoctorOptions {
   /** The server's API. Its calls reject while the server is stopped. */
   readonly server: {
     addresses(): Promise<readonly string[]>;
+    resources(): Promise<Resources | undefined>;
     tenants(): Promise<readonly TenantInfo[]>;
     site(): Promise<SiteReport>;
   };
@@ -70,10 +75,15 @@ export async function diagnose({
   const { location: configured } = config.archive;
   const archives = given.length === 0 && tenants === null && configured !== null ? [configured] : given;
   const disk = (): Promise<string> => nearestExisting(config.dataDirectory);
+  const reported = addresses === null ? undefined : await inTime(server.resources()).catch(() => undefined);
+  const { descriptors, memory } = reported ?? ownResources();
+  const whose = reported === undefined ? 'this command' : 'the server';
   const checks: Check[] = [
     ['permissions', () => checkPermissions(config)],
     ['disk', async () => gradeSpace(await nodeDisk.freeBytes(await disk()), config.log.diskBytesMax)],
     ['fsync', async () => gradeFsync(await probeFsync(await disk()), config.palf.leaseMs)],
+    ['descriptors', () => gradeDescriptors(descriptors, whose)],
+    ['memory', () => gradeMemory(memory, tenants?.length ?? 0, whose)],
     ['clock', async () => gradeClock(await isClockSynchronized(), tenants ?? [], nodeClock.wall())],
     ['ports', () => checkPorts(config, addresses)],
   ];
@@ -96,6 +106,14 @@ export async function diagnose({
     results.push(...[verdicts].flat().map(verdict => ({ check, ...verdict })));
   }
   return { running: addresses !== null, checks: results };
+}
+
+/** A server that is started from the same shell gets the same limits. */
+function ownResources(): Resources {
+  const gauge = new ResourceGauge();
+  const resources = { descriptors: gauge.descriptors(), memory: gauge.memory() };
+  gauge.close();
+  return resources;
 }
 
 function inTime<Result>(work: Promise<Result>): Promise<Result> {

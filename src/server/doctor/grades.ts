@@ -1,8 +1,16 @@
 /** Grades what `obstandby doctor` observed, and says what to fix. Pure. What could not be observed is `skipped`, never `ok`. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
+import { memoryShares } from '../../base/limits.ts';
 import { bytesText, countText, secondsText } from '../../base/quantities.ts';
+import type { Usage } from '../../base/resource-plan.ts';
 import { leaderDiskRoomBytes, logDiskRoomBytes } from '../../cluster/limits.ts';
-import { clockAheadSecondsMax, fsyncsPerSecondMin, namesMax } from './limits.ts';
+import {
+  clockAheadSecondsMax,
+  descriptorsNeeded,
+  fsyncsPerSecondMin,
+  memoryNeeded,
+  namesMax,
+} from './limits.ts';
 
 export interface Verdict {
   readonly grade: 'ok' | 'skipped' | 'warning' | 'failed';
@@ -35,6 +43,26 @@ export function gradeSpace(freeBytes: number, logBytesMax: number): Verdict {
       `${enlarge}, or lower log.diskBytesMax.`,
     );
   return ok(free);
+}
+
+/** `whose` names the process that was measured. */
+export function gradeDescriptors(usage: Usage | null, whose: string): Verdict {
+  const fix = 'Raise the hard limit of the server, with LimitNOFILE=1048576 in its unit or with ulimit -n.';
+  if (usage === null) return skipped('this system does not report the limit of open files', fix);
+  const { used, limit } = usage;
+  const text = `${whose} uses ${used} of ${limit} file descriptors`;
+  if (limit < descriptorsNeeded.least) return failed(`${text}; that leaves almost none for tenants`, fix);
+  const isLow = limit < descriptorsNeeded.comfortable || used > 0.75 * limit;
+  return isLow ? warning(`${text}; databases close early, and connections may be refused`, fix) : ok(text);
+}
+
+export function gradeMemory({ used, limit }: Usage, tenants: number, whose: string): Verdict {
+  const fix = 'Give the server more memory: raise MemoryMax in its unit, or the limit of its container.';
+  const text = `${whose} uses ${bytesText(used)} of ${bytesText(limit)}`;
+  if (used > memoryShares.full * limit) return failed(`${text}; new tenants are refused`, fix);
+  if (used > memoryShares.tight * limit) return warning(`${text}; idle databases close early`, fix);
+  const needed = memoryNeeded.serverBytes + tenants * memoryNeeded.tenantBytes;
+  return limit < needed ? warning(`${text}; it should have at least ${bytesText(needed)}`, fix) : ok(text);
 }
 
 export interface FsyncProbe {

@@ -13,3 +13,8 @@ export const clockAheadSecondsMax = 1;
 export const namesMax = 3;
 /** A certificate that expires sooner than this gets a warning. */
 export const certificateWarningMs = 14 * 86_400_000;
+
+/** The descriptors that a server needs to work at all, and to hold its default number of connections. */
+export const descriptorsNeeded = { least: 256, comfortable: 8_192 } as const;
+/** The memory of a server under light load, and what each idle tenant adds. */
+export const memoryNeeded = { serverBytes: 536_870_912, tenantBytes: 167_772 } as const;

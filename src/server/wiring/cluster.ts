@@ -28,6 +28,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
+import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { LocalReplicas } from '../../replica/local-replicas.ts';
 import {
   copyOrderSchema,
@@ -59,6 +60,7 @@ export interface ClusterComponentsOptions {
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly sysIncarnation: string;
+  readonly budget?: ResourceBudget | undefined;
   readonly load?: LoadShedder | undefined;
   readonly clock: Clock;
   readonly random: Random;

@@ -42,6 +42,8 @@ export interface PlacementOptions<Worker> {
   readonly clock: Clock;
   readonly workers: number;
   readonly extraWorkers: number;
+  /** False while the process has no room for another thread. */
+  readonly mayStart?: () => boolean;
   readonly start: () => Worker;
   readonly stop: (worker: Worker) => void;
 }
@@ -282,7 +284,8 @@ export class Placement<Worker extends PlacedWorker> {
   }
 
   get #hasRoom(): boolean {
-    return !this.#isClosed && this.#slots.size < this.#options.workers + this.#options.extraWorkers;
+    const { workers, extraWorkers, mayStart } = this.#options;
+    return !this.#isClosed && this.#slots.size < workers + extraWorkers && mayStart?.() !== false;
   }
 
   #tidy(): void {

@@ -7,6 +7,7 @@ import { ObError } from '../../base/errors.ts';
 import type { LogAppender } from '../../base/log-access.ts';
 import type { Lsn } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
+import type { OpenDatabase } from '../../platform/resource-budget.ts';
 import type { CheckpointSchedule } from './checkpoint-schedule.ts';
 import type { EngineLimits } from '../engine-limits.ts';
 import { openDatabasesMax, recoveredDatabasesMax } from '../limits.ts';
@@ -26,7 +27,7 @@ export interface IdleTickerOptions {
   readonly onFailure: (error: unknown) => void;
 }
 
-export class IdleTicker {
+export class IdleTicker implements OpenDatabase {
   readonly #options: IdleTickerOptions;
   #timer: Timer | undefined;
   #isRunning = false;
@@ -81,6 +82,20 @@ export class IdleTicker {
       if (isHeld) this.#holds -= 1;
       isHeld = false;
     };
+  }
+
+  get idleMs(): number {
+    return this.#used ? 0 : Math.min(this.#idleMs, this.#quietMs);
+  }
+
+  async evict(): Promise<void> {
+    const { channel, maySuspend, onFailure } = this.#options;
+    try {
+      if (!this.#isSuspending && maySuspend()) await this.#suspend();
+      if (this.#isRunning) await channel.ask('rest', {});
+    } catch (error) {
+      onFailure(error);
+    }
   }
 
   get #wantsKeepAlives(): boolean {

@@ -108,7 +108,8 @@ export class PageScrub {
     void this.#pass(this.#server.pace)
       .catch((error: unknown) => {
         // A database that cannot reopen now gets another turn.
-        if (!isObError(error, 'OBS_TENANT_FILE_IN_USE')) throw error;
+        if (!isObError(error, 'OBS_TENANT_FILE_IN_USE') && !isObError(error, 'OBS_SERVER_EXHAUSTED'))
+          throw error;
       })
       .then(() => this.#scrub())
       .catch((error: unknown) => this.#failed(error));

@@ -8,6 +8,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
 import { type Lsn, lsn } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
+import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { ApplyGate } from './apply-gate.ts';
 import { CheckpointSchedule, type Quiet } from './checkpoint-schedule.ts';
 import { CommitPipeline, type ReplyHold } from './commit-pipeline.ts';
@@ -39,6 +40,8 @@ import { WriterQueue } from './writer-queue.ts';
 
 export interface TenantEngineOptions extends RecoveryOptions {
   readonly pool: WorkerPool;
+  /** With a budget, the database may have to wait to open, and is closed early to make room for others. */
+  readonly budget?: ResourceBudget | undefined;
   readonly log: LogAppender & LogReader;
   readonly mode: 'leader' | 'follower';
   /** The page size for a new database. An existing one keeps its own. */
@@ -64,12 +67,11 @@ export interface TenantEngineOptions extends RecoveryOptions {
 /**
  * Opens a tenant's engine: recovers the database to the log's committed end, then serves. Leader: the log must lead in
  * APPEND. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT, OBS_TENANT_LOG_SHORT, OBS_LOG_RECYCLED,
- * OBS_TENANT_REDO_CORRUPT, OBS_TENANT_PAGE_DAMAGED.
+ * OBS_TENANT_REDO_CORRUPT, OBS_TENANT_PAGE_DAMAGED, OBS_SERVER_EXHAUSTED.
  */
 export async function openTenantEngine(options: TenantEngineOptions): Promise<TenantEngine> {
-  const engine = new SqliteEngine(options);
-  await engine.open();
-  return engine;
+  const open = (): Promise<TenantEngine> => new SqliteEngine(options).open();
+  return options.budget?.admitDatabase(open) ?? open();
 }
 
 class SqliteEngine implements TenantEngine, SessionHost, Movable {
@@ -116,7 +118,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       onCaptured: captured => this.#captured(captured),
       onCorrupt: error => this.#corrupt(error),
       movable: this,
+      budget: options.budget,
+      onSuspended: () => options.budget?.closed(this.#ticker),
       onReopened: () => {
+        if (this.#mode !== 'closed') options.budget?.opened(this.#ticker);
         this.#ticker.busy();
         this.#scrub.resume();
       },
@@ -176,7 +181,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#unsubscribe = log.onCommitted(end => this.#logAdvanced(end));
   }
 
-  async open(): Promise<void> {
+  async open(): Promise<this> {
     try {
       await this.#recover(this.#options.mode);
     } catch (error) {
@@ -187,6 +192,8 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     }
     this.#ticker.start();
     this.#scrub.start();
+    this.#options.budget?.opened(this.#ticker);
+    return this;
   }
 
   state(): EngineState {
@@ -341,6 +348,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     if (this.#mode === 'leader') await this.drainWrites('the server is shutting down', 0);
     this.#mode = 'closed';
     this.#ticker.stop();
+    this.#options.budget?.closed(this.#ticker);
     this.#scrub.stop();
     this.#unsubscribe();
     await this.#checkpoints.pause();

@@ -5,7 +5,8 @@
  * idle tenants opens none of them.
  */
 import { must } from '../../base/assert.ts';
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { Movable } from '../isolation/placement.ts';
 import type {
   OperationName,
@@ -18,6 +19,8 @@ import type { Captured, Settled, Settler, WorkerChannel, WorkerPool } from './wo
 export interface SuspendableChannelOptions {
   readonly tenant: string;
   readonly pool: WorkerPool;
+  readonly budget?: ResourceBudget | undefined;
+  readonly onSuspended?: () => void;
   readonly onCaptured: (captured: Captured) => void;
   readonly onCorrupt: (error: ObError) => void;
   readonly movable: Movable;
@@ -38,6 +41,8 @@ export class SuspendableChannel implements WorkerChannel {
   #waiting: Waiting[] | undefined;
   /** `close` was sent, so the worker may be gone and the file may belong to another engine. */
   #isClosed = false;
+  /** Set while the requests that waited in vain for room are being answered. */
+  #refusal: ObError | undefined;
 
   constructor(options: SuspendableChannelOptions) {
     this.#options = options;
@@ -74,7 +79,8 @@ export class SuspendableChannel implements WorkerChannel {
     this.#isClosed = kind === 'close';
     if (this.#worker !== undefined) this.#worker.send(kind, request, settler);
     else if (!this.#answerSuspended(kind, request, settler)) {
-      this.#reopen();
+      if (this.#refusal !== undefined) return this.#refuse(settler, this.#refusal);
+      this.#reopenInTurn();
       this.send(kind, request, settler);
     }
   }
@@ -105,6 +111,7 @@ export class SuspendableChannel implements WorkerChannel {
         if (typeof answer !== 'string') {
           await this.#detach(worker);
           this.#suspended = answer;
+          this.#options.onSuspended?.();
         }
         this.#sendWaiting();
         return typeof answer === 'string' ? answer : 'suspended';
@@ -116,12 +123,26 @@ export class SuspendableChannel implements WorkerChannel {
     );
   }
 
-  #reopen(): void {
+  #reopenInTurn(): void {
+    const { budget } = this.#options;
+    this.#waiting = [];
+    if (budget === undefined) return this.#reopen(() => {});
+    budget
+      .admitDatabase(() => new Promise<void>(resolve => this.#reopen(resolve)))
+      .catch((error: unknown) => {
+        if (!isObError(error)) throw error;
+        this.#refusal = error;
+        this.#sendWaiting();
+        this.#refusal = undefined;
+      });
+  }
+
+  #reopen(onEnd: () => void): void {
     const database = must(this.#suspended, 'a tenant without a worker is suspended');
     const worker = this.#attach();
     this.#worker = worker;
-    this.#waiting = [];
     const settle = (settled: Settled<null>): void => {
+      onEnd();
       if (settled.kind === 'failure') {
         void this.#detach(worker).then(() => this.#refuseWaiting(settled.error));
         return;
@@ -152,13 +173,14 @@ export class SuspendableChannel implements WorkerChannel {
 
   /** The first request caused the attempt. Each of the others may need no database, or gets an attempt of its own. */
   #refuseWaiting(error: ObError): void {
-    const { visibleSequence: sequence } = must(
-      this.#suspended,
-      'a database that did not reopen is suspended',
-    );
     const first = this.#waiting?.shift();
+    if (first !== undefined) this.#refuse(first.settler, error);
     this.#sendWaiting();
-    first?.settler.settle({ kind: 'failure', sequence, error, transactionEnded: false });
+  }
+
+  #refuse(settler: Settler<never>, error: ObError): void {
+    const sequence = must(this.#suspended, 'a database that did not reopen is suspended').visibleSequence;
+    queueMicrotask(() => settler.settle({ kind: 'failure', sequence, error, transactionEnded: false }));
   }
 
   #answerClosed(kind: OperationName, settler: Settler<never>): void {

@@ -10,7 +10,9 @@ import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threa
 import { assert } from '../../base/assert.ts';
 import { AwaitedReplies } from '../../base/awaited-replies.ts';
 import { ObError, reviveError } from '../../base/errors.ts';
+import { lackForDatabase } from '../../base/resource-plan.ts';
 import { type Clock, nodeClock } from '../../platform/clock.ts';
+import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { startThread } from '../../platform/thread.ts';
 import { type FlatMessage, flattenRequests, unflattenReplies } from '../flat-messages.ts';
 import { WorkerSignals } from '../isolation/interrupt-check.ts';
@@ -48,6 +50,8 @@ export interface WorkerPoolOptions {
   /** A worker that spends longer than this on one message is stuck. By default there is no limit. */
   readonly stuckMs?: number;
   readonly clock?: Clock;
+  /** Without it, any number of databases may be open. */
+  readonly budget?: ResourceBudget;
   /** Called once, when a worker exits, fails or is stuck. */
   readonly onFatal: (error: Error) => void;
 }
@@ -122,6 +126,7 @@ interface Line extends PlacedWorker {
 
 export class WorkerPool {
   readonly longReads = new LongReads();
+  readonly budget: ResourceBudget | undefined;
   readonly #placement: Placement<Line>;
   readonly #clock: Clock;
   readonly #stuckMs: number | undefined;
@@ -138,6 +143,7 @@ export class WorkerPool {
       Number.isInteger(options.workers) && options.workers >= 1 && options.workers <= workersMax,
       `a pool has 1 to ${workersMax} workers`,
     );
+    this.budget = options.budget;
     this.#onFatal = options.onFatal;
     this.#clock = options.clock ?? nodeClock;
     this.#stuckMs = options.stuckMs;
@@ -145,6 +151,9 @@ export class WorkerPool {
       clock: this.#clock,
       workers: options.workers,
       extraWorkers: options.extraWorkers ?? 0,
+      // A thread that cannot load its modules would end the process.
+      mayStart: () =>
+        this.budget === undefined || lackForDatabase(this.budget.resources, this.tenants) === null,
       start: () => this.#startLine(),
       stop: line => void this.#stopLine(line),
     });

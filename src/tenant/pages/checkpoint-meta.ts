@@ -16,6 +16,7 @@ import {
   encodeCheckpointFile,
   encodeCheckpointSlot,
 } from '../../codec/checkpoint-record.ts';
+import { withDescriptor } from '../../platform/disk.ts';
 import { fileFailed } from './database-files.ts';
 import { syncDirectory } from './recovery-guard.ts';
 
@@ -90,7 +91,7 @@ export class CheckpointMeta {
   async writeLater(record: CheckpointRecord): Promise<void> {
     const fd = this.#fd;
     if (fd === undefined) {
-      this.write(record);
+      await withDescriptor(() => this.write(record));
       return;
     }
     this.#mustAdvance(record);

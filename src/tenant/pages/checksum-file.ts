@@ -17,7 +17,7 @@ import {
   encodeChecksumRecord,
 } from '../../codec/checksum-record.ts';
 import { type DecodedRedo, visitRedoPages } from '../../codec/redo.ts';
-import { isNoRoom } from '../../platform/disk.ts';
+import { isNoRoom, withDescriptor } from '../../platform/disk.ts';
 import { checksumFileSlackBytes } from '../limits.ts';
 import { fileFailed } from './database-files.ts';
 import { PageTable } from './page-table.ts';
@@ -139,7 +139,7 @@ export class ChecksumFile {
     this.#isOutdated = false;
     await writeDurably(`${this.#path}.tmp`, 0, bytes);
     fs.renameSync(`${this.#path}.tmp`, this.#path);
-    syncDirectory(dirname(this.#path));
+    await withDescriptor(() => syncDirectory(dirname(this.#path)));
     this.#bytes = bytes.length;
   }
 
@@ -171,7 +171,7 @@ export class ChecksumFile {
 
 /** Replaces everything from `position` on. If the file was deleted, the gap makes the new one unreadable, as it should be. */
 async function writeDurably(path: string, position: number, bytes: Uint8Array): Promise<void> {
-  const fd = fs.openSync(path, 'a', 0o600);
+  const fd = await withDescriptor(() => fs.openSync(path, 'a', 0o600));
   try {
     fs.ftruncateSync(fd, position);
     fs.writeFileSync(fd, bytes);

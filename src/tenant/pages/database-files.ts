@@ -10,6 +10,7 @@
 import fs, { readSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
+import { lacksDescriptor } from '../../platform/disk.ts';
 
 export class DatabaseFiles {
   readonly path: string;
@@ -149,10 +150,12 @@ export class DatabaseFiles {
   }
 }
 
-/** The error for a failed file operation. It is fatal for the process. */
+/** The error for a failed file operation. It is fatal for the process, unless only a descriptor was missing. */
 export const fileFailed = (operation: string, path: string, cause: unknown): ObError =>
-  new ObError(
-    'OBS_TENANT_FILE_FAILED',
-    { operation, path, detail: cause instanceof Error ? cause.message : String(cause) },
-    cause,
-  );
+  lacksDescriptor(cause)
+    ? new ObError('OBS_SERVER_EXHAUSTED', { lack: 'file descriptors' }, cause)
+    : new ObError(
+        'OBS_TENANT_FILE_FAILED',
+        { operation, path, detail: cause instanceof Error ? cause.message : String(cause) },
+        cause,
+      );

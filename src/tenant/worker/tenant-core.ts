@@ -127,7 +127,12 @@ export class TenantCore {
     this.#tenant = tenant;
     this.#meta = new CheckpointMeta(join(dirname(this.#path), 'checkpoint'), incarnation, isReopened);
     const checkpoint = this.#meta.record?.position.lsn;
-    this.#checksumFile = new ChecksumFile(checksumsPath(directory), incarnation, checkpoint, redoTo);
+    try {
+      this.#checksumFile = new ChecksumFile(checksumsPath(directory), incarnation, checkpoint, redoTo);
+    } catch (error) {
+      this.#meta.close();
+      throw error;
+    }
     this.#snapshots = new OpenSnapshots(tenant);
   }
 

@@ -4,6 +4,7 @@ import { addressText } from '../../../src/base/address.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { monoMs, roleEpoch, scn } from '../../../src/base/scalars.ts';
 import { type Clock, nodeClock } from '../../../src/platform/clock.ts';
+import { nodeDisk } from '../../../src/platform/disk.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { PeerNetworkSource } from '../../../src/standby/network-source.ts';
 import { siteAddressText } from '../../../src/standby/site-address.ts';
@@ -406,6 +407,29 @@ test('a disk without room is shown, though the log waits for room and the source
   place.isFull = false;
   await puller.caughtUpTo(primary.state().end.lsn, 10_000);
   expect(puller.status().status).toBe('NORMAL');
+});
+
+test('a stalled write is not shown as a full disk', async () => {
+  const primary = await openLog();
+  const { address } = await serve(testTenant(primary));
+  let gate = Promise.resolve();
+  const open: typeof nodeDisk.open = async (...all) => {
+    const file = await nodeDisk.open(...all);
+    const write = file.writeDurable.bind(file);
+    file.writeDurable = (...parts) => gate.then(() => write(...parts));
+    return file;
+  };
+  const log = await openLog({ mode: 'RAW_WRITE', disk: { ...nodeDisk, open } });
+  const puller = pullerInto(log, { network: networkTo(address), archive: null }, null);
+  puller.start();
+  await untilStatus(puller, ({ status }) => status === 'NORMAL');
+  const stall = Promise.withResolvers<void>();
+  gate = stall.promise;
+  await append(primary, 'row');
+  await untilStatus(puller, () => log.state().isStuck);
+  const shown = puller.status();
+  stall.resolve();
+  expect(shown).toMatchObject({ status: 'NOT AVAILABLE', comment: expect.stringContaining('stalled') });
 });
 
 test('a site that may not follow gets no log, now or later, and is told why', async () => {

@@ -3,7 +3,9 @@ import { lsn, scn } from '../../../../src/base/scalars.ts';
 import {
   gradeArchives,
   gradeClock,
+  gradeDescriptors,
   gradeFsync,
+  gradeMemory,
   gradePermissions,
   gradeSpace,
 } from '../../../../src/server/doctor/grades.ts';
@@ -78,4 +80,24 @@ test.each([
 ])('an archive with %o is %s', (differences, grade) => {
   const archive = { dest: 'file:///a', state: 'DOING', archivedLsn: lsn(1), comment: '', ...differences };
   expect(gradeArchives([tenantInfo({ archive }), tenantInfo()])).toMatchObject([{ grade }]);
+});
+
+test.each([
+  [60, 128, 'failed'],
+  [60, 1_024, 'warning'],
+  [60_000, 65_536, 'warning'],
+  [60, 65_536, 'ok'],
+])('%i of %i descriptors: %s', (used, limit, grade) => {
+  expect(gradeDescriptors({ used, limit }, 'the server').grade).toBe(grade);
+});
+
+test.each([
+  [950, 0, 'failed'],
+  [850, 0, 'warning'],
+  [200, 5_000, 'warning'],
+  [200, 100, 'ok'],
+])('%i of 1000 MiB with %i tenants: %s', (used, tenants, grade) => {
+  expect(gradeMemory({ used: used * mebibyte, limit: 1_000 * mebibyte }, tenants, 'the server').grade).toBe(
+    grade,
+  );
 });

@@ -1,0 +1,93 @@
+/** Measures the file descriptors and the memory of this process against its limits, which may change at any time. */
+import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync } from 'node:fs';
+import { devNull, totalmem } from 'node:os';
+import { dirname, join } from 'node:path';
+import { databaseDescriptors, spareDescriptors } from '../base/limits.ts';
+import type { Usage } from '../base/resource-plan.ts';
+
+function attempt<Value>(call: () => Value): Value | undefined {
+  try {
+    return call();
+  } catch {
+    return undefined;
+  }
+}
+
+const textOf = (path: string): string => attempt(() => readFileSync(path, 'latin1')) ?? '';
+
+const cgroupVersions = [
+  {
+    line: /^\d+:memory:(\/.*)$/m,
+    mount: 'memory',
+    limits: ['memory.limit_in_bytes'],
+    used: /^total_rss (\d+)/m,
+  },
+  { line: /^0::(\/.*)$/m, mount: '', limits: ['memory.max', 'memory.high'], used: /^anon (\d+)/m },
+];
+
+/**
+ * The fullest of the cgroups above this process that limit its memory. It includes child processes, but not
+ * the page cache, which the kernel reclaims; `process.availableMemory` would count that as used.
+ */
+export function cgroupMemory(read: (path: string) => string, machineBytes: number): Usage | undefined {
+  const membership = read('/proc/self/cgroup');
+  const version = cgroupVersions.find(({ line }) => line.test(membership));
+  if (version === undefined) return undefined;
+  const found: Usage[] = [];
+  for (let path = version.line.exec(membership)?.[1] ?? '/'; ; path = dirname(path)) {
+    const file = (name: string): string => read(join('/sys/fs/cgroup', version.mount, path, name));
+    const limit = Math.min(...version.limits.map(name => Number(file(name)) || machineBytes));
+    if (limit < machineBytes)
+      found.push({ limit, used: Number(version.used.exec(file('memory.stat'))?.[1] ?? 0) });
+    if (path === '/') return found.sort((one, other) => other.used / other.limit - one.used / one.limit)[0];
+  }
+}
+
+/** Whether a database would find too few descriptors now. SQLite does not say why it could not open a file. */
+export function isOutOfDescriptors(): boolean {
+  const opened = Array.from({ length: databaseDescriptors }, () => attempt(() => openSync(devNull, 'r')));
+  for (const descriptor of opened) if (descriptor !== undefined) closeSync(descriptor);
+  return opened.includes(undefined);
+}
+
+export class ResourceGauge {
+  /** This file stays open, because it is needed most when nothing can be opened. */
+  readonly #limits = attempt(() => openSync('/proc/self/limits', 'r'));
+  readonly #buffer = Buffer.alloc(4_096);
+  readonly #machineBytes = totalmem();
+  readonly #spares: number[] = [];
+
+  descriptors(): Usage | null {
+    const limits = this.#limits;
+    if (limits === undefined) return null;
+    const length = attempt(() => readSync(limits, this.#buffer, { position: 0 })) ?? 0;
+    const limit = Number(/^Max open files +(\d+)/m.exec(this.#buffer.toString('latin1', 0, length))?.[1]);
+    if (Number.isNaN(limit)) return null;
+    // Since Linux 6.2, the size of the directory is the number of its entries.
+    const count = attempt(() => statSync('/proc/self/fd').size || readdirSync('/proc/self/fd').length);
+    return { used: count ?? limit, limit };
+  }
+
+  memory(): Usage {
+    const limit = this.#machineBytes;
+    return cgroupMemory(textOf, limit) ?? { used: attempt(() => process.memoryUsage.rss()) ?? 0, limit };
+  }
+
+  /** A database needs a descriptor in order to close. These are kept for a limit that is lowered below the use. */
+  holdSpares(): void {
+    while (this.#spares.length < spareDescriptors) {
+      const spare = attempt(() => openSync(devNull, 'r'));
+      if (spare === undefined) return;
+      this.#spares.push(spare);
+    }
+  }
+
+  releaseSpares(): void {
+    for (const spare of this.#spares.splice(0)) closeSync(spare);
+  }
+
+  close(): void {
+    this.releaseSpares();
+    if (this.#limits !== undefined) closeSync(this.#limits);
+  }
+}
