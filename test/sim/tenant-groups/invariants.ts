@@ -1,4 +1,5 @@
-/** The two rules of a tenant group. */
+/** The rules of a tenant group. */
+import { closedScnMarginMs } from '../../../src/base/limits.ts';
 import type { GroupCut } from '../../../src/role/group/cut.ts';
 import { InvariantBroken } from '../role/invariants/all.ts';
 import type { ModelSite } from '../role/site.ts';
@@ -40,4 +41,10 @@ export function checkCut(
       );
   }
   return kept;
+}
+
+/** Y4. Entries that follow each other within a microsecond add a little to the skew of the clocks. */
+export function checkTime(scn: number, now: number): void {
+  if (scn < now || scn > now + (closedScnMarginMs + 1) * 1_000)
+    throw new InvariantBroken(`Y4: an entry at ${now} has SCN ${scn}`);
 }

@@ -1,5 +1,6 @@
 /** Mistakes that would split a group or cut it at the wrong point. */
 import { scn, scnUnlimited } from '../../../src/base/scalars.ts';
+import { SteadyTime } from '../../../src/base/steady-time.ts';
 import { ClosedScn } from '../../../src/logstream/closed-scn.ts';
 import { ScnOrder } from '../../../src/role/group/order.ts';
 import type { Mutant } from '../mutation.ts';
@@ -141,6 +142,18 @@ export const tenantGroupMutants: readonly Mutant[] = [
     ],
     caughtBy: miscut,
     seed: 2,
+  },
+  {
+    mistake: 'a server follows a step of its system clock at once',
+    patches: [
+      misreport(
+        SteadyTime.prototype,
+        it => it.step,
+        () => null,
+      ),
+    ],
+    caughtBy: /^Y4: /,
+    seed: 1,
   },
   {
     mistake: 'an idle member holds its group back',

@@ -5,6 +5,7 @@
 import { ObError } from '../../../src/base/errors.ts';
 import { closedScnMarginMs } from '../../../src/base/limits.ts';
 import { scn, scnUnlimited, wallMicros } from '../../../src/base/scalars.ts';
+import { SteadyTime, stateAtBoot } from '../../../src/base/steady-time.ts';
 import { ClosedScn } from '../../../src/logstream/closed-scn.ts';
 import { applyBoundOf, membershipOf, withoutGroup } from '../../../src/role/group/membership.ts';
 import { clockWaitMs, ScnOrder } from '../../../src/role/group/order.ts';
@@ -14,7 +15,7 @@ import type { RowChange } from '../../../src/role/transition.ts';
 import { closedAt } from '../../../src/standby/closed-scn.ts';
 import { ModelSite } from '../role/site.ts';
 import { type Transport, World } from '../role/world.ts';
-import { checkCut, checkOneSite, type Commit } from './invariants.ts';
+import { checkCut, checkOneSite, checkTime, type Commit } from './invariants.ts';
 
 export const siteNames = ['A', 'B'];
 export const otherThan = (site: string): string => (site === 'A' ? 'B' : 'A');
@@ -22,8 +23,12 @@ export const otherThan = (site: string): string => (site === 'A' ? 'B' : 'A');
 interface Server {
   readonly name: string;
   readonly skew: number;
+  readonly time: SteadyTime;
   order: ScnOrder;
 }
+
+/** Each system clock is wrong by these amounts in turn, for a second each. */
+const clockErrorsMs = [0, 86_400_000, 0, -5_000, 3_000];
 
 /** What the leader of one member at one site keeps in memory. */
 interface Leader {
@@ -80,6 +85,7 @@ export class GroupWorld {
       [0, closedScnMarginMs * 1_000].map((skew, index) => ({
         name: `${site}${index}`,
         skew,
+        time: new SteadyTime(stateAtBoot(skew / 1_000, 0)),
         order: new ScnOrder(),
       }));
     this.#servers = { A: serversOf('A'), B: serversOf('B') };
@@ -298,6 +304,7 @@ export class GroupWorld {
     this.now += 1_000 + Math.floor(this.#random() * 9_000);
     if (this.isWriting && this.#waiting.length < 3 && this.#random() < 0.3) this.#commit();
     this.#acknowledge();
+    for (const site of siteNames) for (const server of this.#servers[site]) this.#wall(server);
     const world = this.pick(this.members);
     const before = (world.performed.get('A') ?? 0) + (world.performed.get('B') ?? 0);
     world.now = wallMicros(this.now);
@@ -336,7 +343,15 @@ export class GroupWorld {
   #nextScn(copy: ModelSite): number {
     const { server, closed } = this.#leaders.get(copy);
     const floor = Math.max(server.order.floor, copy.row.group?.floorScn ?? 0);
-    return Math.max(copy.end.scn + 1, closed.floor(wallMicros(this.now + server.skew), floor));
+    const next = Math.max(copy.end.scn + 1, closed.floor(wallMicros(this.#wall(server)), floor));
+    checkTime(next, this.now);
+    return next;
+  }
+
+  #wall({ time, skew }: Server): number {
+    const nowMs = Math.floor(this.now / 1_000);
+    const errorMs = clockErrorsMs[Math.floor((this.now + 4 * skew) / 1e6) % clockErrorsMs.length];
+    return time.read(nowMs + skew / 1_000 + errorMs, nowMs) * 1_000 + (this.now % 1_000);
   }
 
   #closedScn(copy: ModelSite): number {
@@ -346,7 +361,7 @@ export class GroupWorld {
     return closed.read(
       { accessMode, modeVersion, committed: end, maxLsn: end.lsn },
       true,
-      this.now + server.skew,
+      this.#wall(server),
     );
   }
 
