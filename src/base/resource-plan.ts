@@ -36,9 +36,10 @@ function lackOfDescriptors({ descriptors }: Resources, reserves: number, more = 
 const lackOfMemory = ({ memory: { used, limit } }: Resources, share: number): string | null =>
   used > limit * share ? `memory (${bytesText(used)} of ${bytesText(limit)} in use)` : null;
 
-/** Whether idle databases should close early. */
-export const isTight = (resources: Resources): boolean =>
-  (lackOfDescriptors(resources, 2) ?? lackOfMemory(resources, memoryShares.tight)) !== null;
+/** Whether idle databases should close early, once that many more have opened. */
+export const isTight = (resources: Resources, databases = 0): boolean =>
+  (lackOfDescriptors(resources, 2, databases * databaseDescriptors) ??
+    lackOfMemory(resources, memoryShares.tight)) !== null;
 
 /** What is missing for a new tenant, which takes some memory for good, or null. */
 export const lackForTenant = (resources: Resources): string | null =>

@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import { pipelined } from '../archive/store/pipeline.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { isTight } from '../base/resource-plan.ts';
 import { sysTenantId, type TenantId, tenantId } from '../base/scalars.ts';
 import type { Timer } from '../platform/clock.ts';
 import { isNoRoom } from '../platform/disk.ts';
@@ -198,7 +199,9 @@ export class TenantRegistry {
       this.#opening.add(file.tenant.id);
       this.#busy.add(file.tenant.id);
     }
-    if (files.length > eagerReplicasMax) return this.#leaveDormant(files);
+    const { budget } = this.#host.pool;
+    const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
+    if (files.length > eagerReplicasMax || isCrowded) return this.#leaveDormant(files);
     // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
     const penalty =
       this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;

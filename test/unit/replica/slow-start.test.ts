@@ -78,6 +78,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
   const host = {
     cluster: { links: { onMessages } },
     store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
+    pool: {},
     clock: new ManualClock(),
     disk: nodeDisk,
     logger: silentLogger,
