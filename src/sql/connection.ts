@@ -176,13 +176,19 @@ export class Connection {
   /** `begin` is the handshake of a new connection or of COM_CHANGE_USER. Returns false if the connection must close. */
   async #login(begin: (handshake: ServerHandshake) => Promise<LoginAttempt | undefined>): Promise<boolean> {
     const { clock, login, writer } = this.#host;
-    const timer = clock.after(loginTimeoutMs, () => this.#channel.destroy());
+    const disconnect = (): void => this.#channel.destroy();
+    let onTimeout = disconnect;
+    const timer = clock.after(loginTimeoutMs, () => onTimeout());
     const handshake = new ServerHandshake(this.#channel, writer, login);
     try {
       const attempt = await begin(handshake);
       if (attempt === undefined) return false;
       if (attempt.fromProxy) return await this.#loginProxy(attempt, handshake.nextSequence, timer);
-      const loggedIn = await authenticate(login, this.#channel, attempt);
+      // Now the client waits for its tenant, so it is told why its login ends.
+      const late = Promise.withResolvers<never>();
+      onTimeout = () => late.reject(new ObError('OBS_SQL_LOGIN_TIMEOUT'));
+      const loggedIn = await Promise.race([authenticate(login, this.#channel, attempt), late.promise]);
+      onTimeout = disconnect;
       await handshake.confirm(attempt);
       await this.#enter(loggedIn, attempt, handshake.nextSequence);
       return true;

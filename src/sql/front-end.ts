@@ -9,6 +9,7 @@ import type { Caller } from '../api/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
+import { connectionsAlwaysAdmitted } from '../base/limits.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import { encodeEarlyError } from '../mysql/answers.ts';
 import type { AuthenticationPlugin } from '../mysql/handshake.ts';
@@ -231,11 +232,11 @@ export class MysqlFrontEnd implements ConnectionHost {
   accept(socket: Socket): void {
     if (this.#server === undefined) return void socket.destroy();
     const { size } = this.#connections;
-    const error =
-      size >= this.limits.connectionsMax
-        ? new ObError('OBS_SQL_TOO_MANY_CONNECTIONS')
-        : this.#budget?.refuseConnection(size);
-    if (error && !this.#makeRoom()) {
+    const isFull = size >= this.limits.connectionsMax;
+    const error = isFull ? new ObError('OBS_SQL_TOO_MANY_CONNECTIONS') : this.#budget?.refuseConnection(size);
+    // During a shortage, honest logins wait for their tenants. Only a flood of them is displaced.
+    const mayDisplace = isFull || this.#unauthenticated.size > connectionsAlwaysAdmitted;
+    if (error && !(mayDisplace && this.#makeRoom())) {
       this.observer?.failed(error);
       encodeEarlyError(this.writer.start(0), error);
       socket.on('error', () => socket.destroy());

@@ -92,6 +92,13 @@ export const tenantErrors = {
       'descriptors, MemoryMax or that of its container for memory. To see the limits, run obstandby doctor.',
     mysql: { number: 1040, sqlState: '08004' },
   },
+  OBS_SQL_LOGIN_TIMEOUT: {
+    kind: 'unavailable',
+    message:
+      'the tenant did not open in time for the login: the server is busy, or short of file descriptors or memory',
+    hint: 'Try again. If this continues, run obstandby doctor on the server.',
+    mysql: { number: 1040, sqlState: '08004' },
+  },
   OBS_TENANT_OVERLOADED: {
     kind: 'unavailable',
     message: 'tenant {tenant} is overloaded: it already has {count} {what}',

@@ -32,7 +32,7 @@ const firstId = 1_002;
 const newest = 40;
 
 /** A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its clock stands still. */
-async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = () => 0) {
+async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = () => 0, pool = {}) {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
   const write = (_, n) => {
@@ -78,7 +78,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
   const host = {
     cluster: { links: { onMessages } },
     store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
-    pool: {},
+    pool,
     clock: new ManualClock(),
     disk: nodeDisk,
     logger: silentLogger,
@@ -97,6 +97,12 @@ test('a server with few replicas opens all before it listens, and attracts no le
   const { registry, births } = await restarted(eagerReplicasMax);
   expect(registry.userTenants).toHaveLength(eagerReplicasMax);
   expect(births.get('t0').priority).toBeGreaterThan(unfitPriority);
+});
+
+test('without descriptors for all, it listens before it has opened even a few', async () => {
+  const resources = { descriptors: { used: 60, limit: 256 }, memory: { used: 0, limit: 1 } };
+  const { births } = await restarted(eagerReplicasMax, [], undefined, { budget: { resources } });
+  expect([...births.keys()]).toEqual(['t40']);
 });
 
 test('with many, it opens them in the background: those that were in use, then those that it should lead', async () => {
