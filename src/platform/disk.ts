@@ -190,9 +190,8 @@ class NodeFile implements DiskFile {
 
   writeDurable(position: number, parts: readonly Uint8Array[]): Promise<void> {
     const written = writeAll(this.#durable, position, parts);
-    return needsFlushAfterWrite()
-      ? written.then(() => done(callback => fs.fdatasync(this.#durable, callback)))
-      : written;
+    const flush = (): Promise<void> => done(callback => fs.fdatasync(this.#durable, callback));
+    return needsFlushAfterWrite() ? written.then(flush) : written;
   }
 
   async write(position: number, bytes: Uint8Array): Promise<void> {

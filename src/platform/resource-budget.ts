@@ -15,7 +15,7 @@ import {
 import { type Clock, sleep } from './clock.ts';
 import type { Logger } from './logger.ts';
 import { Periodic } from './periodic.ts';
-import type { ResourceGauge } from './resource-gauge.ts';
+import { ResourceGauge } from './resource-gauge.ts';
 
 export interface OpenDatabase {
   readonly idleMs: number;
@@ -51,7 +51,7 @@ export class ResourceBudget {
   #promised = 0;
   #refusal: { readonly lack: string; readonly at: number } | null = null;
 
-  constructor(gauge: Gauge, clock: Clock, logger: Logger) {
+  constructor(clock: Clock, logger: Logger, gauge: Gauge = new ResourceGauge()) {
     this.#gauge = gauge;
     this.#clock = clock;
     this.#logger = logger;
@@ -126,6 +126,7 @@ export class ResourceBudget {
 
   stop(): void {
     this.#checks.stop();
+    this.#gauge.releaseSpares();
     this.#relief.stop();
     for (const { reject } of this.#waiters.splice(0)) reject(new ObError('OBS_SERVER_CLOSING'));
   }

@@ -24,7 +24,6 @@ import { nodeLogger, type ProcessLogger } from '../platform/logger.ts';
 import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
 import { ResourceBudget } from '../platform/resource-budget.ts';
-import { ResourceGauge } from '../platform/resource-gauge.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
 import { flushArchives } from '../replica/final-flush.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
@@ -317,10 +316,8 @@ async function join(
 function createTenants(context: Context, cluster: Cluster | null): Tenants {
   const { config, directory, version, logger, onFatal, instruments, listeners, addresses } = context;
   const { peer } = context.certificates;
-  const gauge = new ResourceGauge();
-  context.shutdown.add('resource gauge', () => gauge.close());
   const pool = new WorkerPool({
-    budget: new ResourceBudget(gauge, nodeClock, logger),
+    budget: new ResourceBudget(nodeClock, logger),
     workers: config.tenant.workerThreads,
     extraWorkers: config.tenant.dedicatedThreadsMax,
     stuckMs: config.tenant.stuckMs,
@@ -579,11 +576,8 @@ function killPoint(wanted: string | undefined): (point: string) => void {
   };
 }
 
-function readPackage(): { version: string } {
-  return JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
-    version: string;
-  };
-}
+const readPackage = (): { version: string } =>
+  JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string };
 
 const startTimeOf = ({ startedAt }: Context): number =>
   Math.floor((performance.timeOrigin + startedAt) * 1000);

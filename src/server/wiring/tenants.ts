@@ -384,6 +384,7 @@ export class TenantComponents {
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,
       load: host.load,
+      budget: host.pool.budget,
       clock: host.clock,
       random: host.random,
       logger: host.logger,

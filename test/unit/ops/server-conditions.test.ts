@@ -6,7 +6,7 @@ import { MachineClock } from '../../support/machine-clock.ts';
 const hourMs = 3_600_000;
 
 /** Three servers whose clocks start with these errors. Those without one are down. */
-async function cluster(...errorsMs: number[]) {
+async function cluster(errorsMs: number[], shortage: string | null = null) {
   const servers = ['a', 'b', 'c'].map(nodeId => ({ nodeId, address: `${nodeId}:1` }));
   const handlers = new Map();
   const machines = errorsMs.map(errorMs => Object.assign(new MachineClock(), { errorMs }));
@@ -17,7 +17,14 @@ async function cluster(...errorsMs: number[]) {
       onRequest: (op, handler) => handlers.set(self + op, handler),
       request: (to, op) => handlers.get(to + op)?.() ?? Promise.reject(new ObError('OBS_NODE_BAD_REQUEST')),
     };
-    return new ServerConditions({ self, calls, clock, servers: () => servers, onFatal: expect.unreachable });
+    return new ServerConditions({
+      self,
+      calls,
+      clock,
+      budget: { shortage },
+      servers: () => servers,
+      onFatal: expect.unreachable,
+    });
   });
   for (const each of all) each.start();
   const pass = () => Promise.all(machines.toReversed().map(machine => machine.pass(1_000)));
@@ -25,7 +32,7 @@ async function cluster(...errorsMs: number[]) {
 }
 
 test('a step is reported at every server, until the operator accepts it', async () => {
-  const { machines, conditions, pass } = await cluster(0, 0);
+  const { machines, conditions, pass } = await cluster([0, 0]);
   machines[0].errorMs = hourMs;
   await pass();
   expect(await conditions.findings()).toEqual([
@@ -47,8 +54,15 @@ test.for([
   ['all step together', [hourMs, hourMs, hourMs], 3],
   ['the others are down', [hourMs], 1],
 ])('the other servers confirm a step or not: %s', async ([, errorsMs, held]) => {
-  const { machines, conditions, pass } = await cluster(...errorsMs);
+  const { machines, conditions, pass } = await cluster(errorsMs);
   for (const machine of machines.slice(0, Math.max(1, held))) machine.errorMs = 0;
   await pass();
   expect(await conditions.findings()).toHaveLength(held);
+});
+
+test('a server that refuses work is reported with what it lacks', async () => {
+  const { conditions } = await cluster([0], 'memory');
+  expect(await conditions.findings()).toMatchObject([
+    { problem: expect.stringContaining('short of memory') },
+  ]);
 });

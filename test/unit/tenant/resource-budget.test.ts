@@ -25,7 +25,7 @@ function server(databases: number) {
     holdSpares() {},
     releaseSpares() {},
   };
-  const budget = new ResourceBudget(gauge, clock, silentLogger);
+  const budget = new ResourceBudget(clock, silentLogger, gauge);
   onTestFinished(() => pool.close());
   const open = async (): Promise<TenantSite> => {
     const site = await TenantSite.open({ mode: 'leader', pool, engine: { budget } });
