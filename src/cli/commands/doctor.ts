@@ -1,5 +1,6 @@
 /** `obstandby doctor`: checks whether this machine is fit to run a server, and says what to fix. */
 import { readConfig } from '../../server/config/server-config.ts';
+import { withOwnAddress } from '../../server/own-address.ts';
 import type { Diagnosis } from '../../server/doctor/checks.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { exitCodes } from '../exit-codes.ts';
@@ -32,7 +33,7 @@ export function addDoctor(program: CliCommand): void {
     )
     .run(async (output, options: DoctorOptions) => {
       const path = configPath(options, 'server');
-      const config = readConfig(path, processEnvironment);
+      const config = await withOwnAddress(readConfig(path, processEnvironment));
       const target = { data: config.dataDirectory };
       const { diagnose } = await import('../../server/doctor/checks.ts');
       const diagnosis = await diagnose({
@@ -48,13 +49,13 @@ export function addDoctor(program: CliCommand): void {
           tenants: async () => connectTarget(target).call('tenant-list', {}),
           async site() {
             const api = connectTarget(target);
-            const [{ sysPasswordSet }, cluster, jobs, { autoFailover }] = await Promise.all([
+            const [{ sysPasswordSet }, cluster, jobs, { autoFailover, unready }] = await Promise.all([
               api.about(),
               api.call('cluster-status', {}),
               api.call('jobs', { tenant: null, problemsOnly: true }),
               api.call('site-status', {}),
             ]);
-            return { sysPasswordSet, cluster, jobs, autoFailover };
+            return { sysPasswordSet, cluster, jobs, autoFailover, unready };
           },
         },
       });

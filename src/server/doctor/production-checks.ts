@@ -3,6 +3,7 @@ import { stat } from 'node:fs/promises';
 import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';
 import type { JobList } from '../../api/job-types.ts';
+import type { UnreadyTenant } from '../../api/readiness.ts';
 import { siteSurvival, survivalIn } from '../../api/survival.ts';
 import { questions, questionText } from '../../api/survival-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -29,6 +30,7 @@ export interface SiteReport {
   /** with the failed and overdue jobs only */
   readonly jobs: JobList;
   readonly autoFailover: AutoFailoverInfo | undefined;
+  readonly unready: readonly UnreadyTenant[] | undefined;
 }
 
 /** `site` and `tenants` are null if the server did not report them. */
@@ -56,7 +58,7 @@ export function productionChecks(
       ],
     ];
   const { autoFailover } = site;
-  const survivalOf = survivalIn(site.cluster, site.jobs);
+  const survivalOf = survivalIn(site.cluster, site.jobs, site.unready);
   const survival = siteSurvival(tenants.map(info => ({ name: info.name, survival: survivalOf(info) })));
   return [
     ...local,
