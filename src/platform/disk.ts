@@ -204,8 +204,7 @@ class NodeFile implements DiskFile {
    * writes this would take the error of a write that is under way, which would then be called durable.
    */
   sync(): Promise<void> {
-    const descriptor = this.#plain ?? this.#durable;
-    return done(callback => fs.fdatasync(descriptor, callback));
+    return flush(this.#plain ?? this.#durable);
   }
 
   async truncate(length: number): Promise<void> {
@@ -227,6 +226,8 @@ class NodeFile implements DiskFile {
 
 const done = (start: (callback: (error: Error | null) => void) => void): Promise<void> =>
   new Promise((resolve, reject) => start(error => (error === null ? resolve() : reject(error))));
+
+const flush = (descriptor: number): Promise<void> => done(callback => fs.fdatasync(descriptor, callback));
 
 const openFile = (path: string, flags: number): Promise<number> =>
   withDescriptor(
