@@ -190,8 +190,7 @@ class NodeFile implements DiskFile {
 
   writeDurable(position: number, parts: readonly Uint8Array[]): Promise<void> {
     const written = writeAll(this.#durable, position, parts);
-    const flush = (): Promise<void> => done(callback => fs.fdatasync(this.#durable, callback));
-    return needsFlushAfterWrite() ? written.then(flush) : written;
+    return needsFlushAfterWrite() ? written.then(() => flush(this.#durable)) : written;
   }
 
   async write(position: number, bytes: Uint8Array): Promise<void> {
