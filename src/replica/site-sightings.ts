@@ -19,12 +19,20 @@ const reportSchema = z.object({ signs: z.array(z.object({ witness: siteWitness, 
 type SiteWitness = z.output<typeof siteWitness>;
 type Report = z.output<typeof reportSchema>;
 
+/** The latest SCN of a site in an archive, and when it was first seen. */
+interface NewestScn {
+  readonly scn: Scn;
+  readonly at: number;
+  /** It was read again after the time in which a live primary would have advanced it. */
+  isFinal: boolean;
+}
+
 export class SiteSightings {
   readonly startedAt: number;
   readonly #clock: Clock;
   readonly #askRoot: SiteLeaseOptions['askRoot'] | undefined;
   readonly #sites = new Map<string, Map<SiteWitness, number>>();
-  readonly #archives = new Map<string, { readonly scn: Scn; readonly at: number }>();
+  readonly #archives = new Map<string, NewestScn>();
 
   constructor(clock: Clock, askRoot?: SiteLeaseOptions['askRoot']) {
     this.#clock = clock;
@@ -37,14 +45,17 @@ export class SiteSightings {
   }
 
   /**
-   * Notes the SCN of one tenant in a site's archive, and returns since when no later one was seen there. A live
-   * primary passes every earlier SCN of its site, so the tenants of a dead site share one wait.
+   * Notes the SCN of one tenant in a site's archive, and returns since when it counts as unchanged. The tenants
+   * of a dead site share one wait: that of the tenant with the latest SCN, once it has ended without a change.
    */
-  archiveUnchangedSince(site: string, archive: string, scn: Scn): number {
-    const key = `${site} ${archive}`;
+  archiveUnchangedSince(site: string, archive: string, scn: Scn, periodMs: number): number {
+    const now = this.#clock.now();
+    const key = `${site} ${archive.replace(/[?&]tenant=[^&]*/, '')}`;
     const known = this.#archives.get(key);
-    const newest = known !== undefined && known.scn >= scn ? known : { scn, at: this.#clock.now() };
+    const newest = known !== undefined && known.scn >= scn ? known : { scn, at: now, isFinal: false };
     keep(this.#archives, key, newest);
+    if (scn < newest.scn) return newest.isFinal ? newest.at : now;
+    newest.isFinal ||= now >= newest.at + periodMs;
     return newest.at;
   }
 

@@ -24,6 +24,8 @@ export interface LastMessage {
   readonly at: number | null;
   /** The closed SCN that the source had reported. */
   readonly scn: Scn;
+  /** That SCN is in the future, so later ones count entries instead of time. */
+  readonly isAhead?: boolean;
 }
 
 export interface Evidence {
@@ -51,4 +53,5 @@ export function judgeLife({ at, sightings, lastMessage }: Evidence, since: numbe
 
 /** Likewise, an archive is watched only if it has later news than the subscription, by the primary's own SCNs. */
 export const outlivesSubscription = (archivedScn: Scn, lastMessage: LastMessage | null): boolean =>
-  lastMessage === null || archivedScn - lastMessage.scn > signInFlightMs * 1_000;
+  lastMessage === null ||
+  archivedScn - lastMessage.scn > (lastMessage.isAhead === true ? 0 : signInFlightMs * 1_000);

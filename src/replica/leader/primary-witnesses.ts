@@ -1,6 +1,7 @@
 /** The role manager's port to the evidence that a primary is alive. It reports, and decides nothing. */
 import { idleArchiveMsDefault } from '../../archive/limits.ts';
 import { isSurvivable } from '../../base/errors.ts';
+import { scnAheadMsMax } from '../../base/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { archiveSignMsMax, archiveSignSlackMs } from '../../role/limits.ts';
 import type { ArchiveProgress, LifeWitnesses, Peers } from '../../role/ports.ts';
@@ -35,7 +36,9 @@ export class PrimaryWitnesses implements LifeWitnesses {
     const { clock, sites, pull } = this.#options;
     const at = clock.now();
     const ofSite = site === null ? [] : await sites.of(site);
-    return { at, sightings: [...this.#subscription(), ...ofSite], lastMessage: pull.lastMessage };
+    const last = pull.lastMessage;
+    const lastMessage = last && { ...last, isAhead: last.scn > clock.wall() + scnAheadMsMax * 1_000 };
+    return { at, sightings: [...this.#subscription(), ...ofSite], lastMessage };
   }
 
   async archiveProgress(name: string): Promise<ArchiveProgress | null> {
@@ -44,8 +47,9 @@ export class PrimaryWitnesses implements LifeWitnesses {
     try {
       const { owner, checkpointScn: scn, quiet } = await archives.completeHead(name);
       const gapMs = Math.max(idleArchiveMsDefault, ...quiet.map(({ watermark }) => watermark?.renewMs ?? 0));
-      const unchangedSince = sites.archiveUnchangedSince(owner?.siteId ?? '', name, scn);
-      return { at, scn, unchangedSince, periodMs: Math.min(gapMs, archiveSignMsMax) + archiveSignSlackMs };
+      const periodMs = Math.min(gapMs, archiveSignMsMax) + archiveSignSlackMs;
+      const unchangedSince = sites.archiveUnchangedSince(owner?.siteId ?? '', name, scn, periodMs);
+      return { at, scn, unchangedSince, periodMs };
     } catch (error) {
       if (!isSurvivable(error) || error.code === 'OBS_ROLE_STOPPED') throw error;
       return null;

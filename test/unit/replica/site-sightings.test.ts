@@ -21,9 +21,11 @@ test('a root service of an earlier release leaves the local signs', async () => 
 test('the tenants of a site share the watch of its archive until one shows a later SCN', () => {
   let now = 1;
   const server = new SiteSightings({ now: () => now });
-  server.archiveUnchangedSince('a', 'bucket', 50);
+  server.archiveUnchangedSince('a', 'bucket', 50, 1);
   now = 2;
-  expect([40, 50, 51].map(scn => server.archiveUnchangedSince('a', 'bucket', scn))).toEqual([1, 1, 2]);
+  expect([40, 50, 40, 51].map(scn => server.archiveUnchangedSince('a', 'bucket', scn, 1))).toEqual([
+    2, 1, 1, 2,
+  ]);
   now = 3;
-  expect(server.archiveUnchangedSince('c', 'bucket', 40)).toBe(3);
+  expect(server.archiveUnchangedSince('c', 'bucket', 40, 1)).toBe(3);
 });
