@@ -4,6 +4,7 @@
  *
  * Must never grant a right or make a site wait for another: a notice only adds sites for a failover to probe.
  */
+import { splitAddresses } from '../base/address.ts';
 import { isObError } from '../base/errors.ts';
 import type { ControlReply } from './control-ops.ts';
 import { roleProbesMax } from './limits.ts';
@@ -54,7 +55,12 @@ export class SiblingNotices {
     const siblings = holdsWrites(row) ? [] : (row.siblings ?? []);
     // Sites that followed this one in the past get their list from the primary.
     const upstream = [row.openings.at(-1), ...siblings].map(each => each?.site);
-    const downstream = followers.filter(({ site }) => !upstream.includes(site)).slice(0, roleProbesMax);
+    // The source is listed too, because it logs in here for restart checks.
+    const sources = holdsWrites(row) ? [] : (yield* call('peers', 'sourceAddresses')).flatMap(splitAddresses);
+    const downstream = followers
+      .filter(({ site }) => !upstream.includes(site))
+      .filter(({ address }) => !splitAddresses(address).some(each => sources.includes(each)))
+      .slice(0, roleProbesMax);
     for (const standby of downstream) {
       const others = [...siblings, ...downstream].filter(({ site }) => site !== standby.site);
       yield* this.#tell(standby, others.slice(0, roleProbesMax));
