@@ -467,7 +467,7 @@ export class RoleCore {
   *#serve(): Procedure<undefined> {
     const hasRestarted = this.#context.owesRestartCheck();
     if (!(yield* confirmEpoch(this.#context, refusal => this.#wait(refusal)))) return undefined;
-    if (hasRestarted) yield* awaitRestartChecks(this.#context);
+    if (hasRestarted) yield* awaitRestartChecks(this.#context, refusal => this.#wait(refusal));
     return yield* this.#open();
   }
 

@@ -121,8 +121,8 @@ export interface Peers {
 export interface Members {
   /** The stored rows of those that exist. */
   rows(): Promise<readonly RoleRow[]>;
-  /** True if the member is in its restart check, or does not respond. Never rejects. */
-  isChecking(member: GroupMember): Promise<boolean>;
+  /** Whether the member is in its restart check, or null if it does not respond. Never rejects. */
+  isChecking(member: GroupMember): Promise<boolean | null>;
   /** Makes the member compare its role with the others', if it responds. */
   review(member: GroupMember): Promise<void>;
 }

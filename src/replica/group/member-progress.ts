@@ -15,7 +15,11 @@ const progressOp = 'group.progress';
 const request = z.object({ tenantId: tenantShape, incarnation: z.string(), reviews: z.boolean().optional() });
 const response = z.object({ scn: z.int().min(0).transform(scn), isChecking: z.boolean().default(false) });
 
-type Progress = z.output<typeof response>;
+interface Progress {
+  readonly scn: Scn;
+  /** Null if the member did not respond. */
+  readonly isChecking: boolean | null;
+}
 
 export interface MemberProgressOptions {
   readonly host: Pick<TenantHost, 'self' | 'store' | 'onFatal'>;
@@ -49,7 +53,7 @@ export class MemberProgress {
     return asked;
   }
 
-  async isChecking(member: GroupMember): Promise<boolean> {
+  async isChecking(member: GroupMember): Promise<boolean | null> {
     return (await this.#ask(member)).isChecking;
   }
 
@@ -77,14 +81,14 @@ export class MemberProgress {
   async #ask({ name, incarnation }: GroupMember, reviews = false): Promise<Progress> {
     const { host, leaders, idOf, hasTopology } = this.#options;
     const tenantId = idOf(name);
-    if (tenantId === undefined) return { scn: scn(0), isChecking: !hasTopology() };
+    if (tenantId === undefined) return { scn: scn(0), isChecking: hasTopology() ? false : null };
     try {
       const options = { findMs: 0, timeoutMs: memberRequestMs, repeatable: true };
       const body = { tenantId, incarnation, reviews };
       return parseBody(response, await leaders.ask(tenantId, name, progressOp, body, options));
     } catch (error) {
       if (!isSurvivable(error)) host.onFatal(error);
-      return { scn: scn(0), isChecking: true };
+      return { scn: scn(0), isChecking: null };
     }
   }
 

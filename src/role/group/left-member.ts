@@ -9,7 +9,8 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { wroteHistory } from '../fence.ts';
 import { leaderAwaitedMs } from '../limits.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
-import type { RoleRow } from '../row.ts';
+import { unconfirmed } from '../restart-check.ts';
+import { holdsWrites, type RoleRow } from '../row.ts';
 import { pauseForElection } from '../site-request.ts';
 import { change, load, rowChanged } from '../transition.ts';
 import { isMember, isSameGroup, joinGroup } from './membership.ts';
@@ -41,15 +42,30 @@ export function* reviewGroup(context: RoleContext): Procedure<RoleRow> {
 }
 
 /**
- * After a restart, only another member's restart check may find the failover. The wait is bounded, so that a
- * member that cannot start does not keep the others closed.
+ * After a restart, only another member's restart check may find the failover, so this member waits for it as
+ * for its own. A member that does not respond may be unable to start, and is given a bounded time.
  */
-export function* awaitRestartChecks(context: RoleContext): Procedure<void> {
+export function* awaitRestartChecks(
+  context: RoleContext,
+  waiting: (refusal: ObError) => void,
+): Procedure<void> {
   const { group, tenant } = context.row();
+  const mustWait = (row: RoleRow): boolean =>
+    holdsWrites(row) && isSameGroup(row.group, group) && !isLeftOut(row) && !context.openAnyway();
   let waitedMs = 0;
+  let respondedAtMs = 0;
   for (const member of group?.members.filter(({ name }) => name !== tenant) ?? [])
-    while (waitedMs < leaderAwaitedMs && (yield* call('members', 'isChecking', member)))
-      waitedMs += yield* pauseForElection(context, waitedMs);
+    while (mustWait(context.row())) {
+      const isChecking = yield* call('members', 'isChecking', member);
+      if (isChecking === true) respondedAtMs = waitedMs;
+      else if (isChecking === false || waitedMs - respondedAtMs >= leaderAwaitedMs) break;
+      if (waitedMs < leaderAwaitedMs) waitedMs += yield* pauseForElection(context, waitedMs);
+      else {
+        waiting(unconfirmed(tenant, [`the restart check of member ${member.name} of its group`]));
+        yield* call('timer', 'sleep', context.settings.fenceRetryMs);
+        waitedMs += context.settings.fenceRetryMs;
+      }
+    }
 }
 
 /** Keeps a primary closed for as long as it is left out. */

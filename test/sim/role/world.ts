@@ -479,7 +479,7 @@ export class World {
         return this.otherMembers.map(other => other.site(site.name).row);
       case 'members.isChecking': {
         const other = this.#member(effect.parameters[0].name)?.site(site.name);
-        return other?.row.group !== undefined && (other.core?.view().isChecking ?? true);
+        return other?.row.group !== undefined && (other.core?.view().isChecking ?? null);
       }
       case 'members.review':
         return void this.#member(effect.parameters[0].name)?.command(site.name, { kind: 'membership' });
