@@ -1,7 +1,8 @@
 /** When this server last heard from each remote site, as evidence for `role/signs-of-life.ts`. */
 import { z } from 'zod';
-import { isSurvivable } from '../base/errors.ts';
+import { isSurvivable, type ObError } from '../base/errors.ts';
 import type { Scn } from '../base/scalars.ts';
+import { isSilence } from '../base/silence.ts';
 import type { Clock } from '../platform/clock.ts';
 import { siteSignPeriodMs } from '../role/limits.ts';
 import type { Sighting } from '../role/signs-of-life.ts';
@@ -33,6 +34,7 @@ export class SiteSightings {
   readonly #askRoot: SiteLeaseOptions['askRoot'] | undefined;
   readonly #sites = new Map<string, Map<SiteWitness, number>>();
   readonly #archives = new Map<string, NewestScn>();
+  readonly #silences = new Map<string, ObError>();
 
   constructor(clock: Clock, askRoot?: SiteLeaseOptions['askRoot']) {
     this.#clock = clock;
@@ -57,6 +59,18 @@ export class SiteSightings {
     if (scn < newest.scn) return newest.isFinal ? newest.at : now;
     newest.isFinal ||= now >= newest.at + periodMs;
     return newest.at;
+  }
+
+  /** Runs a probe, unless one with the same key got no response. It then fails as that one did. */
+  async unlessSilent<Reply>(key: string, probe: () => Promise<Reply>): Promise<Reply> {
+    const known = this.#silences.get(key);
+    if (known !== undefined) throw known;
+    try {
+      return await probe();
+    } catch (error) {
+      if (isSurvivable(error) && isSilence(error)) keep(this.#silences, key, error);
+      throw error;
+    }
   }
 
   report(site: string): Report {

@@ -103,7 +103,7 @@ export class LeaderServices {
     });
     const lease = () => this.standbyProtection.lease(pull.status()?.knownEpoch ?? 0);
     this.local = new RoleTarget({ replica, term, pull, lease });
-    this.sharedProbe = new SharedProbe(host.clock, () => pull.contact().time);
+    this.sharedProbe = new SharedProbe(host.clock, () => pull.contact().time, host.sightings);
     this.retries = new RetryTimer(host.clock, host.roleRetries);
   }
 
@@ -212,6 +212,7 @@ export class LeaderServices {
       routesTo: address => this.#routesTo(address),
       knownEpoch: () => (this.#row ?? this.#stored).epoch,
       foundSilent: address => this.sharedProbe.foundSilent(address),
+      shareSilence: (address, probe) => this.sharedProbe.shareSilence(address, probe),
       onFenceNoticed: () => host.roleRetries?.startNext(),
       onLogin: address => this.loginDeadlines.loggedIn(address),
       connectMs: (address, op) => this.loginDeadlines.next(address, op),

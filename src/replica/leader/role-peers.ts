@@ -28,6 +28,7 @@ export interface RolePeersOptions {
   readonly knownEpoch: () => RoleEpoch;
   /** True if a probe made for many tenants can replace this tenant's own. */
   readonly foundSilent?: (address: string) => boolean;
+  readonly shareSilence?: (address: string, probe: () => Promise<ControlReply>) => Promise<ControlReply>;
   /** Called when a site has responded to a fence notice. */
   readonly onFenceNoticed?: () => void;
   readonly onLogin?: (address: string) => void;
@@ -77,7 +78,9 @@ export class RolePeers implements Peers {
   }
 
   probe(address: string): Promise<ControlReply> {
-    return this.#send(this.#options.link.unlisted(), address, { op: 'describe' });
+    const { link, shareSilence } = this.#options;
+    const probe = (): Promise<ControlReply> => this.#send(link.unlisted(), address, { op: 'describe' });
+    return shareSilence?.(address, probe) ?? probe();
   }
 
   async isPrimaryAlone(address: string): Promise<boolean> {

@@ -8,6 +8,7 @@
 import type { SilentSite } from '../../api/tenant-types.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { isAmong, parseSiteAddress } from '../../standby/site-address.ts';
+import type { SiteSightings } from '../site-sightings.ts';
 
 /** The probe was timed by the clock of another server of this site. */
 const clockSkewMicrosMax = 1_000_000;
@@ -15,11 +16,13 @@ const clockSkewMicrosMax = 1_000_000;
 export class SharedProbe {
   readonly #clock: Clock;
   readonly #sourceHeardAt: () => number | null;
+  readonly #sites: SiteSightings | undefined;
   /** Starts as the beginning of this leadership, because logins at an earlier leader are unknown. */
   #lastLoginAt: number;
   #silent: SilentSite | null = null;
 
-  constructor(clock: Clock, sourceHeardAt: () => number | null) {
+  constructor(clock: Clock, sourceHeardAt: () => number | null, sites?: SiteSightings) {
+    this.#sites = sites;
     this.#clock = clock;
     this.#sourceHeardAt = sourceHeardAt;
     this.#lastLoginAt = clock.wall();
@@ -33,6 +36,12 @@ export class SharedProbe {
     } finally {
       this.#silent = null;
     }
+  }
+
+  /** The tenants that share a probe of their source also wait only once for another standby that is silent. */
+  shareSilence<Reply>(address: string, probe: () => Promise<Reply>): Promise<Reply> {
+    if (this.#silent === null || this.#sites === undefined) return probe();
+    return this.#sites.unlessSilent(`${this.#silent.since} ${address}`, probe);
   }
 
   noteLogin(): void {

@@ -8,6 +8,7 @@ test('the role manager hears of the login of a standby that has not moved', asyn
     pull: { hasMoved: () => false },
     sharedProbe: { noteLogin() {} },
     retries: { hurry() {} },
+    loginDeadlines: { loggedIn() {} },
   };
   const host = { siteNames: new SiteNames(), store: { async rememberFollower() {} } };
   const adapter = peerAdapter(leader, { host, record: {}, replica: { engine: { state: () => ({}) } } });
