@@ -47,6 +47,6 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^W15: /,
-    seed: 5,
+    seed: 41,
   },
 ];
