@@ -42,7 +42,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: split,
-    seed: 16,
+    seed: 254,
   },
   {
     mistake: 'a member changes its role alone',
