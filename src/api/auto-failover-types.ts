@@ -46,6 +46,8 @@ export const takeoverSchema = z.object({
   staying: z.array(z.object({ why: z.string(), count: z.int(), tenants: z.array(z.string()) })),
   /** Why no failover could happen now. Empty if one could. */
   obstacles: z.array(z.object({ subject: z.string(), problem: z.string(), nextStep: z.string() })).readonly(),
+  /** `to` does not reach the observer, so a manual failover there would be refused too. */
+  lacksObserver: z.literal(true).optional(),
 });
 export type Takeover = z.output<typeof takeoverSchema>;
 

@@ -3,6 +3,7 @@
  * dashboard both call it. Must never answer `yes` on information that is missing or stale.
  */
 import { sysTenantId, type TenantId } from '../base/scalars.ts';
+import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import { failureOf, serverOf } from './cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from './cluster-types.ts';
 import type { JobInfo, JobList } from './job-types.ts';
@@ -23,6 +24,11 @@ import type { TenantInfo } from './tenant-types.ts';
 /** Failed and overdue jobs, and the restore tests; null if the scheduler has not responded. */
 export type JobReport = Pick<JobList, 'queue' | 'jobs' | 'restoreTestTimes'> | null;
 
+interface SiteReport {
+  readonly unready?: readonly UnreadyTenant[] | undefined;
+  readonly autoFailover?: AutoFailoverInfo | undefined;
+}
+
 const reasonsMax = 3;
 
 const yes = (reason: string): Answer => ({ verdict: 'yes', reason, fix: null });
@@ -36,9 +42,10 @@ const seeCluster = 'See why with obstandby cluster status.';
 export function survivalIn(
   cluster: ClusterInfo,
   jobs: JobReport,
-  unready: readonly UnreadyTenant[] = [],
+  report: SiteReport | null = null,
 ): (info: TenantInfo) => Survival {
-  const obstacles = Map.groupBy(unready, ({ tenant }) => tenant);
+  const obstacles = Map.groupBy(report?.unready ?? [], ({ tenant }) => tenant);
+  const lease = leaseAnswer(report?.autoFailover);
   const replicas = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);
   const problems = Map.groupBy(jobs?.jobs ?? [], ({ tenant }) => tenant);
   const quorumOf = (id: TenantId, name: string): Answer =>
@@ -61,13 +68,23 @@ export function survivalIn(
     const times = jobs?.restoreTestTimes;
     return {
       server: serverAnswer(info, quorumOf(tenantId, name), sys, site),
-      site,
+      site: site.verdict === 'yes' ? { ...site, ...lease } : site,
       mistake: {
         ...mistakeAnswer(info, jobs === null ? null : (problems.get(name) ?? [])),
         ...(times === undefined ? {} : { testedTime: times[tenantId] ?? null }),
       },
     };
   };
+}
+
+/** Null unless the site that remains would have no lease, because the lost one is its only grantor. */
+function leaseAnswer(info: AutoFailoverInfo | undefined): Answer | null {
+  if (info === undefined || info.observeOnly || info.replaced === 'other') return null;
+  if (info.reachesObserver && !info.takeovers.some(({ lacksObserver }) => lacksObserver)) return null;
+  return partly(
+    'A site does not reach the observer, so it would serve nothing without the other site.',
+    'Bring the observer back, and check with obstandby auto-failover.',
+  );
 }
 
 const oneReplica = 'There is only one replica';

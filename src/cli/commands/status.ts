@@ -73,7 +73,7 @@ export function addStatus(program: CliCommand): void {
         const { siteNames, twoPrimaries = [] } = waitMs === 0 ? server : await api.about();
         const facts = { tenants: infos, clusterProblems: clusterProblems(cluster), site, jobs };
         const { findings, autoFailover } = assessSite({ ...facts, siteNames, twoPrimaries });
-        const survivalOf = survivalIn(cluster, jobs, site?.unready);
+        const survivalOf = survivalIn(cluster, jobs, site);
         const tenants = infos.map(info => ({ ...info, survival: survivalOf(info) }));
         if (tenant !== undefined) {
           const shown = must(tenants[0], 'the tenant that was shown');

@@ -62,7 +62,7 @@ export function overviewOf(
   const alarms = findings.filter(({ area }) => area === 'alarm');
   const others = findings.filter(({ area }) => area !== 'alarm');
   const findingsOf = Map.groupBy(findings, ({ tenant }) => tenant);
-  const survivalOf = survivalIn(cluster, jobs, site?.unready);
+  const survivalOf = survivalIn(cluster, jobs, site);
   const summaries = tenants
     .map(info =>
       summarize(info, {

@@ -108,10 +108,13 @@ function siteObstacles(view: SiteView): SiteFinding[] {
 }
 
 /** What would happen if the other site were lost. Null also once it has been replaced. */
-export const incomingTakeover = (view: SiteView, plan: FailoverPlan): Takeover | null =>
-  view.core.state.revocation === null
-    ? takeoverOf(plan, { from: view.core.peer.name, to: view.name }, siteObstacles(view))
-    : null;
+export function incomingTakeover(view: SiteView, plan: FailoverPlan): Takeover | null {
+  if (view.core.state.revocation !== null) return null;
+  const takeover = takeoverOf(plan, { from: view.core.peer.name, to: view.name }, siteObstacles(view));
+  return takeover === null || isReached(view.heard.observer)
+    ? takeover
+    : { ...takeover, lacksObserver: true };
+}
 
 /** Why this site does not take over from a silent one, in words that stay the same while the cause does. Null if it is about to. */
 export function refusalOf({ core, name, heard, now }: SiteView, plan: FailoverPlan): string | null {

@@ -58,7 +58,7 @@ export function productionChecks(
       ],
     ];
   const { autoFailover } = site;
-  const survivalOf = survivalIn(site.cluster, site.jobs, site.unready);
+  const survivalOf = survivalIn(site.cluster, site.jobs, site);
   const survival = siteSurvival(tenants.map(info => ({ name: info.name, survival: survivalOf(info) })));
   return [
     ...local,

@@ -3,8 +3,9 @@ import { assessSite, needsAction } from '../../../src/api/findings.ts';
 import { unreadyAmong, withReadiness } from '../../../src/api/readiness.ts';
 import { commandsIn } from '../../../src/api/step-commands.ts';
 import { survivalIn } from '../../../src/api/survival.ts';
+import { incomingTakeover, infoOf } from '../../../src/ops/failover/report.ts';
 import { clusterInfo } from '../../support/cluster-info.ts';
-import { failoverInfos } from '../../support/failover-view.ts';
+import { down, failoverInfo, failoverInfos, failoverPlan, siteView } from '../../support/failover-view.ts';
 import { tenantInfo } from '../../support/tenant-info.ts';
 
 const { endLsn, endScn } = tenantInfo().log;
@@ -27,7 +28,7 @@ function assess(info, site = {}, twoPrimaries = []) {
     twoPrimaries,
     site: { findings: [], interrupted: null, autoFailover: failoverInfos.ready, ...site },
   });
-  const survival = survivalIn(clusterInfo(3), null, site.unready)(info);
+  const survival = survivalIn(clusterInfo(3), null, site)(info);
   return { findings, state: autoFailover.state, survival, isUrgent: findings.some(needsAction) };
 }
 
@@ -66,6 +67,16 @@ test('automatic failover is not ready while a primary is closed, and is ready as
   const autoFailover = withReadiness(failoverInfos.ready, unreadyAmong([closed]));
   expect(assess(closed, { autoFailover }).findings.map(({ area }) => area)).toEqual(['tenant', 'failover']);
   expect(assess(primary(), { autoFailover })).toMatchObject({ state: 'ready', findings: [] });
+});
+
+test('a site that lacks the observer would stop with the other one, and both sites say so', () => {
+  const verdictOf = (info, autoFailover) => assess(info, { autoFailover }).survival.site.verdict;
+  const reported = incomingTakeover(siteView({ observer: down }), failoverPlan());
+  expect(verdictOf(standby(), failoverInfo({ observer: down }))).toBe('partly');
+  expect(verdictOf(primary(), failoverInfo({ observer: down }, failoverPlan([])))).toBe('partly');
+  expect(verdictOf(primary(), infoOf(siteView(), failoverPlan([]), reported))).toBe('partly');
+  expect(verdictOf(standby(), failoverInfos.ready)).toBe('yes');
+  expect(verdictOf(standby(), failoverInfo({ observer: down, settings: { observeOnly: true } }))).toBe('yes');
 });
 
 test('SCNs that are ahead of the clock need action, and spoil a restore to a time', () => {
