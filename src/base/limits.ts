@@ -172,6 +172,8 @@ export const spareDescriptors = 16;
 export const memoryShares = { tight: 0.8, full: 0.9, critical: 0.95 } as const;
 export const databasesAlwaysAdmitted = 16;
 export const connectionsAlwaysAdmitted = 64;
+/** This many idle HTTP connections outlast any shortage, so that probes and commands can send their requests. */
+export const idleConnectionsKept = 16;
 export const evictionsAtOnce = 4;
 export const budgetTiming = {
   checkMs: 1_000,

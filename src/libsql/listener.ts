@@ -16,6 +16,7 @@ import type { Clock, Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
 import type { Random } from '../platform/random.ts';
+import type { ResourceBudget } from '../platform/resource-budget.ts';
 import { decodeBaton, encodeBaton } from './baton.ts';
 import {
   drainMs,
@@ -37,6 +38,7 @@ export interface LibsqlListenerOptions extends NetAddress {
   readonly bodyBytesMax: number;
   readonly responseBytesMax: number;
   readonly streamIdleMs: number;
+  readonly budget?: ResourceBudget | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -98,6 +100,7 @@ export class LibsqlListener implements StreamHost {
     tls?.onRenewed?.(() => https?.setSecureContext(keys()));
     this.#server = https ?? createServer(settings);
     this.#server.maxConnections = httpConnectionsMax;
+    options.budget?.watch(this.#server);
     this.#server.on('request', (request, response) => void this.#respond(request, response));
   }
 

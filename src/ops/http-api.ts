@@ -7,6 +7,7 @@
  *
  * The listener may start before the server is ready. It then reports that state, and `serve` replaces the backend later.
  */
+import type { Server } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
@@ -109,6 +110,10 @@ export class HttpApi {
     });
     tls?.onRenewed?.(() => (this.#app.server as HttpsServer).setSecureContext(keys()));
     this.#routes();
+  }
+
+  get server(): Server {
+    return this.#app.server;
   }
 
   /** Uses this backend for new requests. Running requests keep the previous one. */

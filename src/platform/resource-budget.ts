@@ -2,6 +2,7 @@
  * Driver of `base/resource-plan.ts`. It closes the databases that were used least recently when descriptors or
  * memory run short, and makes others wait to open, in order and for a bounded time.
  */
+import type { Server } from 'node:http';
 import { ObError } from '../base/errors.ts';
 import { budgetTiming, databaseDescriptors, evictionsAtOnce } from '../base/limits.ts';
 import {
@@ -13,6 +14,7 @@ import {
   type Usage,
 } from '../base/resource-plan.ts';
 import { type Clock, sleep } from './clock.ts';
+import { IdleConnections } from './idle-connections.ts';
 import type { Logger } from './logger.ts';
 import { Periodic } from './periodic.ts';
 import { ResourceGauge } from './resource-gauge.ts';
@@ -42,6 +44,7 @@ export class ResourceBudget {
   readonly #databases = new Map<OpenDatabase, number>();
   /** Each tenant waits at most once. */
   readonly #waiters: Waiter[] = [];
+  readonly #idle = new IdleConnections();
   #opening = 0;
   #evictions = 0;
   #memory: Usage;
@@ -81,6 +84,7 @@ export class ResourceBudget {
 
   /** What the server lacks so much that it refuses work, or did a moment ago. */
   get shortage(): string | null {
+    this.#closeIdleConnections();
     return (
       this.#recentLack ??
       lackForTenant(this.resources) ??
@@ -110,10 +114,20 @@ export class ResourceBudget {
 
   /** Returns the error for a client that connects beside that many others, or null if there is room. */
   refuseConnection(connections: number): ObError | null {
+    this.#closeIdleConnections();
     const lack = lackForConnection(this.resources, this.#databases.size, connections);
     if (lack !== null) return this.#refuse(lack);
     this.#promised += 1;
     return null;
+  }
+
+  /** Lets the idle connections of an HTTP server use only the descriptors that no other client needs. */
+  watch(server: Server): void {
+    this.#idle.watch(server);
+    server.on('connection', () => {
+      this.#promised += 1;
+      this.#closeIdleConnections();
+    });
   }
 
   opened(database: OpenDatabase): void {
@@ -129,6 +143,11 @@ export class ResourceBudget {
     this.#gauge.releaseSpares();
     this.#relief.stop();
     for (const { reject } of this.#waiters.splice(0)) reject(new ObError('OBS_SERVER_CLOSING'));
+  }
+
+  #closeIdleConnections(): void {
+    while (lackForConnection(this.resources, this.#databases.size, 0) !== null && this.#idle.closeOldest())
+      this.#promised -= 1;
   }
 
   #admit(): void {

@@ -192,6 +192,7 @@ async function start(
   await parts.control.node.report();
   configServer.publisher.sampleTopology();
   api.serve(backend);
+  parts.host.pool.budget?.watch(api.server);
   context.listeners.http = api;
   // A server that has just joined must have the site's keys on disk before it reports success.
   if (joined?.http) await parts.site.keys.refresh();
@@ -459,6 +460,7 @@ async function listenForSql(
   const tenants = sqlDirectory(parts);
   const sysPassword = new SysPasswordWatch(tenants, nodeClock, onFatal);
   shutdown.add('sys password watch', () => sysPassword.stop());
+  const { budget } = parts.host.pool;
   const frontEnd = new MysqlFrontEnd({
     address: { host: config.sql.host, port: config.sql.port },
     ...(sql === null ? {} : { tls: sql.server }),
@@ -474,7 +476,7 @@ async function listenForSql(
     services,
     hasOlderServer: () => parts.control.node.topology?.servers.some(runsOlderRelease) === true,
     limits: frontEndLimitsOf(config),
-    budget: parts.host.pool.budget,
+    budget,
     observer: instruments,
     logger,
     clock: context.clock,
@@ -488,7 +490,7 @@ async function listenForSql(
   context.addresses.sqlAddress = addressText({ host: reachable(config.sql.host, cluster), port: sqlPort });
   shutdown.add('SQL listener', () => frontEnd.stop());
   const own = { host: config.sql.host, port: sqlPort, requiresTls: false };
-  const libsql = await openLibsqlPort(config.libsql, context.certificates.libsql, own, logger);
+  const libsql = await openLibsqlPort(config.libsql, context.certificates.libsql, own, logger, budget);
   if (libsql !== null) shutdown.add('libSQL listener', () => libsql.stop());
   return {
     sqlAddress: context.addresses.sqlAddress,

@@ -4,6 +4,7 @@ import type { SqlPort } from '../libsql/sql-session.ts';
 import { nodeClock as clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { nodeRandom as random } from '../platform/random.ts';
+import type { ResourceBudget } from '../platform/resource-budget.ts';
 import type { ListenerCertificate } from './certificates.ts';
 import type { LibsqlConfig } from './config/libsql-section.ts';
 import { listening } from './listening.ts';
@@ -19,6 +20,7 @@ export async function openLibsqlPort(
   certificate: ListenerCertificate | null,
   sqlPort: SqlPort,
   logger: Logger,
+  budget?: ResourceBudget,
 ): Promise<LibsqlPort | null> {
   const { host, port } = config;
   if (port === null) return null;
@@ -30,6 +32,7 @@ export async function openLibsqlPort(
     port,
     sql,
     tls: certificate?.server,
+    budget,
     clock,
     random,
     logger,
