@@ -75,6 +75,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       source: pull.source === null ? null : sourceSituation(host, leadership),
       hasHeard: pull.contact().time !== null || row.primary !== null,
       unarchived: unarchivedHere(leadership),
+      needsLease: host.siteLease?.isRequired === true,
       followers,
     }) ??
     stallStep(row, replica.apply.stalledMember) ??

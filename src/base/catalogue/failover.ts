@@ -47,3 +47,7 @@ export const failoverErrors = {
     hint: 'Check the address, and run obstandby auto-failover enable with the observer.secret that is now in its data directory.',
   },
 } as const satisfies Record<string, CatalogueRow>;
+
+export const leaseWaitStep =
+  'Wait: the failover continues once the other site has been silent for the threshold of automatic failover. ' +
+  'Only if you are sure that it is down, end the wait with obstandby auto-failover disable.';

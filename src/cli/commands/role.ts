@@ -7,6 +7,7 @@ import type { OperationInput, OperationName, OperationResult } from '../../api/o
 import type { BatchReport } from '../../api/site-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { StepReport } from '../../api/tenant-types.ts';
+import { leaseWaitStep } from '../../base/catalogue/failover.ts';
 import { isObError, ObError, reviveError } from '../../base/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { certificateText } from '../../client/certificate-text.ts';
@@ -76,6 +77,32 @@ async function changeRoles(
       throw new ObError(error.code, { ...error.details, nextStep }, error);
     });
   return reportOutcomes(output, outcomes);
+}
+
+const leaseWaitPollMs = 3_000;
+
+/** A failover can wait up to an hour for the other site's lease. This says so once, with the way out. */
+async function notingLeaseWait<Result>(
+  { api, output }: CommandContext,
+  failover: Promise<Result>,
+): Promise<Result> {
+  let isRunning = true;
+  const check = async (): Promise<void> => {
+    const enrolment = (await api.call('site-status', {})).autoFailover;
+    if (!isRunning || !enrolment || enrolment.observeOnly || enrolment.replaced !== null) return;
+    const tenants = await api.call('tenant-list', {});
+    if (!isRunning) return;
+    if (!tenants.some(({ nextStep }) => nextStep === leaseWaitStep)) return void timer.refresh();
+    const clear = process.stderr.isTTY ? '\r\u001b[K' : '';
+    output.note(`${clear}${leaseWaitStep} The threshold is ${enrolment.thresholdMs / 1_000} s.`);
+  };
+  const timer = setTimeout(() => void check().catch(nullOnObError), leaseWaitPollMs);
+  try {
+    return await failover;
+  } finally {
+    isRunning = false;
+    clearTimeout(timer);
+  }
 }
 
 type RoleOptions = CommonOptions & SelectionOptions & { readonly plan?: boolean };
@@ -206,7 +233,8 @@ export function addRoleChanges(program: CliCommand): void {
       output.nameSites(await api.about());
       if (selection.kind === 'many') {
         if (options.certificate === true) throw usageError('--certificate takes a single tenant');
-        return changeRoles({ api, output }, selection, { kind: 'failover', planOnly, ...guardsOf(options) });
+        const request = { kind: 'failover', planOnly, ...guardsOf(options) } as const;
+        return notingLeaseWait({ api, output }, changeRoles({ api, output }, selection, request));
       }
       const { name } = selection;
       if (options.certificate === true) {
@@ -215,7 +243,8 @@ export function addRoleChanges(program: CliCommand): void {
         return exitCodes.done;
       }
       const request = { name, ...guardsOf(options), verify: planOnly };
-      const outcome = await changeRole(api, 'failover', request, output.progress);
+      const failover = changeRole(api, 'failover', request, output.progress);
+      const outcome = await notingLeaseWait({ api, output }, failover);
       const text = planOnly ? stepsText(outcome.steps) : certificateText(outcome.certificate);
       output.result({ ok: true, tenant: name, ...outcome }, text);
       const isDamaged = !planOnly && (await noteNextStep({ api, output }, name));

@@ -5,6 +5,7 @@
  * Must never print a placeholder for a known value, or omit part of the current source: `standby source` replaces all of it.
  */
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
+import { leaseWaitStep } from '../../base/catalogue/failover.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { archiveToFence } from '../../role/late-fence.ts';
@@ -20,6 +21,8 @@ export interface TenantSituation {
   /** This site has had contact with a primary of this history at some time. */
   readonly hasHeard: boolean;
   readonly unarchived: Unarchived | null;
+  /** Automatic failover is in force at this site. */
+  readonly needsLease?: boolean;
   /** The sites that pull from here, or recently did. */
   readonly followers: readonly FollowerSituation[];
 }
@@ -117,6 +120,7 @@ export function nextStep(situation: TenantSituation): string | null {
     return 'Wait: another site is now primary, and this site is comparing its log with that one.';
   if (writesRefused !== null && isUnanswered(view)) return restartStep(name, row, writesRefused);
   if (isUnfinished(row)) {
+    if (running !== null && row.step === 'F2' && situation.needsLease) return leaseWaitStep;
     if (running !== null) return 'Wait: a role change is in progress.';
     return unfinishedStep(name, row);
   }

@@ -89,6 +89,21 @@ test('a primary that has just learned of a newer epoch says to wait', () => {
   );
 });
 
+test('a failover that waits for the lease says how to end the wait', () => {
+  const stepAt = (step: RoleRow['step'], needsLease: boolean): string | null => {
+    const row = {
+      ...standby,
+      switchoverStatus: 'PREPARE FLASHBACK',
+      operation: born.operation,
+      step,
+    } as const;
+    return nextStep({ ...situation, needsLease, view: { ...viewOf(row), running: 'o' } });
+  };
+  expect(stepAt('F2', true)).toMatch(/^Wait: .* obstandby auto-failover disable/);
+  for (const step of [stepAt('F2', false), stepAt('F3', true)])
+    expect(step).toBe('Wait: a role change is in progress.');
+});
+
 test('a sealed site names the one that may open', () => {
   const row: RoleRow = {
     ...standby,
