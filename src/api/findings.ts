@@ -148,7 +148,7 @@ function tenantFinding(
     return found(
       'warning',
       `it could not take over: ${standby.obstacle.problem}`,
-      `Correct that, and check with obstandby switchover ${name} --plan.`,
+      `Correct that, and check again after 10 s with obstandby status ${name}.`,
     );
   const unready = remote.find(({ kind }) => kind === 'stopped' || kind === 'refused');
   if (role === 'PRIMARY' && unready !== undefined)

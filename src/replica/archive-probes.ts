@@ -1,21 +1,30 @@
 /**
- * Checks that the archives which failovers depend on can be read. A standby that follows over the network does not
- * touch its archive otherwise. The tenants of one archive share a check.
+ * Checks that the archives which failovers depend on can be read and written. A standby never writes to its
+ * archive otherwise, and may not read it. The tenants of one archive share a check.
  */
 import { isSurvivable, type ObError } from '../base/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 
 const intervalMs = 10_000;
+/** Writes cost more, so a successful one is repeated less often. */
+const writeIntervalMs = 60_000;
 /** A check ends once no status has asked for its result for this long. */
 const unusedMs = 300_000;
 
+type Access = 'read' | 'write';
+
+interface Failure {
+  readonly access: Access;
+  readonly error: ObError;
+}
+
 interface Probe {
-  error: ObError | null;
+  failure: Failure | null;
   askedAt: number;
 }
 
 interface ArchiveProbesOptions {
-  readonly check: (location: string) => Promise<void>;
+  readonly check: (location: string, access: Access) => Promise<void>;
   readonly clock: Clock;
   readonly onFatal: (error: unknown) => void;
 }
@@ -29,18 +38,23 @@ export class ArchiveProbes {
   }
 
   /** Returns the failure of the last check, without waiting. */
-  errorOf(location: string): ObError | null {
+  failureOf(location: string): Failure | null {
     const { clock, check, onFatal } = this.#options;
     const key = location.replace(/(?<=[?&])tenant=[^&]*/, '');
-    const probe = this.#probes.get(key) ?? { error: null, askedAt: 0 };
+    const probe = this.#probes.get(key) ?? { failure: null, askedAt: 0 };
     probe.askedAt = clock.now();
-    if (this.#probes.has(key)) return probe.error;
+    if (this.#probes.has(key)) return probe.failure;
     this.#probes.set(key, probe);
-    const run = async (): Promise<void> => {
-      probe.error = await check(location).then(
+    const attempt = (access: Access): Promise<Failure | null> =>
+      check(location, access).then(
         () => null,
-        (error: unknown) => (isSurvivable(error) ? error : Promise.reject(error)),
+        (error: unknown) => (isSurvivable(error) ? { access, error } : Promise.reject(error)),
       );
+    let writeAt: number = clock.now();
+    const run = async (): Promise<void> => {
+      const mustWrite = probe.failure !== null || clock.now() >= writeAt;
+      if (mustWrite) writeAt = clock.now() + writeIntervalMs;
+      probe.failure = (await attempt('read')) ?? (mustWrite ? await attempt('write') : null);
       if (clock.now() - probe.askedAt > unusedMs) this.#probes.delete(key);
       else clock.after(intervalMs, () => void run().catch(onFatal));
     };

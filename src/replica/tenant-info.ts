@@ -143,7 +143,8 @@ const aheadStep = (name: string, until: Scn): string =>
   `Its SCNs are ahead of this server's clock until ${momentText(until)}, so restores to a time, apply delays and ` +
   'bounds on lag are unreliable. Correct any wrong clock, at either site. Then wait until that time, or stop its ' +
   `writers and move the data to a new tenant at the primary: obstandby tenant export ${name} --to ${name}_new.db; ` +
-  `obstandby tenant create ${name}_new --from-sqlite ${name}_new.db (for a MySQL application, add --dialect mysql)`;
+  `obstandby tenant create ${name}_new --from-sqlite ${name}_new.db (for a MySQL application, add --dialect mysql). ` +
+  'Users and grants are not copied.';
 
 /** Follows the checks of a failover that do not depend on the primary. */
 function failoverObstacle(host: TenantHost, { replica }: UserTenant, leader: TenantLeader): Obstacle | null {
@@ -155,9 +156,10 @@ function failoverObstacle(host: TenantHost, { replica }: UserTenant, leader: Ten
   if (stalledMember !== null && pull.problem() === null)
     return { kind: 'stopped', problem: `member ${stalledMember} of its group is missing or receives no log` };
   const location = pull.source?.location ?? (archive.dest?.enabled === true ? archive.dest.location : null);
-  // A standby that is reading its archive notices a failure by itself.
-  const error = location === null || !pull.source?.service ? null : host.archiveProbes?.errorOf(location);
-  return error ? { kind: 'refused', problem: error.message } : null;
+  const probed = location === null || pull.source === null ? null : host.archiveProbes?.failureOf(location);
+  // A standby that follows only its archive notices a failed read by itself.
+  if (!probed || (probed.access === 'read' && !pull.source?.service)) return null;
+  return { kind: 'refused', problem: probed.error.message };
 }
 
 const stallStep = ({ group }: RoleRow, member: string | null): string | null =>

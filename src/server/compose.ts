@@ -350,7 +350,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
       load,
       siteNames,
       archiveProbes: new ArchiveProbes({
-        check: async location => (await openHostStore(parts.host, location, 'read')).close(),
+        check: async (location, access) => (await openHostStore(parts.host, location, access)).close(),
         clock: nodeClock,
         onFatal,
       }),
