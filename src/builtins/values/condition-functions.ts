@@ -5,7 +5,7 @@ import { ObError } from '../../base/errors.ts';
 import { asText, strict } from '../functions/arguments.ts';
 import { failOnWarning, type FunctionTable, tolerateWarnings, warn } from '../functions/definition.ts';
 import { memberNamed } from './coercion.ts';
-import { weightsOfText } from './sort-keys.ts';
+import { positionIn, weightsOfText } from './sort-keys.ts';
 import { comparableDatetime } from './temporal.ts';
 
 const lastCharacter = '\u{10ffff}';
@@ -30,7 +30,17 @@ export const numeralRangesMax = 21;
 /** A statement asks for all bounds of one value in a row. */
 let last: { readonly value: Cell; readonly bounds: readonly string[] } = { value: null, bounds: [] };
 
+export const exactComparison = { what: 'a text is compared exactly with an integer from 2^53 on' } as const;
+
+/** MySQL compares a text with an integer as doubles, so it also finds the neighbours of a large one. */
+function comparedExactly(value: Cell): Cell {
+  if (typeof value === 'bigint' && !Number.isSafeInteger(Number(value)))
+    warn('OBS_SQL_DIFFERS', exactComparison);
+  return value;
+}
+
 export const conditionFunctions: FunctionTable = {
+  compared_exactly: { scalar: comparedExactly },
   /** Fails a write if its condition holds for a row and has met an invalid value in it. */
   checked_condition: {
     volatile: true,
@@ -63,11 +73,16 @@ export const conditionFunctions: FunctionTable = {
     (value, members) => memberNamed(JSON.parse(String(members)) as string[], asText(value)) ?? value,
   ),
   numeral_bound: strict((value, at) => {
+    // The comparison itself does not run if the ranges are empty.
+    if (at === 0n) comparedExactly(value);
     if (last.value !== value) last = { value, bounds: numeralRanges(asText(value)).flat() };
     return last.bounds[Number(at)] ?? null;
   }),
   /** SQLite's patterns end at a zero byte, so a Unicode noncharacter takes its place. */
   without_zeros: strict(value => asText(value).replaceAll('\0', '\ufdd1')),
+  instr_collated: strict((text, wanted, weights) =>
+    BigInt(positionIn(asText(text), asText(wanted), weights as Exclude<Weights, 'uca900as'>)),
+  ),
   find_collated: strict((value, list, weights) => {
     const key = (text: string): string => weightsOfText(`${text},`, weights as Weights).join();
     return list === ''

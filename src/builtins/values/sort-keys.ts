@@ -72,6 +72,34 @@ export function weightsOfText(text: string, weights: Weights): number[] {
   return appendWeights(text, 'accents', all);
 }
 
+/**
+ * Returns the position of `wanted` in characters from 1, or 0. MySQL compares it with each stretch that has as many bytes,
+ * so it finds 'ss' in 'ß', but not 'e' in 'é'.
+ */
+export function positionIn(text: string, wanted: string, weights: Exclude<Weights, 'uca900as'>): number {
+  const size = Buffer.byteLength(wanted);
+  if (size === 0 || (size === wanted.length && Buffer.byteLength(text) === text.length))
+    return text.toLowerCase().indexOf(wanted.toLowerCase()) + 1;
+  const key = appendWeights(wanted, weights, []);
+  let steps = likeStepsMax + 4 * text.length;
+  const matchesAt = (start: number): boolean => {
+    let [bytes, equal] = [0, 0];
+    for (let at = start; bytes < size && at < text.length; ) {
+      if (--steps < 0) throw new ObError('OBS_SQL_PATTERN_LIMIT');
+      const character = String.fromCodePoint(text.codePointAt(at) ?? 0);
+      for (const weight of appendWeights(character, weights, [])) if (weight !== key[equal++]) return false;
+      bytes += Buffer.byteLength(character);
+      at += character.length;
+    }
+    return bytes === size && equal === key.length;
+  };
+  for (let at = 0, position = 1; at < text.length; position++) {
+    if (matchesAt(at)) return position;
+    at += (text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1;
+  }
+  return 0;
+}
+
 function bytesOf(weights: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(weights.length * 2);
   for (let at = 0; at < weights.length; at++) bytes.writeUInt16BE(weights[at] ?? 0, at * 2);

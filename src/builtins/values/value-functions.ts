@@ -15,7 +15,7 @@ import { canonicalDatetime, comparableDatetime, comparableTime, timeRange } from
 import { toLocal, toUtc } from './time-zones.ts';
 import { valueType } from './value-type.ts';
 
-/** `(value, type, column)`: the value as the column stores it, or the error of strict mode */
+/** `(value, type, column, roundsToEven?)`: the value as the column stores it, or the error of strict mode */
 export const storeFunction = `${functionPrefix}store`;
 /** the same under IGNORE: the nearest valid value and a warning take the place of the error */
 export const adjustFunction = `${functionPrefix}adjust`;
@@ -74,9 +74,21 @@ function unpacked(text: string): Cell {
   return text.startsWith('t') ? bytes.toString() : bytes;
 }
 
+function roundEven(value: Cell, digits: Cell): Cell {
+  if (value === null || digits === null) return null;
+  if (typeof value !== 'number' && Number(digits) >= 0) return value;
+  const unit = 10 ** Number(digits);
+  const nearest = Math.round(Number(value) * unit);
+  const isOddHalf = nearest - Number(value) * unit === 0.5 && nearest % 2 !== 0;
+  const whole = nearest - Number(isOddHalf);
+  if (Number(digits) < 0) return whole === 0 ? 0 : whole * 10 ** -Number(digits);
+  return Number.isFinite(nearest) ? whole / unit : value;
+}
+
 export const valueFunctions: FunctionTable = {
   store: {
-    scalar: (value, type, column) => {
+    scalar: (given, type, column, roundsToEven) => {
+      const value = roundsToEven === 1n ? roundEven(given, 0) : given;
       failOnWarning();
       return storedValue(value, valueType(String(type)), String(column));
     },
@@ -107,7 +119,8 @@ export const valueFunctions: FunctionTable = {
   pack: { scalar: value => (value === null || typeof value === 'bigint' ? value : packed(value)) },
   unpack: { scalar: value => (typeof value === 'string' ? unpacked(value) : value) },
   adjust: {
-    scalar: (value, typeText, column) => {
+    scalar: (given, typeText, column, roundsToEven) => {
+      const value = roundsToEven === 1n ? roundEven(given, 0) : given;
       const type = valueType(String(typeText));
       try {
         return storedValue(value, type, String(column));
@@ -148,18 +161,7 @@ export const valueFunctions: FunctionTable = {
       return value;
     },
   },
-  round_even: {
-    scalar: (value, digits) => {
-      if (value === null || digits === null) return null;
-      if (typeof value !== 'number' && Number(digits) >= 0) return value;
-      const unit = 10 ** Number(digits);
-      const nearest = Math.round(Number(value) * unit);
-      const isOddHalf = nearest - Number(value) * unit === 0.5 && nearest % 2 !== 0;
-      const whole = nearest - Number(isOddHalf);
-      if (Number(digits) < 0) return whole === 0 ? 0 : whole * 10 ** -Number(digits);
-      return Number.isFinite(nearest) ? whole / unit : value;
-    },
-  },
+  round_even: { scalar: roundEven },
   local: { scalar: (value, zone) => (typeof value === 'string' ? toLocal(value, String(zone)) : value) },
   utc: { scalar: (value, zone) => zoned(value, zone, 1n) },
   zoned: { scalar: zoned },

@@ -10,8 +10,10 @@ import { isShortSeed, statementOf } from './statements.ts';
 const literals =
   /(?:->>?|\b(?:DATE|TIME|TIMESTAMP|SEPARATOR) )'[^']*'|DECIMAL\(14,3\)|SC, 2$|1 PRECEDING|IS (?:NOT )?NULL|('[^']*'|-?\b\d[\d.e]*|NULL\b)/g;
 
-function cellOf(literal: string): Cell {
+function cellOf(literal: string, before: string): Cell {
   if (literal === 'NULL') return null;
+  // An integer column rounds half of a DOUBLE differently, so this one is sent as a DECIMAL's text.
+  if (/\.50?$/.test(literal) && /(SET|UPDATE) (\w\.)?[ikbn] = $/.test(before)) return literal;
   return literal.startsWith("'") ? literal.slice(1, -1) : Number(literal);
 }
 
@@ -30,7 +32,7 @@ function bound(
   const parameters: Cell[] = [];
   const text = sql.replaceAll(literals, (found, literal: string | undefined, at: number) =>
     literal !== undefined && binds(literal, sql.slice(0, at))
-      ? placeholder(parameters.push(cellOf(literal)) - 1)
+      ? placeholder(parameters.push(cellOf(literal, sql.slice(0, at))) - 1)
       : found,
   );
   return { sql: text, parameters };

@@ -269,3 +269,63 @@ test.each([
   for (const sql of script.split(';')) await client.query(sql);
   expect(String(await rowsOf(client, 'SHOW WARNINGS'))).toMatch(warning);
 });
+
+test('a DOUBLE is rounded to the even integer, and a DECIMAL or a text away from zero', async () => {
+  await client.query('CREATE TABLE halves (a INT, b INT, c INT)');
+  await client.query("INSERT INTO halves VALUES (2.5e0, -2.5e0, 3.5e0), (2.5, '2.5e0', 5 / 2)");
+  await client.execute('INSERT INTO halves VALUES (?, ?, ?)', [2.5, '2.5', NEWDECIMAL('2.5')]);
+  await client.execute('INSERT IGNORE INTO halves VALUES (?, 5 * ?, SQRT(6.25))', [2.5, 0.5]);
+  expect(await rowsOf(client, 'SELECT * FROM halves')).toEqual([
+    [2, -2, 4],
+    [3, 3, 3],
+    [2, 3, 3],
+    [2, 2, 2],
+  ]);
+  await client.query('ALTER TABLE halves ADD f DOUBLE DEFAULT 2.5, ADD p DECIMAL(2, 1) DEFAULT 2.5');
+  await client.query('ALTER TABLE halves MODIFY f INT, MODIFY p INT');
+  expect(await rowsOf(client, 'SELECT DISTINCT f, p FROM halves')).toEqual([[2, 3]]);
+  expect(await idsWhere('id = ROUND(?)', 2.5)).toEqual([2]);
+  expect(await idsWhere('id = ROUND(?)', '2.5')).toEqual([3]);
+  expect(await idsWhere('ROUND(id * ?) = 2', 0.5)).toEqual([3, 4, 5]);
+});
+
+test.each([
+  ['0900_ai_ci', 'Straße', 'ASSE', 4],
+  ['unicode_ci', 'strasse', 'ß', 5],
+  ['general_ci', 'Straße', 'ss', 0],
+  ['0900_ai_ci', 'Straße', 'as', 0],
+  ['0900_ai_ci', 'Émile', 'e', 5],
+  ['0900_ai_ci', '😀é', 'è', 2],
+  ['0900_ai_ci', 'é', '', 1],
+])('in %s, %s has %j at %i', async (collation, text, wanted, position) => {
+  const whole = `'${text}' COLLATE utf8mb4_${collation}`;
+  expect(
+    await rowsOf(client, `SELECT INSTR(${whole}, '${wanted}'), LOCATE('${wanted}', ${whole}, 1)`),
+  ).toEqual([[position, position]]);
+});
+
+test.each<[string, RegExp, ...unknown[]]>([
+  ['CREATE TABLE w1 (v TEXT) COLLATE utf8mb4_bin', /trailing spaces, and LIKE ignores case/],
+  ['CREATE TABLE w2 (v TEXT COLLATE ascii_bin)', /trailing spaces$/],
+  ['CREATE TABLE w3 (v TEXT) COLLATE utf8mb4_0900_bin', /^$/],
+  ['SELECT id FROM t WHERE s = 9007199254740993', /2\^53/],
+  ['SELECT id FROM t WHERE ci = ?', /2\^53/, LONGLONG(2n ** 53n)],
+  ['SELECT id FROM t WHERE ci = ?', /^$/, LONGLONG(12n)],
+  ['SELECT id FROM t WHERE CONCAT(b) = b', /2\^53/],
+  ["SELECT id FROM t WHERE b = '9007199254740993'", /^$/],
+  ['SELECT n FROM native WHERE v = 12', /'v' compares texts with numbers/],
+  ['DELETE FROM native WHERE n = ?', /'n' compares texts with numbers/, '12abc'],
+  ["SELECT n FROM native WHERE v = '12' AND n = '12' AND v > 5", /^$/],
+  [
+    "CREATE VIEW w4 AS SELECT JSON_SET(j, '$.a.b', i / 2) AS v FROM t WHERE j->'$.k' = 1",
+    /as 1, 0.*parents.*floating/,
+  ],
+  ['CREATE VIEW w5 AS SELECT YEAR(s) AS v FROM t WHERE dt = s', /^(?=.*only in the form).*date as text/],
+  ["CREATE VIEW w6 AS SELECT YEAR(dt) AS v FROM t WHERE dt > '2024-1-1'", /^$/],
+])('the warnings of %s match %s', async (sql, expected, ...values) => {
+  await client.query("SET ob_sql_dialect = 'sqlite'");
+  await client.query('CREATE TABLE IF NOT EXISTS native (n INTEGER, v TEXT)');
+  await client.query("SET ob_sql_dialect = 'mysql'");
+  await client.execute(sql, values);
+  expect((await rowsOf(client, 'SHOW WARNINGS')).join()).toMatch(expected);
+});

@@ -191,3 +191,10 @@ export const wordOf = (value: Value | undefined): string =>
   value !== undefined && 'text' in value ? value.text : '';
 
 export const printed = (sql: Fragment, type: SqlType): Value => ({ kind: 'printed', sql, type });
+
+/** Whether MySQL computes the value as a DOUBLE. A bound one is a `number`, which keeps decimals exact. */
+export function isDouble(value: Value): boolean {
+  if (value.type.kind !== 'number') return value.type.kind === 'double';
+  if (!isCall(value, '+', '-', '*', 'negate', 'abs')) return value.kind === 'parameter';
+  return value.args.every(arg => arg.type.kind === 'integer' || isDouble(arg));
+}

@@ -5,7 +5,7 @@ import { outputsOfTable } from '../bind/scope.ts';
 import { isNumeric } from '../bind/types.ts';
 import { reservedWords, wordSet } from '../parse/parser.ts';
 import { nameSql } from '../print/fragment.ts';
-import { isLenientText } from '../print/lenient-columns.ts';
+import { isLenientNumber, isLenientText } from '../print/lenient-columns.ts';
 import type { Output } from '../bind/typed-tree.ts';
 
 /** Without quotes, these words mean something other than a table or a column. */
@@ -23,6 +23,7 @@ export const anyKind: readonly ParameterKind[] = ['integer', 'double', 'decimal'
 function comparableKinds(output: Output, isOfView: boolean): readonly ParameterKind[] {
   const { type } = output;
   if (isLenientText(output)) return ['numeral', 'text', 'bytes'];
+  if (isLenientNumber(output)) return anyKind.filter(kind => kind !== 'text');
   // The translation converts nothing for any other column without a declared type.
   if (type.kind === 'unknown') return anyKind;
   if (type.kind === 'text')

@@ -186,7 +186,8 @@ function assignedValue(shape: TableShape, column: string, value: string, operand
   const typed = strictColumn(shape, column);
   if (operand !== undefined) {
     if (operand !== column) return null;
-    if (typed === undefined) return plainColumns(shape).get(column) === anyKind ? value : null;
+    if (typed === undefined)
+      return plainColumns(shape).get(column)?.includes('integer') === true ? value : null;
     return typed.type.kind === 'integer' ? textOf(storing([value], typed)) : null;
   }
   const given = value.startsWith("'") ? value.slice(1, -1) : BigInt(value);

@@ -69,7 +69,10 @@ export class StatementText {
 
   /** A part of the statement may be translated several times. */
   warnOnce(...warning: ConstructorParameters<typeof ObError>): void {
-    if (!this.warnings.some(({ code }) => code === warning[0])) this.warnings.push(new ObError(...warning));
+    const isKnown = this.warnings.some(
+      ({ code, details }) => code === warning[0] && details['what'] === warning[1]?.['what'],
+    );
+    if (!isKnown) this.warnings.push(new ObError(...warning));
   }
 
   #pair(): number {

@@ -5,7 +5,7 @@ import {
   roundEvenFunction,
   unsignedFunction,
 } from '../../../builtins/values/value-functions.ts';
-import { type Call, constantOf, isCall, isPlaceholder, type Value } from '../bind/typed-tree.ts';
+import { type Call, constantOf, isCall, isDouble, isPlaceholder, type Value } from '../bind/typed-tree.ts';
 import {
   asNumeric,
   bigint,
@@ -231,7 +231,7 @@ const toDigits = (how: 'round' | 'trunc'): Operation =>
       if (!printer.isPortable && (isExact(type) || scale > 0 || holdsNumber(value.type)))
         return decimalCall(how.charAt(0), type.scale, [asExact(printer, value), digits]);
       const number = asNumber(printer, value);
-      if (!printer.isPortable && type.kind === 'double' && how === 'round')
+      if (!printer.isPortable && (type.kind === 'double' || isDouble(value)) && how === 'round')
         return called(roundEvenFunction, number, digits);
       if (scale > 0 && constant !== undefined && constant >= 0)
         return portableDigits(how, number, constant, scale);

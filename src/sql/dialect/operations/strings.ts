@@ -98,16 +98,25 @@ function hex(value: Value, printer: Printer): Fragment {
   );
 }
 
+/** Returns the SQL for the position of `wanted` in `whole`. */
+type Position = (whole: string, wanted: string) => string;
+
 /** A search of the first two arguments, which ignores case if their collation does. */
 const searching =
-  (form: (count: number, isPortable: boolean) => string): Exclude<Form, string> =>
+  (form: (position: Position, count: number, isPortable: boolean) => string): Exclude<Form, string> =>
   (args, call, printer) => {
     const collation = commonCollation(typesOf(call.args.slice(0, 2)));
     const isCaseless = ignoresCase(collation) && !call.args.some(({ type }) => type.kind === 'binary');
+    const weights = isCaseless && !printer.isPortable ? weightsIn(printer, collation) : undefined;
+    if (weights !== undefined && weights !== 'uca900as') {
+      const position: Position = (whole, wanted) =>
+        `${functionPrefix}instr_collated(${whole}, ${wanted}, '${weights}')`;
+      return filled(form(position, args.length, false), args);
+    }
     const lowered = (arg: Fragment): Fragment =>
       (printer.isPortable || collation?.name === 'nocase' ? called : server)('lower', arg);
     return filled(
-      form(args.length, printer.isPortable),
+      form((whole, wanted) => `instr(${whole}, ${wanted})`, args.length, printer.isPortable),
       args.map((arg, at) => (isCaseless && at < 2 ? lowered(arg) : arg)),
     );
   };
@@ -119,12 +128,12 @@ function ofWholeText(value: Value, given: Fragment, own: Fragment, exact: Fragme
   return value.kind === 'column' ? sql`iif(instr(${given}, char(0)), ${exact}, ${own})` : exact;
 }
 
-const locate = searching((count, isPortable) => {
+const locate = searching((position, count, isPortable) => {
   const [rest, length] = isPortable
     ? ['substr', 'length']
     : [`${functionPrefix}substring`, `${functionPrefix}character_count`];
-  const found = `instr(${rest}({1}, {2}), {0})`;
-  if (count === 2) return 'instr({1}, {0})';
+  const found = position(`${rest}({1}, {2})`, '{0}');
+  if (count === 2) return position('{1}', '{0}');
   return `CASE WHEN ${found} IS NULL THEN NULL WHEN {2} < 1 OR {2} > ${length}({1}) + 1 OR ${found} = 0 THEN 0 ELSE ${found} + {2} - 1 END`;
 });
 
@@ -265,7 +274,7 @@ export const strings: Operations = {
   instr: define(
     'text text',
     integer(11),
-    searching(() => 'instr({*})'),
+    searching(position => position('{0}', '{1}')),
   ),
   find_in_set: define('text text', integer(3), findInSet),
   ascii: define('text', integer(3), 'unicode({0})', onServer),

@@ -73,11 +73,23 @@ export function strictColumn(
 export const inZone = (typed: TypedColumn, zone: string | undefined): TypedColumn =>
   zone !== undefined && /^(datetime|timestamp)$/.test(typed.type.kind) ? { ...typed, zone } : typed;
 
-export function storingAs(value: Fragment, type: string, column: string, adjusts = false): Fragment {
+export function storingAs(
+  value: Fragment,
+  type: string,
+  column: string,
+  adjusts = false,
+  roundsToEven = false,
+): Fragment {
   // SQLite's string functions return binary data as text, which JavaScript would decode as UTF-8.
   const isComputed = !isParameter(value);
   const given = isComputed && valueType(type).kind === 'blob' ? sql`CAST(${value} AS BLOB)` : value;
-  return called(adjusts ? adjustFunction : storeFunction, given, quoteText(type), quoteText(column));
+  return called(
+    adjusts ? adjustFunction : storeFunction,
+    given,
+    quoteText(type),
+    quoteText(column),
+    ...(roundsToEven ? ['1'] : []),
+  );
 }
 
 /**
@@ -109,7 +121,8 @@ function portableStoring(value: Fragment, type: ValueType): Fragment {
   return sql`ifnull(substr(${padded}, 1, ${String(20 + type.digits)}), ${value})`;
 }
 
-export function storing(value: Fragment, typed: TypedColumn): Fragment {
+/** SQLite holds a DOUBLE and a DECIMAL alike, but an integer column rounds their halves differently. */
+export function storing(value: Fragment, typed: TypedColumn, isDouble = false): Fragment {
   const { column, type, typeText, adjusts, zone } = typed;
   if (typed.portable) {
     const convert = (given: Fragment) => portableStoring(given, type);
@@ -118,7 +131,7 @@ export function storing(value: Fragment, typed: TypedColumn): Fragment {
   const storesUtc = type.kind === 'timestamp' ? '1' : '0';
   const given =
     zone === undefined ? value : sql`${zonedFunction}(${value}, ${quoteText(zone)}, ${storesUtc})`;
-  return storingAs(given, typeText, column.name, adjusts);
+  return storingAs(given, typeText, column.name, adjusts, isDouble && type.kind === 'integer');
 }
 
 /** The default of a column in strict mode. SQLite computes the current time in UTC, and a literal was declared in UTC. */

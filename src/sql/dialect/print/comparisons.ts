@@ -44,9 +44,13 @@ import {
 } from './fragment.ts';
 import { jsonKey } from './keys.ts';
 import type { Printer } from './printer.ts';
-import { numeralRanges, numeralRangesMax } from '../../../builtins/values/condition-functions.ts';
+import {
+  exactComparison,
+  numeralRanges,
+  numeralRangesMax,
+} from '../../../builtins/values/condition-functions.ts';
 import { searchedNumbersMax } from '../../limits.ts';
-import { isLenientText } from './lenient-columns.ts';
+import { isLenientNumber, isLenientText } from './lenient-columns.ts';
 
 /** The first is compared with each of the others. */
 export type Operands = readonly [Value, ...Value[]];
@@ -126,8 +130,26 @@ export function comparisonClass(operand: Value, value: Value): string {
   return isTemporal(value.type) && !isTemporal(operand.type) ? 'date' : '';
 }
 
+/** A column without a declaration may hold values of any type, so it keeps SQLite's comparison and its index. */
+function warnOfUndeclared(printer: Printer, operands: Operands, isEquality: boolean): void {
+  const isWord = (value: Value): boolean =>
+    value.type.holds === 'text' || (value.kind === 'string' && !mayBeNumber(value));
+  for (const value of operands) {
+    const output = value.kind === 'column' ? value.field?.output : undefined;
+    if (
+      isLenientText(output)
+        ? isEquality && operands.some(isNumber)
+        : isLenientNumber(output) && operands.some(isWord)
+    )
+      printer.warn('OBS_SQL_DIFFERS', {
+        what: `'${nameOf(value)}' compares texts with numbers as SQLite does, until ALTER TABLE … MODIFY declares it`,
+      });
+  }
+}
+
 export function comparable(printer: Printer, given: Operands, isEquality: boolean): readonly Fragment[] {
   if (given[0].kind === 'row') return comparableRows(printer, given, given[0].values.length, isEquality);
+  warnOfUndeclared(printer, given, isEquality);
   const indexed = asIndexed(printer, given);
   const operands = resolved(
     printer,
@@ -210,6 +232,7 @@ function asDates({ printer, operands, values }: Comparison): readonly Fragment[]
     const isComparable = hasDate(value.type)
       ? value.type.length === length
       : value.kind === 'null' || (isStored(value) && value.type.kind === 'unknown');
+    if (!isComparable && value.type.kind !== 'unknown') printer.warnIfStored('compares a date as text');
     return isComparable || printer.isPortable
       ? printer.value(value)
       : called(momentFunction, printer.value(value), String(length));
@@ -296,7 +319,7 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
     printer.warn('OBS_SQL_DIFFERS', {
       what: `the FLOAT '${nameOf(column)}' is compared with the digits of a DOUBLE`,
     });
-  const numbers = numbersOf(comparison);
+  const numbers = withExactnessWarning(comparison, numbersOf(comparison));
   if (only?.name !== 'year' || (isEquality && operands.length > 2)) return numbers;
   // A constant of one or two digits means a year from 1970 to 2069.
   return numbers.map((year, at) =>
@@ -304,6 +327,24 @@ function asNumbers(comparison: Comparison): readonly Fragment[] {
       ? year
       : sql`iif(${year} + 0 BETWEEN 1 AND 99, (${year} + 30) % 100 + 1970, ${year})`,
   );
+}
+
+/** Checks a constant once. Otherwise it checks the text, because the integer may have an index. */
+function withExactnessWarning(
+  { printer, operands }: Comparison,
+  numbers: readonly Fragment[],
+): readonly Fragment[] {
+  const isText = (value: Value): boolean => value.type.kind === 'text' && !isLiteral(value);
+  const isLong = ({ type }: Value): boolean => type.kind === 'integer' && type.length >= 16;
+  if (printer.isPortable || !operands.some(isText)) return numbers;
+  const checksTexts = operands.some(value => isLong(value) && !isLiteral(value) && !isPlaceholder(value));
+  return operands.map((value, at) => {
+    if (value.kind === 'number' && isLong(value) && !Number.isSafeInteger(Number(value.text)))
+      printer.warn('OBS_SQL_DIFFERS', exactComparison);
+    const isChecked = isText(value) ? checksTexts : isPlaceholder(value) && isLong(value);
+    const number = numbers[at] ?? [];
+    return isChecked ? called(`${functionPrefix}compared_exactly`, number) : number;
+  });
 }
 
 function numbersOf({ printer, operands, values }: Comparison): readonly Fragment[] {

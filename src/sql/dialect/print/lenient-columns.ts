@@ -13,6 +13,11 @@ const wholeSecond = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)\.0{1,6}$/;
 export const isLenientText = (output: Output | undefined): boolean =>
   output?.type.kind === 'unknown' && /char|clob|text/i.test(output.origin?.typed.column.declaredType ?? '');
 
+/** Whether the column has no MySQL type, but is meant for numbers. */
+export const isLenientNumber = (output: Output | undefined): boolean =>
+  output?.type.kind === 'unknown' &&
+  /int|real|floa|doub|^dec|^num/i.test(output.origin?.typed.column.declaredType ?? '');
+
 export const hasSpellings = (text: string): boolean => wholeSecond.test(text);
 
 /** All spellings of the literal in sort order, if it is a datetime with a fraction of zeros and `column` is lenient. */

@@ -74,6 +74,12 @@ export class Printer {
     this.binder.statement.warnOnce(...warning);
   }
 
+  /** Warns of a difference that only a view or a trigger has. */
+  warnIfStored(difference: string): void {
+    if (this.binder.options.shapeOf?.portable === true)
+      this.warn('OBS_SQL_DIFFERS', { what: `a stored definition ${difference}` });
+  }
+
   /** A value as the session sees it. */
   value(value: Value): Fragment {
     const stored = this.stored(value);

@@ -4,20 +4,23 @@ import { ObError } from '../../../base/errors.ts';
 import type { TableDefinition } from './create-table.ts';
 import type { StatementText } from '../lex/statement-text.ts';
 
-function inexactWarning(collation: string): ObError {
+function differenceOf(collation: string): string | undefined {
+  if (collation === 'utf8mb4_bin')
+    return 'utf8mb4_bin heeds trailing spaces, and LIKE ignores case in a column that only inherits it';
+  if (/_(bin|cs)$/.test(collation) && !collation.includes('_0900_'))
+    return `${collation} heeds trailing spaces`;
+  if (!collation.endsWith('_ci') || exactWeightsOf(collation) !== undefined) return undefined;
   const nearest = weightsOf(collation) === 'uca900' ? 'utf8mb4_0900_ai_ci' : 'utf8mb4_0900_as_ci';
-  return new ObError('OBS_SQL_DIFFERS', { what: `${collation} compares as ${nearest} does` });
+  return `${collation} compares as ${nearest} does`;
 }
 
 export function warnOfNamedCollations({ tokens, warnings }: StatementText): void {
-  const named = tokens.flatMap((token, at) => {
+  const differences = tokens.flatMap((token, at) => {
     const name =
       token.lower === 'collate' ? tokens[tokens[at + 1]?.text === '=' ? at + 2 : at + 1] : undefined;
-    return name !== undefined && /_ci$/i.test(name.text) ? [name.text.toLowerCase()] : [];
+    return (name && differenceOf(name.text.toLowerCase())) ?? [];
   });
-  warnings.push(
-    ...[...new Set(named)].filter(name => exactWeightsOf(name) === undefined).map(inexactWarning),
-  );
+  for (const what of new Set(differences)) warnings.push(new ObError('OBS_SQL_DIFFERS', { what }));
 }
 
 /** MySQL's default collation ignores case, so a text column without any collation differs from it. */

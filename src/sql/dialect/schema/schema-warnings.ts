@@ -50,6 +50,11 @@ const approximations: ReadonlyMap<string, string> = new Map([
   ...['->>', 'json_unquote'].map(
     name => [name, "gives 1, 0 and NULL for JSON's true, false and null"] as const,
   ),
+  ...['->', 'json_extract'].map(
+    name => [name, "compares JSON's true, false and null as 1, 0 and NULL"] as const,
+  ),
+  ...['json_set', 'json_insert'].map(name => [name, 'creates the missing parents of a path'] as const),
+  ['/', 'divides in floating point, and never fails over a zero'],
 ]);
 
 export function warnOfApproximations(statement: StatementText): void {

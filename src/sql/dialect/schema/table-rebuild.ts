@@ -60,7 +60,8 @@ function valueFor(column: ColumnDefinition, isKept: boolean): string | undefined
 /** The values of the column `old` as another type stores them. */
 function converted(value: string, old: TableColumn, type: string): string {
   const [from, to] = [valueType(old.mysqlType ?? ''), valueType(type)];
-  if (!isString(to)) return textOf(storingAs([value], type, old.name));
+  const roundsToEven = from.kind === 'float' && to.kind === 'integer';
+  if (!isString(to)) return textOf(storingAs([value], type, old.name, false, roundsToEven));
   // Text is passed as bytes, so that invalid UTF-8 is refused and not replaced.
   const text =
     from.kind === 'decimal' && from.scale > 0

@@ -4,7 +4,7 @@ import { storedValue } from '../../../builtins/values/coercion.ts';
 import { isString, type ValueType } from '../../../builtins/values/value-type.ts';
 import type { TableColumn, TableShape } from '../../plan.ts';
 import type { Scope } from '../bind/scope.ts';
-import type { Value } from '../bind/typed-tree.ts';
+import { isDouble, type Value } from '../bind/typed-tree.ts';
 import { isNumeric, isTemporal, unknown } from '../bind/types.ts';
 import type { WrittenValue } from '../parse/tree.ts';
 import {
@@ -89,6 +89,8 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
   return storing(
     printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
     typed,
+    // A bound DECIMAL arrives as text.
+    value.kind === 'parameter' || isDouble(value),
   );
 }
 
@@ -110,6 +112,8 @@ function cellOf(value: WrittenValue, type: ValueType): Cell | undefined {
   switch (value.kind) {
     case 'number':
       if (isString(type) && /e/i.test(value.text)) return Number(value.text);
+      if (type.kind === 'integer' && /e/i.test(value.text) && Math.abs(Number(value.text) % 1) === 0.5)
+        return 2 * Math.round(Number(value.text) / 2);
       return /^-?\d{1,65}$/.test(value.text) ? BigInt(value.text) : value.text;
     case 'string':
       return value.text;

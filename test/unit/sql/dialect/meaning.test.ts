@@ -140,7 +140,7 @@ test.each([
   ['IF(n / 2 > 3, NULL, 0)', null],
   ['n * 1.5', 11],
   ['7.5', 8],
-  ['25e-1', 3],
+  ['25e-1', 2],
   ['(SELECT AVG(d.v) FROM c AS d WHERE d.v < 3)', 2],
 ])('a column of whole numbers takes %s as %s', async (written, value) => {
   const session = new DialectSession();
