@@ -113,7 +113,7 @@ test('a cluster adopts a file, which survives a switchover and comes out of the 
   await expect.poll(() => exported(archive, name)).toEqual(contentOf(source.name));
   await cluster.call('backup', { name });
   expect(await exported(archive, name)).toEqual(contentOf(source.name));
-  expect(await exported(await cluster.leaderOf(name), name, syncScn)).toEqual(before);
+  for (const server of cluster.servers) expect(await exported(server, name, syncScn)).toEqual(before);
   await site.api.call('restore', { name: 'restored', from: archive });
   expect(await exported(site, 'restored')).toEqual(contentOf(source.name));
 

@@ -73,8 +73,12 @@ async function copyPast(
   until: Scn,
   path: string,
 ): Promise<string | null> {
-  const { name, incarnation } = tenant.record;
-  const location = tenant.archive.dest?.location ?? tenant.pull.source?.location ?? null;
+  const { id, name, incarnation } = tenant.record;
+  const { archiveDest, restoreSource } =
+    tenant.leadership === null
+      ? await host.store.startState(id)
+      : { archiveDest: tenant.archive.dest, restoreSource: tenant.pull.source };
+  const location = archiveDest?.location ?? restoreSource?.location ?? null;
   if (location === null) throw new ObError('OBS_ARCHIVE_NOT_CONFIGURED', { tenant: name });
   const store = await openHostStore(host, location, 'read');
   try {
