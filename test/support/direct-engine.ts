@@ -9,6 +9,7 @@ import Database from 'better-sqlite3';
 import type { Cell, Column } from '../../src/base/cell.ts';
 import { ObError } from '../../src/base/errors.ts';
 import { lsn, scn } from '../../src/base/scalars.ts';
+import { registerFunctions } from '../../src/builtins/functions/registry.ts';
 import { bindable, mayHaveLostDigits, shrinkIntegers } from '../../src/tenant/worker/cells.ts';
 import type {
   EngineSession,
@@ -29,6 +30,7 @@ class CachedHandle {
 
   constructor(path: string) {
     this.handle = new Database(path);
+    registerFunctions(this.handle);
     this.handle.pragma('journal_mode = WAL');
     this.handle.pragma('synchronous = NORMAL');
     this.handle.pragma('busy_timeout = 0');
