@@ -15,7 +15,7 @@ const fd = openSync(process.argv[2], 'r+');
 const output = createWriteStream('', { fd });
 const directories = new Map<string, GuestDirectory>();
 
-const requests = new FrameReader<any>(({ id, directory, call, parameters }, body) => {
+const requests = new FrameReader(({ id, directory, call, parameters }, body) => {
   const store = directories.get(directory) ?? new GuestDirectory(directory);
   directories.set(directory, store);
   store[call](...parameters, body).then(

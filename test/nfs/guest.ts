@@ -43,8 +43,8 @@ export async function bootGuest(kernel: string, directory: string) {
     },
   );
   // The agent answers call 0 when it is ready.
-  const calls = [Promise.withResolvers<any>()];
-  const answers = new FrameReader<any>(({ id, value, error }, body) =>
+  const calls = [Promise.withResolvers()];
+  const answers = new FrameReader(({ id, value, error }, body) =>
     error === undefined ? calls[id].resolve(body ?? value) : calls[id].reject(reviveError(error)),
   );
   qemu.stdout.on('data', chunk => answers.push(chunk));

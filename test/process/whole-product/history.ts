@@ -1,5 +1,6 @@
 /** Judges one tenant by what its clients were told, its role epoch and its loss certificates. */
 import assert from 'node:assert/strict';
+import type { LossCertificate } from '../../../src/api/tenant-types.ts';
 import { Writers } from '../auto-failover/writers.ts';
 
 /** Autocommit statements can share a transaction. A site has two writers of its own, and two through the proxy. */
@@ -22,7 +23,7 @@ export class History {
   readonly writers: Writers;
   /** Set when a manual failover may have passed a primary that was wholly cut off, without an observer. */
   mayHaveTwoPrimaries = false;
-  readonly #certificates = new Map<number, any>();
+  readonly #certificates = new Map<number, LossCertificate>();
   readonly #certifiedLost = new Set<number>();
   #audited = { epoch: 1, atMs: 0 };
 
