@@ -1,6 +1,6 @@
 /**
- * Isolation levels, and a tenant's defaults for transactions. They are stored in hidden tables, so they are replicated: the level in
- * `__obs_isolation`, and the optimistic mode as the existence of `__obs_optimistic`.
+ * Isolation levels, and a tenant's defaults for sessions. They are stored in hidden tables, so they are replicated: the level in
+ * `__obs_isolation`, and each switch as the existence of its table.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
@@ -16,9 +16,12 @@ export const isolationVariable = 'transaction_isolation';
 
 export const optimisticVariable = 'ob_optimistic_transactions';
 
-export interface TransactionDefaults {
+export const refusalVariable = 'ob_refuse_differences';
+
+export interface SessionDefaults {
   readonly isolation: IsolationLevel;
   readonly optimistic: boolean;
+  readonly refusesDifferences: boolean;
 }
 
 /** MySQL 5.7 has the second name. */
@@ -26,8 +29,8 @@ export const isIsolationVariable = (name: string): boolean =>
   name === isolationVariable || name === 'tx_isolation';
 
 /** The variable's global value is stored in the tenant. */
-export const isTransactionDefault = (name: string): boolean =>
-  name === optimisticVariable || isIsolationVariable(name);
+export const isSessionDefault = (name: string): boolean =>
+  name === optimisticVariable || name === refusalVariable || isIsolationVariable(name);
 
 /** Throws OBS_SQL_VARIABLE. */
 export function parseIsolation(name: string, value: Cell): IsolationLevel {
@@ -40,26 +43,30 @@ export function parseIsolation(name: string, value: Cell): IsolationLevel {
   });
 }
 
-export const readTransactionDefaults = (engine: TenantEngine): Promise<TransactionDefaults> =>
+export const readSessionDefaults = (engine: TenantEngine): Promise<SessionDefaults> =>
   withInternalSession(engine, { weak: true }, async session => {
-    const [isStored, isOptimistic] = await firstRow(
+    const [isStored, isOptimistic, refuses] = await firstRow(
       session,
-      "SELECT sum(name = '__obs_isolation'), sum(name = '__obs_optimistic') FROM sqlite_schema",
+      "SELECT sum(name = '__obs_isolation'), sum(name = '__obs_optimistic'), sum(name = '__obs_refuse_differences') FROM sqlite_schema",
     );
     const [stored] = isStored === 1 ? await firstRow(session, 'SELECT level FROM __obs_isolation') : [];
     return {
       isolation: levels.find(level => level === stored) ?? 'SERIALIZABLE',
       optimistic: isOptimistic === 1,
+      refusesDifferences: refuses === 1,
     };
   });
 
-export const storeTransactionDefault = (
+export const storeSessionDefault = (
   engine: TenantEngine,
-  { isolation, optimistic }: Partial<TransactionDefaults>,
+  { isolation, optimistic, refusesDifferences }: Partial<SessionDefaults>,
 ): Promise<void> =>
   writeInternally(engine, async session => {
-    if (optimistic === true) await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_optimistic (unused)');
-    if (optimistic === false) await firstRow(session, 'DROP TABLE IF EXISTS __obs_optimistic');
+    const switches = { __obs_optimistic: optimistic, __obs_refuse_differences: refusesDifferences };
+    for (const [table, isOn] of Object.entries(switches)) {
+      if (isOn === true) await firstRow(session, `CREATE TABLE IF NOT EXISTS ${table} (unused)`);
+      if (isOn === false) await firstRow(session, `DROP TABLE IF EXISTS ${table}`);
+    }
     if (isolation === undefined) return;
     await firstRow(session, 'CREATE TABLE IF NOT EXISTS __obs_isolation (level TEXT NOT NULL)');
     await firstRow(session, 'REPLACE INTO __obs_isolation (rowid, level) VALUES (1, ?)', isolation);

@@ -26,7 +26,7 @@ export const usersMax = 10_000;
 export const userNameLengthMax = 96;
 export const passwordLengthMax = 256;
 /** Times that the dialect may request table metadata for one statement before the statement fails. */
-export const tableRequestsMax = 5;
+export const tableRequestsMax = 20;
 /** Times that a statement is translated again because its tables changed before it ran. */
 export const translationRetriesMax = 10;
 export const tableShapesMax = 4_096;

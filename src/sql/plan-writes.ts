@@ -1,12 +1,12 @@
 /** Decides which plans a read-only session or transaction refuses. A plan counts as a write unless it is known to write nothing. */
-import { isTransactionDefault } from './isolation.ts';
+import { isSessionDefault } from './isolation.ts';
 import { dialectVariable } from './native/tenant-dialect.ts';
 import type { Plan } from './plan.ts';
 import { wholeDoublesVariable } from './whole-doubles.ts';
 
 /** Whether the tenant stores the variable's global value. */
 export const isStoredVariable = (name: string): boolean =>
-  name === dialectVariable || name === wholeDoublesVariable || isTransactionDefault(name);
+  name === dialectVariable || name === wholeDoublesVariable || isSessionDefault(name);
 
 export function mayWrite(plan: Plan): boolean {
   switch (plan.kind) {

@@ -260,6 +260,8 @@ export interface TableColumn {
   readonly caseless?: boolean;
   /** of a `_ci` column; absent if it ignores the case of ASCII letters only, as those of releases up to 0.2.0 do */
   readonly weights?: Weights;
+  /** MySQL's name of the collation, unless that is `utf8mb4_bin`. */
+  readonly collation?: string;
   readonly fillsKey?: boolean;
   readonly notNull: boolean;
   readonly defaultSql: string | null;
@@ -337,6 +339,8 @@ export interface DialectContext {
   /** The settings `sql_select_limit` and `sql_safe_updates`. */
   readonly selectLimit?: number | undefined;
   readonly safeUpdates: boolean;
+  /** The setting `ob_refuse_differences`. */
+  readonly refusesDifferences?: boolean | undefined;
   /** absent: UTC */
   readonly timeZone?: string | undefined;
   /** of new tables; null: none was chosen. undefined: answer with an empty `tables` plan. */
@@ -379,6 +383,7 @@ export type LexicalMode = Pick<
   | 'clientName'
   | 'ansiQuotes'
   | 'pipesAsConcat'
+  | 'refusesDifferences'
   | 'noAutoValueOnZero'
   | 'textIsBytes'
   | 'timeZone'

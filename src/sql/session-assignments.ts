@@ -2,11 +2,11 @@
 import { unreachable } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { writeInternally } from './internal-session.ts';
-import { isTransactionDefault, storeTransactionDefault } from './isolation.ts';
+import { isSessionDefault, storeSessionDefault } from './isolation.ts';
 import { dialectVariable, parseDialect, storeTenantDialect } from './native/tenant-dialect.ts';
 import type { Assignment } from './plan.ts';
 import { mustHold } from './privileges.ts';
-import { parseTransactionDefault } from './session-settings.ts';
+import { parseSessionDefault } from './session-settings.ts';
 import type { SessionState } from './session-state.ts';
 import type { SessionTransaction } from './session-transaction.ts';
 import { parseWholeDoubles, storeWholeDoubles, wholeDoublesVariable } from './whole-doubles.ts';
@@ -40,11 +40,11 @@ export async function assign(
     state.storedWholeDoubles = rule;
     return;
   }
-  if (assignment.scope === 'global' && isTransactionDefault(assignment.name)) {
-    const chosen = parseTransactionDefault(assignment);
+  if (assignment.scope === 'global' && isSessionDefault(assignment.name)) {
+    const chosen = parseSessionDefault(assignment);
     await transaction.commitOpen();
     await tenant.admit();
-    await storeTransactionDefault(tenant.engine, chosen);
+    await storeSessionDefault(tenant.engine, chosen);
     state.settings.tenantDefaults = { ...state.settings.tenantDefaults, ...chosen };
     return;
   }

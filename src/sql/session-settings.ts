@@ -13,7 +13,8 @@ import {
   isolationVariable,
   optimisticVariable,
   parseIsolation,
-  type TransactionDefaults,
+  refusalVariable,
+  type SessionDefaults,
 } from './isolation.ts';
 import { lockWaitSecondsMax, sessionVariableBytesMax, sessionVariablesMax } from './limits.ts';
 import { dialectVariable, parseSessionDialect, type SessionDialect } from './native/tenant-dialect.ts';
@@ -56,6 +57,7 @@ export class SessionSettings {
   timeZone: string | undefined;
   selectLimit: number | undefined;
   safeUpdates = false;
+  refusesDifferences = false;
   autocommit = true;
   dialect: SessionDialect = 'mysql';
   /** Undefined if the session follows its tenant. */
@@ -80,7 +82,11 @@ export class SessionSettings {
   /** of `max_execution_time`; 0: no limit of its own */
   #executionMs = 0;
   /** as they were at login, or as this session has set them since */
-  tenantDefaults: TransactionDefaults = { isolation: 'SERIALIZABLE', optimistic: false };
+  tenantDefaults: SessionDefaults = {
+    isolation: 'SERIALIZABLE',
+    optimistic: false,
+    refusesDifferences: false,
+  };
   optimistic = false;
   #isolation: IsolationLevel = 'SERIALIZABLE';
   /** of the next transaction alone */
@@ -90,6 +96,7 @@ export class SessionSettings {
   /** `global.NAME` is the tenant's own default, where it has one. */
   variable(name: string): Cell | undefined {
     if (name === `global.${optimisticVariable}`) return Number(this.tenantDefaults.optimistic);
+    if (name === `global.${refusalVariable}`) return Number(this.tenantDefaults.refusesDifferences);
     if (name.startsWith('global.'))
       return isIsolationVariable(name.slice('global.'.length)) ? this.tenantDefaults.isolation : undefined;
     if (name === 'transaction_read_only' || name === 'tx_read_only')
@@ -99,10 +106,11 @@ export class SessionSettings {
 
   /** They are session variables from here on, so that they move with the session. */
   useTenantDefaults(): void {
-    const { isolation, optimistic } = this.tenantDefaults;
+    const { isolation, optimistic, refusesDifferences } = this.tenantDefaults;
     if (isolation !== 'SERIALIZABLE')
       this.assign({ scope: 'session', name: isolationVariable, value: isolation });
     if (optimistic) this.assign({ scope: 'session', name: optimisticVariable, value: 1 });
+    if (refusesDifferences) this.assign({ scope: 'session', name: refusalVariable, value: 1 });
   }
 
   userVariable(name: string): Cell {
@@ -146,7 +154,8 @@ export class SessionSettings {
       this.dialect !== 'duckdb' &&
       this.timeZone === undefined &&
       this.selectLimit === undefined &&
-      !this.safeUpdates
+      !this.safeUpdates &&
+      !this.refusesDifferences
     );
   }
 
@@ -281,6 +290,9 @@ export class SessionSettings {
       case optimisticVariable:
         this.optimistic = switchValue(name, value);
         return { kind: 'none' };
+      case refusalVariable:
+        this.refusesDifferences = switchValue(name, value);
+        return { kind: 'none' };
       case 'ob_read_consistency':
         this.weakReads = consistency(name, value) === 'WEAK';
         return { kind: 'none' };
@@ -376,10 +388,12 @@ function wholeNumber(name: string, value: Cell, min: number): number {
 export const isOn = (value: Cell): boolean => switchValues.get(String(value).toLowerCase()) === true;
 
 /** Throws OBS_SQL_VARIABLE. */
-export const parseTransactionDefault = ({ name, value }: Assignment): Partial<TransactionDefaults> =>
+export const parseSessionDefault = ({ name, value }: Assignment): Partial<SessionDefaults> =>
   name === optimisticVariable
     ? { optimistic: switchValue(name, value) }
-    : { isolation: parseIsolation(name, value) };
+    : name === refusalVariable
+      ? { refusesDifferences: switchValue(name, value) }
+      : { isolation: parseIsolation(name, value) };
 
 function switchValue(name: string, value: Cell): boolean {
   const on = switchValues.get(String(value).toLowerCase());

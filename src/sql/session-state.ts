@@ -136,6 +136,9 @@ export class SessionState implements DialectContext {
   get safeUpdates(): boolean {
     return this.settings.safeUpdates;
   }
+  get refusesDifferences(): boolean {
+    return this.settings.refusesDifferences;
+  }
   get autocommit(): boolean {
     return this.settings.autocommit;
   }

@@ -46,7 +46,7 @@ import { mustHold, privilegeOf } from './privileges.ts';
 import { withTypes } from './result-types.ts';
 import { areSteps, runSteps } from './write-steps.ts';
 import { mayNameTable, mayVary } from '../tenant/statement-guard.ts';
-import { readTransactionDefaults } from './isolation.ts';
+import { readSessionDefaults } from './isolation.ts';
 import { takesWriter } from './running-read.ts';
 import { assign } from './session-assignments.ts';
 import type { SessionHost } from './session-host.ts';
@@ -167,7 +167,7 @@ export class Session {
 
   /** Call at login. */
   async useTenantDefaults(): Promise<void> {
-    const reading = readTransactionDefaults(this.owner.tenant.engine);
+    const reading = readSessionDefaults(this.owner.tenant.engine);
     [this.settings.tenantDefaults] = await Promise.all([reading, this.translator.useTenantDialect()]);
     this.settings.useTenantDefaults();
   }

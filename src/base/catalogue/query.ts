@@ -21,6 +21,11 @@ export const queryErrors = {
     hint: 'Do not rely on the setting.',
     mysql: { number: 1235, sqlState: '42000' },
   },
+  OBS_SQL_DIFFERENCE_REFUSED: {
+    message: 'ob_refuse_differences is on, and unlike in MySQL, {what}; {remedy}',
+    hint: 'To accept the difference, run SET ob_refuse_differences = OFF.',
+    mysql: { number: 1235, sqlState: '42000' },
+  },
   OBS_SQL_UNSAFE_UPDATE: {
     message: 'sql_safe_updates is on, and this statement has neither a LIMIT nor a condition on a key',
     hint: 'Compare a key column in WHERE, add a LIMIT, or run SET sql_safe_updates = 0.',

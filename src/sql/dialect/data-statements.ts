@@ -21,6 +21,7 @@ import { translateInsert } from './writes/insert.ts';
 import { translateJoinedWrite } from './writes/joined.ts';
 import { translateDelete, translateUpdate } from './writes/update-delete.ts';
 import type { Write } from './writes/write.ts';
+import { writtenTables } from './differences/refusal.ts';
 
 /** The tokens [from, to) of a statement. */
 export type TokenRange = readonly [from: number, to: number];
@@ -133,6 +134,7 @@ export function translateData(
       : query;
     return { class: 'select', steps, alsoNeeds: [], locking: parser.locks, ids: undefined, query: described };
   }
+  if (statement.refusesDifferences) statement.uses.push(...writtenTables(tree));
   printer.isStrictWrite = !printer.isPortable && options.isLenient !== true && tree.resolution !== 'IGNORE';
   const common = bindWith(binder, tree.with, scope);
   // The engine allows the function that reports an id only in a statement that starts with its verb.

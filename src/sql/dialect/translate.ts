@@ -49,6 +49,7 @@ import { VariableRoom } from './session/variable-room.ts';
 import { planCreateView } from './schema/views.ts';
 import { kindOf, type ParameterKind } from '../parameter-kinds.ts';
 import type { Placeholder } from './parse/tree.ts';
+import { checkDefinitions } from './differences/definitions.ts';
 
 interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
   readonly templates: readonly Template[];
@@ -139,7 +140,8 @@ export class MysqlDialect implements Dialect {
       context.timeZone === undefined &&
       context.schema !== 'oceanbase' &&
       context.schema !== 'information_schema' &&
-      !context.safeUpdates
+      !context.safeUpdates &&
+      context.refusesDifferences !== true
     ) {
       const plan = plainPlan(text, context);
       if (plan !== null) return [plan];
@@ -168,8 +170,11 @@ export class MysqlDialect implements Dialect {
       return fact;
     };
     const shapeOf: ShapeLookup = name => assume(`table ${name}`, readTable(name));
-    if (!isDataStatement(statement))
-      return withWarnings(planOther(statement, shapeOf, context), statement.warnings);
+    if (!isDataStatement(statement)) {
+      const plans = planOther(statement, shapeOf, context);
+      checkDefinitions(statement, shapeOf);
+      return withWarnings(plans, statement.warnings);
+    }
     const views = isQuery(statement) ? mentionedViews(statement, context.schema) : undefined;
     // The process that reads the views of `oceanbase` has only SQLite's functions.
     const options =
@@ -181,6 +186,7 @@ export class MysqlDialect implements Dialect {
       kindOf: placeholder => assume(placeholder, readKind(placeholder)),
       setting: name => assume(name, readSetting(name)),
     });
+    checkDefinitions(statement, shapeOf);
     const templates = steps.map(step => finish(step, statement.tokens.length));
     const entry: KeptTemplate = {
       ...translation,
@@ -235,7 +241,8 @@ function modeOf(context: DialectContext): string {
     (context.textIsBytes ? 4 : 0) +
     (context.pipesAsConcat ? 8 : 0) +
     (context.noAutoValueOnZero ? 16 : 0) +
-    (isLenient(context) ? 32 : 0);
+    (isLenient(context) ? 32 : 0) +
+    (context.refusesDifferences === true ? 64 : 0);
   const { schema, timeZone } = context;
   const collation = connectionCollation(context)?.name;
   if (timeZone !== undefined || collation !== undefined)
@@ -245,7 +252,7 @@ function modeOf(context: DialectContext): string {
     : (modeNames[lexical] ?? '');
 }
 
-const modeNames: readonly string[] = Array.from({ length: 64 }, (_, lexical) => String(lexical));
+const modeNames: readonly string[] = Array.from({ length: 128 }, (_, lexical) => String(lexical));
 
 function withSessionValues(template: Template, context: DialectContext): readonly PlanParameter[] {
   const room = new VariableRoom();

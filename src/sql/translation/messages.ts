@@ -50,6 +50,7 @@ export const sessionOf = (context: DialectContext): TranslationOrder['session'] 
   parameterKinds: context.parameterKinds,
   selectLimit: context.selectLimit,
   safeUpdates: context.safeUpdates,
+  refusesDifferences: context.refusesDifferences,
   timeZone: context.timeZone,
   defaultCollation: context.defaultCollation,
   autocommit: context.autocommit,

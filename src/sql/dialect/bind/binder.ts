@@ -32,6 +32,7 @@ import {
 } from './types.ts';
 import type { Cell } from '../../../base/cell.ts';
 import type { ParameterKind } from '../../parameter-kinds.ts';
+import { checkCall } from '../differences/values.ts';
 
 export interface BindOptions {
   /** Without it, no name has a type. */
@@ -173,6 +174,8 @@ export class Binder {
     const args = call.args.map(arg => this.value(arg, scope)) as readonly Value[] as Arguments<Value>;
     const clauses = call.clauses && this.#clauses(call.clauses, scope);
     const inferred = this.#collated(operation.type(args, clauses), args);
+    if (this.statement.refusesDifferences)
+      checkCall(call.name, args, inferred, this.options.shapeOf?.portable === true);
     const isSigned =
       call.name === '-' &&
       inferred.unsigned === true &&

@@ -118,7 +118,10 @@ function bindCompound(
     return isExact(first) && (type.kind === 'double' || type.scale > first.scale);
   };
   if (isRecursive && members.some(member => member.outputs.list.some(gainsDigits)))
-    binder.statement.warnOnce('OBS_SQL_DIFFERS', { what: 'a recursive query does not round its later rows' });
+    binder.statement.differs(
+      'a recursive query does not round its later rows',
+      'CAST the later rows to the type of the first',
+    );
   const outputs = isRecursive ? anchored : commonOutputs(members.map(member => member.outputs));
   return { kind: 'compound', members, operators: compound.operators, isRecursive, outputs };
 }

@@ -12,9 +12,10 @@ import { metadataTable } from '../session/information-schema.ts';
 import type { MetadataTable } from '../session/metadata-table.ts';
 import type { Binder } from './binder.ts';
 import { bindQuery } from './queries.ts';
-import { lower, outputsOfTable, type Scope, sourceOf, unknownOutputs } from './scope.ts';
+import { columnValue, lower, outputsOfTable, type Scope, sourceOf, unknownOutputs } from './scope.ts';
 import { knownShape } from './shape-lookup.ts';
 import type { Field, From, Outputs, Source } from './typed-tree.ts';
+import { checkComparison } from '../differences/values.ts';
 
 export interface Tables {
   readonly from: From;
@@ -93,6 +94,8 @@ export function storedSource(binder: Binder, table: syntax.TableName): Source {
   if (database !== null && !isChecked(statement, table))
     throw new ObError('OBS_SQL_NO_SUCH_TABLE', { table: `${database.text}.${name.text}` });
   const shape = shapeOf === undefined || table.args !== null ? null : knownShape(name.text, shapeOf);
+  if (shape !== null && statement.refusesDifferences)
+    statement.uses.push({ table: name.text, event: 'SELECT' });
   if (shape?.keys.some(key => key.columns.some(column => column.name === null)) === true)
     binder.indexedTables.add(shape);
   return sourceOf(alias ?? name, outputsOfTable(shape), shape);
@@ -147,6 +150,7 @@ function bindJoin(binder: Binder, join: Extract<syntax.From, { kind: 'join' }>, 
   const fields = [...kept.filter(isCommon), ...[...kept, ...other].filter(field => !isCommon(field))];
   const tables = { from, sources, fields, merged: [...merged, ...other.filter(isCommon)] };
   const common = [...kept, ...other].filter(isCommon);
+  if (binder.statement.refusesDifferences) for (const field of common) checkComparison([columnValue(field)]);
   const needsConversion = (field: Field): boolean =>
     allWeights.some(weights => weights === field.output.type.collation?.name) ||
     common.some(each => nameOf(each) === nameOf(field) && each.output.type.kind !== field.output.type.kind);

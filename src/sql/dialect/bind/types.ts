@@ -29,6 +29,8 @@ export interface Collation {
   readonly name: 'default' | 'binary' | 'nocase' | Weights;
   /** Where it comes from; the first of these prevails. That of a text in JSON is as weak as the connection's. */
   readonly origin: 'clause' | 'column' | 'connection';
+  /** MySQL's name, if it is the collation of a text column or of a COLLATE clause. */
+  readonly declared?: string;
 }
 
 export interface SqlType {
@@ -290,10 +292,11 @@ export function columnType({ column, type, typeText, strict }: TypedColumn, isOf
   const name =
     column.weights ?? (column.caseless === true ? 'nocase' : column.bytewise === true ? 'binary' : 'default');
   const hasCollation = isTextual(declared) && strict && (!isOfView || column.weights !== undefined);
+  const named = declared.kind === 'text' && !isOfView ? { declared: column.collation ?? 'utf8mb4_bin' } : {};
   return {
     ...declared,
     nullable: !column.notNull && !column.autoIncrement,
-    collation: hasCollation ? { name, origin: 'column' } : undefined,
+    collation: hasCollation ? { name, origin: 'column', ...named } : undefined,
   };
 }
 

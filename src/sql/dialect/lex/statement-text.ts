@@ -6,6 +6,7 @@ import { ObError } from '../../../base/errors.ts';
 import { dialectNestingMax } from '../../limits.ts';
 import type { LexicalMode } from '../../plan.ts';
 import { lex, type Token } from './lexer.ts';
+import { refusal, type TableUse } from '../differences/refusal.ts';
 
 /** Error 1064. Names the word only, never what follows it: the rest of a statement may hold a password. */
 function syntaxError(text: string, position: number, near: string): ObError {
@@ -48,12 +49,16 @@ export class StatementText {
   readonly timeZone: string | undefined;
   /** Any step of the translation may add one; they become the warnings of the statement's plans. */
   readonly warnings: ObError[] = [];
+  readonly refusesDifferences: boolean;
+  /** The tables that the translation has met, if it refuses differences. */
+  readonly uses: TableUse[] = [];
 
   /** Throws OBS_SQL_PARSE for text that cannot be read, several statements, or brackets that do not pair. */
   constructor(text: string, mode: LexicalMode) {
     const { tokens, semicolons, error, weak } = lex(text, mode);
     this.text = text;
     this.weak = weak;
+    this.refusesDifferences = mode.refusesDifferences === true;
     this.timeZone = mode.timeZone;
     this.pipesAsConcat = mode.pipesAsConcat;
     this.noAutoValueOnZero = mode.noAutoValueOnZero;
@@ -73,6 +78,12 @@ export class StatementText {
       ({ code, details }) => code === warning[0] && details['what'] === warning[1]?.['what'],
     );
     if (!isKnown) this.warnings.push(new ObError(...warning));
+  }
+
+  /** Warns of a difference that may change which rows are read or written, or refuses it. */
+  differs(what: string, remedy: string): void {
+    if (this.refusesDifferences) throw refusal(what, remedy);
+    this.warnOnce('OBS_SQL_DIFFERS', { what });
   }
 
   #pair(): number {

@@ -97,9 +97,10 @@ function groupConcat({ args, clauses }: Call, printer: Printer): Fragment {
         weightsIn(printer, type.collation) !== undefined && type.collation?.origin !== 'connection',
     )
   )
-    printer.warn('OBS_SQL_DIFFERS', {
-      what: 'GROUP_CONCAT(DISTINCT …) ignores the case of ASCII letters only',
-    });
+    printer.binder.statement.differs(
+      'GROUP_CONCAT(DISTINCT …) ignores the case of ASCII letters only',
+      'use SELECT DISTINCT in a subquery',
+    );
   if (separator === ',') return printer.call('group_concat', [value], sorted);
   // With DISTINCT, SQLite's separator is a comma. A Unicode noncharacter after each value distinguishes it from commas inside values.
   const end = 'char(64976)';

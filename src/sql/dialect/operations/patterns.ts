@@ -138,9 +138,10 @@ function search({ args: [query, mode, ...columns], isCondition }: Call, printer:
   const isOfOneTable = fields.length === columns.length && fields.every(field => field.source === source);
   if (!isOfOneTable || !source?.shape || source.name === null) throw new ObError('OBS_SQL_NO_FULL_TEXT_KEY');
   if (columns.some(({ type }) => type.collation?.name === 'binary' || type.collation?.name === 'uca900as'))
-    printer.warn('OBS_SQL_DIFFERS', {
-      what: 'a full-text search ignores case and accents in every collation',
-    });
+    printer.binder.statement.differs(
+      'a full-text search ignores case and accents in every collation',
+      'give the column the collation utf8mb4_0900_ai_ci',
+    );
   const names = fields.map(({ output }) => output.name);
   return matchSql(
     source.shape,

@@ -7,6 +7,7 @@ import type { Value } from '../bind/typed-tree.ts';
 import { type Collation, ignoresCase, type SqlType } from '../bind/types.ts';
 import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
+import { checkCollation } from '../differences/values.ts';
 
 /** MySQL's collation as one of SQLite's: `_bin` compares bytes, the others ignore the case of ASCII letters. */
 export const collationOf = (name: string): 'BINARY' | 'NOCASE' =>
@@ -16,6 +17,7 @@ export const collationOf = (name: string): 'BINARY' | 'NOCASE' =>
 export const chosenCollation = (name: string): Collation => ({
   name: weightsOf(name) ?? (collationOf(name) === 'NOCASE' ? 'nocase' : 'binary'),
   origin: 'clause',
+  declared: name.toLowerCase(),
 });
 
 /** MySQL's name of the collation that really compares values of the type. */
@@ -27,6 +29,7 @@ export function nameOfCollation({ kind, collation }: SqlType): string {
 
 /** Undefined where SQLite's own collations apply. A check, a generated column or an index has no others. */
 export function weightsIn({ binder }: Printer, collation: Collation | undefined): Weights | undefined {
+  if (binder.statement.refusesDifferences) checkCollation(collation);
   const name = collation?.name;
   const isSqlites = name === undefined || name === 'binary' || name === 'default' || name === 'nocase';
   return isSqlites || binder.options.shapeOf === undefined ? undefined : name;

@@ -51,6 +51,7 @@ import {
 } from '../../../builtins/values/condition-functions.ts';
 import { searchedNumbersMax } from '../../limits.ts';
 import { isLenientNumber, isLenientText } from './lenient-columns.ts';
+import { checkComparison } from '../differences/values.ts';
 
 /** The first is compared with each of the others. */
 export type Operands = readonly [Value, ...Value[]];
@@ -149,6 +150,7 @@ function warnOfUndeclared(printer: Printer, operands: Operands, isEquality: bool
 
 export function comparable(printer: Printer, given: Operands, isEquality: boolean): readonly Fragment[] {
   if (given[0].kind === 'row') return comparableRows(printer, given, given[0].values.length, isEquality);
+  if (printer.binder.statement.refusesDifferences) checkComparison(given);
   warnOfUndeclared(printer, given, isEquality);
   const indexed = asIndexed(printer, given);
   const operands = resolved(

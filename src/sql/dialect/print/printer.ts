@@ -23,6 +23,7 @@ import {
 import { ExpressionIndexes } from './indexes.ts';
 import { groupKey, sortKeys } from './keys.ts';
 import { printScalarQuery } from './queries.ts';
+import { remedies } from '../differences/refusal.ts';
 
 export class Printer {
   readonly binder: Binder;
@@ -77,7 +78,7 @@ export class Printer {
   /** Warns of a difference that only a view or a trigger has. */
   warnIfStored(difference: string): void {
     if (this.binder.options.shapeOf?.portable === true)
-      this.warn('OBS_SQL_DIFFERS', { what: `a stored definition ${difference}` });
+      this.binder.statement.differs(`a stored definition ${difference}`, remedies.stored);
   }
 
   /** A value as the session sees it. */

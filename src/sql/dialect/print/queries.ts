@@ -36,6 +36,7 @@ import {
 import { groupKey, needsGroupKey, needsSortKey, sortKeys } from './keys.ts';
 import type { Printer } from './printer.ts';
 import { printCondition } from './filters.ts';
+import { checkKey } from '../differences/values.ts';
 
 /** Who reads a result. An expression, and INSERT too, needs no names for its columns. */
 export type Reader = 'client' | 'view' | 'compound' | 'table' | 'expression';
@@ -190,9 +191,13 @@ function printCompound(
     return typed === rows && member.kind !== 'compound' ? rows : sql`SELECT * FROM (${typed})`;
   };
   const lastDistinct = operators.lastIndexOf('UNION');
-  const isKeyed = !isRecursive && hasGroupKeys(printer, outputs);
+  const isKeyed =
+    !isRecursive && operators.some(operator => operator !== 'UNION ALL') && hasGroupKeys(printer, outputs);
   if (isKeyed && operators.some(operator => !operator.startsWith('UNION')))
-    printer.warn('OBS_SQL_DIFFERS', { what: 'EXCEPT and INTERSECT ignore the case of ASCII letters only' });
+    printer.binder.statement.differs(
+      'EXCEPT and INTERSECT ignore the case of ASCII letters only',
+      'use EXISTS or NOT EXISTS',
+    );
   return members.map(printMember).reduce((left, right, at) => {
     const both = [left, ` ${operators[at - 1]} `, right];
     return isKeyed && at - 1 === lastDistinct ? withoutDuplicates(printer, both, outputs) : both;
@@ -251,6 +256,7 @@ function printSelect(
 ): Fragment {
   const { from, isGrouped, outputs } = select;
   const values = select.distinct ? resultValues(select.items).map(({ value }) => value) : [];
+  if (printer.binder.statement.refusesDifferences) for (const value of values) checkKey(value);
   const isKeyed =
     outputs.isComplete && values.some(value => value.kind !== 'string' && needsGroupKey(printer, value));
   const isRegrouped = isKeyed && !isGrouped && !values.some(hasWindow);

@@ -26,7 +26,7 @@ import {
   withCollation,
 } from './create-table.ts';
 import { quoteName, quoteText } from '../print/fragment.ts';
-import { addKeySql, dropKeySql, renameKeySql, uniqueKeyOn } from './indexes.ts';
+import { addKeySql, dropKeySql, hasPrefix, renameKeySql, uniqueKeyOn } from './indexes.ts';
 import { mysqlName } from '../lex/portable-text.ts';
 import { vacuumSql } from './maintenance.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';
@@ -48,6 +48,7 @@ import { TokenCursor } from '../lex/token-cursor.ts';
 import { markStamps, retranslateTriggers } from './triggers.ts';
 import { retranslateViews } from './views.ts';
 import { constraintsSql } from './generated-names.ts';
+import { prefixRefusal } from '../differences/refusal.ts';
 
 /** Returns the table's shape, which must be loaded and exist. Throws TableNeeded, OBS_SQL_NO_SUCH_TABLE. */
 export function shapeOrThrow(shapeOf: ShapeLookup, table: string): TableShape {
@@ -224,6 +225,8 @@ class Alteration {
     if (cursor.word() === 'partition') throw notSupported('ALTER TABLE … ADD PARTITION');
     const item = tableConstraint(cursor);
     if (item?.kind === 'key') return this.#inPlace(shape => addKeySql(shape, item.key));
+    if (item?.kind === 'primary' && cursor.statement.refusesDifferences && hasPrefix(item.key))
+      throw prefixRefusal();
     if (item?.kind === 'primary') return addPrimaryKey(this.#draft, item.key);
     if (item !== null) return addConstraint(this.#draft, item.constraint);
     cursor.take('column');

@@ -51,7 +51,7 @@ export function planCreateTableAs(
       untyped === undefined
         ? 'the new columns have no declared type and accept'
         : `column '${untyped.name}' has no declared type and accepts`;
-    statement.warnOnce('OBS_SQL_DIFFERS', { what: `${which} any value` });
+    statement.differs(`${which} any value`, 'CAST the value to a type');
   }
   const apply = async (query: SchemaQuery): Promise<void> => {
     if (ifNotExists && (await loadTableShape(query, table)) !== null) return;

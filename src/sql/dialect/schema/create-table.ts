@@ -35,6 +35,7 @@ import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { draftOf } from './table-rebuild.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { constraintsSql, freeKeyName } from './generated-names.ts';
+import { remedies } from '../differences/refusal.ts';
 
 export interface TableDefinition {
   options: Declaration;
@@ -271,7 +272,7 @@ export function tableDefinition(
     cursor.expectEnd();
   }
   if (definition.primaryKey !== null && hasPrefix(definition.primaryKey))
-    statement.warnOnce('OBS_SQL_DIFFERS', { what: 'a primary key on a prefix compares the whole value' });
+    statement.differs('a primary key on a prefix compares the whole value', remedies.prefix);
   if (definition.columns.length === 0) throw statement.errorAt(to);
   return definition;
 }

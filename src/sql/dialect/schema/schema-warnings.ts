@@ -3,6 +3,7 @@ import { withoutCollated } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { StatementText } from '../lex/statement-text.ts';
+import { remedies } from '../differences/refusal.ts';
 
 /** INVISIBLE is not reserved: after these, it is a name. */
 const nameIntroducers = /^(add|column|modify|change|drop|after|to|key|index|table|on|references|exists)$/;
@@ -64,11 +65,7 @@ export function warnOfApproximations(statement: StatementText): void {
   );
   for (const [name, difference] of approximations)
     if (used.includes(name))
-      statement.warnings.push(
-        new ObError('OBS_SQL_DIFFERS', {
-          what: `${name.toUpperCase()} in a stored definition ${difference}`,
-        }),
-      );
+      statement.differs(`${name.toUpperCase()} in a stored definition ${difference}`, remedies.stored);
 }
 
 const serverCall = new RegExp(String.raw`\b${functionPrefix}(\w+)\(`);

@@ -99,6 +99,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         // A table without a collation gets utf8mb4_bin when it is rebuilt or dumped, so that one is no choice.
         bytewise: bytewise || (!caseless && collation !== 'utf8mb4_bin'),
         caseless,
+        ...(collation === 'utf8mb4_bin' ? {} : { collation }),
         ...(weights === undefined ? {} : { weights }),
         defaultSql: noDefault === true ? null : column.defaultSql,
       };

@@ -20,6 +20,7 @@ import { notSupported, StatementText } from '../lex/statement-text.ts';
 import { existingShape, isStaleDefinition, withShapes } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 import { newColumns, refusedInTrigger, TriggerBody, type TriggerStep } from './trigger-body.ts';
+import { remedies } from '../differences/refusal.ts';
 
 /** A trigger runs for every client that writes to its table. */
 export const triggerPrivileges: readonly Privilege[] = ['SELECT', 'INSERT', 'UPDATE', 'DELETE'];
@@ -57,7 +58,7 @@ export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): Alt
     throw refusedInTrigger(`SET NEW ${timing} ${event}`);
   const actions = knownShape(table, shapeOf)?.foreignKeys.flatMap(key => [key.onDelete, key.onUpdate]) ?? [];
   if (event !== 'INSERT' && actions.some(action => /CASCADE|SET/.test(action)))
-    statement.warnOnce('OBS_SQL_DIFFERS', { what: "a foreign key's cascade fires triggers" });
+    statement.differs("a foreign key's cascade fires triggers", remedies.cascade);
   warnOfServerFunction(statement, steps.flatMap(step => [...step.conditions, step.sql]).join(' '));
   const apply = async (query: SchemaQuery): Promise<void> => {
     if ((await storedTriggers(query, name)).length > 0) {

@@ -100,6 +100,7 @@ export const systemVariables: ReadonlyMap<string, Cell> = new Map<string, Cell>(
   ['ob_tcp_invited_nodes', '%'],
   ['ob_trx_idle_timeout', 86400000000],
   ['ob_trx_timeout', 86400000000],
+  ['ob_refuse_differences', 0],
   ['ob_whole_doubles', 'real'],
   // The session computes it.
   ['ob_write_timeout', 0],
@@ -183,6 +184,7 @@ export const effectiveVariables: ReadonlySet<string> = new Set([
   'last_insert_id',
   'max_execution_time',
   'ob_optimistic_transactions',
+  'ob_refuse_differences',
   'ob_query_timeout',
   'ob_read_consistency',
   'sql_mode',

@@ -199,7 +199,7 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
     insert.verb === 'replace' &&
     shape?.attached.some(item => declarationOf(item.sql).trigger?.event === 'DELETE')
   )
-    printer.warn('OBS_SQL_DIFFERS', { what: 'REPLACE fires no DELETE trigger' });
+    printer.binder.statement.differs('REPLACE fires no DELETE trigger', 'use DELETE and INSERT');
 
   const needs: Privilege[] = resolution === 'REPLACE' || mayCommandFullText(target) ? ['DELETE'] : [];
   if (insert.onDuplicate.length > 0 || insert.onConflict.some(({ assignments }) => assignments.length > 0))

@@ -20,6 +20,7 @@ import { called, type Fragment, quoteCell, quoteName } from '../print/fragment.t
 import { lenientValue } from '../print/lenient-columns.ts';
 import type { Printer } from '../print/printer.ts';
 import { implicitDefault } from '../schema/column-definition.ts';
+import { checkDestination, checkRounding } from '../differences/values.ts';
 
 /** A column that a statement writes. */
 export interface Destination {
@@ -41,6 +42,7 @@ export function destinationOf(
 ): Destination {
   const column = shape === null ? undefined : typedColumns(shape).get(name.toLowerCase())?.column;
   const typed = strictColumn(shape, name, ignores);
+  if (printer.binder.statement.refusesDifferences && shape !== null) checkDestination(shape, name);
   return {
     name,
     column,
@@ -86,6 +88,8 @@ export function convertedValue(printer: Printer, value: Value, { typed, column }
     const holdsText = /char|text|json/i.test(column?.declaredType ?? '');
     return lenientValue(holdsText ? printer.value(value) : asNative(printer, value), value, column);
   }
+  if (printer.binder.statement.refusesDifferences && typed.type.kind === 'integer')
+    checkRounding(value, printer.isPortable);
   return storing(
     printer.with({ checksOperands: !printer.isPortable }, () => forType(printer, value, typed.type)),
     typed,

@@ -1,0 +1,152 @@
+/** What `ob_refuse_differences` refuses and what it lets run, over a real engine and the real wire. */
+import type { Connection } from 'mysql2/promise';
+import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { largeTextMin } from '../../../src/sql/limits.ts';
+import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
+
+const { connect } = useSqlClients();
+const turnOn = 'SET ob_refuse_differences = ON';
+let client: Connection;
+
+const schema = `SET ob_sql_dialect = 'sqlite'; CREATE TABLE native (n INTEGER, v TEXT, x); SET ob_sql_dialect = 'mysql';
+  CREATE TABLE bare (id INT PRIMARY KEY, s VARCHAR(9), u VARCHAR(9) UNIQUE);
+  ALTER DATABASE COLLATE utf8mb4_0900_ai_ci;
+  CREATE TABLE t (id BIGINT AUTO_INCREMENT PRIMARY KEY, i INT CHECK (i >= 0), s VARCHAR(9) UNIQUE, f FLOAT, d DOUBLE,
+    p DECIMAL(9, 2), j JSON, e ENUM('a', 'b'), exact VARCHAR(9) COLLATE utf8mb4_0900_bin, padded VARCHAR(9) COLLATE utf8mb4_bin,
+    dt TIMESTAMP DEFAULT CURRENT_TIMESTAMP ON UPDATE CURRENT_TIMESTAMP, FULLTEXT (exact), UNIQUE (exact(3)));
+  CREATE TABLE inherits (s TEXT) COLLATE utf8mb4_bin;
+  CREATE TABLE attribute (s VARCHAR(9) BINARY);
+  CREATE TABLE prefixed (s VARCHAR(9), PRIMARY KEY (s(2)));
+  CREATE TABLE checked (a DECIMAL(5, 2), CHECK (a + a > 0));
+  CREATE TABLE computed (s TEXT, y INT AS (YEAR(s)));
+  CREATE TABLE halved (d DOUBLE, i INT AS (d * 2));
+  CREATE TABLE keyed (s VARCHAR(9), KEY ((LEFT(s, 2))));
+  CREATE TABLE c0 (id INT PRIMARY KEY);
+  ${[1, 2, 3, 4, 5, 6].map(at => `CREATE TABLE c${at} (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES c${at - 1} (id) ON DELETE CASCADE)`).join(';')};
+  CREATE TRIGGER logs AFTER DELETE ON c6 FOR EACH ROW INSERT INTO t (i) VALUES (OLD.id);
+  CREATE TRIGGER rounds AFTER UPDATE ON c6 FOR EACH ROW UPDATE t SET i = d;
+  CREATE VIEW plain AS SELECT id, s, padded FROM t WHERE i > 0;
+  CREATE VIEW divided AS SELECT id FROM t WHERE i / 3 > 1;
+  CREATE VIEW nested AS SELECT id FROM divided`;
+
+beforeAll(async () => {
+  const admin = await connect();
+  for (const sql of schema.split(';')) await admin.query(sql);
+});
+
+beforeEach(async () => {
+  client = await connect();
+});
+
+test.each<[string, string, ...unknown[]]>([
+  ['SELECT id FROM t WHERE f = 0.1', 'FLOAT'],
+  ['SELECT id FROM t WHERE f + 1 > d', 'FLOAT'],
+  ['SELECT id FROM t WHERE s = 9007199254740993', '2^53'],
+  ['SELECT id FROM t WHERE s = id', '2^53'],
+  ['SELECT id FROM t WHERE s > ALL (SELECT i FROM t)', 'ALL, ANY'],
+  ['SELECT id FROM t WHERE (s, i) IN ((1, 2), (3, 4))', 'ALL, ANY'],
+  ['UPDATE t SET i = @half', 'half'],
+  ['SELECT id FROM t WHERE ROUND(i / ?) = 2', 'half', 0.4],
+  [
+    'WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 0.5 FROM r WHERE n < 3) SELECT n FROM r',
+    'recursive',
+  ],
+  ["SELECT id FROM t WHERE MATCH (exact) AGAINST ('word')", 'full-text'],
+  ['DELETE FROM t WHERE padded = ?', 'trailing spaces', 'a'],
+  ['SELECT DISTINCT padded FROM t', 'trailing spaces'],
+  ["SELECT id FROM t WHERE s COLLATE utf8mb4_bin = 'a'", 'trailing spaces'],
+  ["SELECT s FROM attribute WHERE s = 'a'", 'utf8mb4_bin'],
+  ["SELECT s FROM inherits WHERE s LIKE 'a%'", 'inherited'],
+  ["SELECT id FROM plain WHERE padded = 'a'", 'does not record'],
+  ['SELECT DISTINCT padded FROM plain', 'does not record'],
+  ['SELECT id FROM bare WHERE s = ?', 'no collation', 'a'],
+  ['SELECT id FROM bare ORDER BY s LIMIT 1', 'no collation'],
+  ["SELECT id FROM bare WHERE INSTR(s, 'a')", 'no collation'],
+  ['SELECT id FROM bare JOIN inherits USING (s)', 'no collation'],
+  ["INSERT INTO bare VALUES (1, 'a', 'a')", 'no collation'],
+  ['DELETE FROM native WHERE x = 12', "'x' has no MySQL type"],
+  ["SELECT n FROM native WHERE v LIKE '%a'", "'v' has no MySQL type"],
+  ['INSERT INTO native (n) VALUES (?)', "'n' has no MySQL type", 2.5],
+  ["INSERT INTO prefixed VALUES ('abc')", 'prefix'],
+  ['CREATE TABLE IF NOT EXISTS p (s VARCHAR(9), PRIMARY KEY (s(2)))', 'prefix'],
+  ['ALTER TABLE prefixed DROP PRIMARY KEY, ADD PRIMARY KEY (s(3))', 'prefix'],
+  ['DELETE FROM c0 WHERE id = 1', "trigger of 'c6'"],
+  ['REPLACE INTO c6 SELECT id FROM c5', 'no DELETE trigger'],
+  ['UPDATE c6 SET id = 1', 'half'],
+  ['INSERT INTO halved (d) VALUES (1.25)', 'half'],
+  ['INSERT INTO checked VALUES (1)', 'decimals'],
+  ['SELECT y FROM computed', 'as a date'],
+  ["SELECT s FROM keyed WHERE LEFT(s, 2) = 'a'", 'zero byte'],
+  ['SELECT id FROM nested', "(see 'divided')"],
+  ['CREATE OR REPLACE VIEW v AS SELECT id FROM t WHERE j = 1', 'JSON'],
+  ['CREATE OR REPLACE VIEW v AS SELECT id FROM t WHERE dt = s', 'date as text'],
+  ['CREATE OR REPLACE VIEW v AS SELECT UPPER(s) AS s FROM t', 'ASCII'],
+  ['SET @n = (SELECT COUNT(*) FROM t WHERE f = 0.1)', 'FLOAT'],
+])('%s runs by default, and is refused over %s with the setting', async (sql, difference, ...values) => {
+  await client.query('SET @half = 2.5e0');
+  await client.execute(sql, values);
+  await client.query(turnOn);
+  const refused = { errno: 1235, message: expect.stringContaining(difference) as string };
+  await expect(client.execute(sql, values)).rejects.toMatchObject(refused);
+  if (values.length === 0) await expect(client.query(sql)).rejects.toMatchObject(refused);
+});
+
+test.each<[string, ...unknown[]]>([
+  [
+    "INSERT INTO t (i, s, f, j, padded) VALUES (?, ?, 0.1, '{}', 'a') ON DUPLICATE KEY UPDATE i = i + 1",
+    1,
+    'a',
+  ],
+  ['UPDATE t SET i = i + ?, p = p * 1.1, d = ? WHERE id = ?', 1, 2.5, '1'],
+  ['UPDATE t SET i = GREATEST(COALESCE(i, 0) - ?, 0)', 1],
+  [
+    "SELECT * FROM t WHERE s LIKE ? AND exact = 'a' AND e = 'a' AND j->>'$.a' = 'b' AND dt < NOW() ORDER BY s",
+    'a%',
+  ],
+  [
+    'SELECT s, ROUND(SUM(p) / 2) FROM t WHERE (id, s) IN ((?, ?)) OR id IN (SELECT id FROM c0) GROUP BY s',
+    1,
+    'a',
+  ],
+  ["SELECT * FROM plain WHERE s = 'a'"],
+  ["SELECT * FROM bare WHERE s COLLATE utf8mb4_0900_ai_ci = 'a'"],
+  ['SELECT s FROM bare UNION ALL SELECT padded FROM t'],
+  ["UPDATE bare SET s = CONCAT(s, 'a') WHERE id = 1"],
+  ['UPDATE t SET i = CAST(i / ? AS DOUBLE)', 0.4],
+  ['ALTER TABLE native MODIFY n INT'],
+  ['SELECT * FROM native'],
+  ['DELETE FROM c6'],
+  ['CREATE TABLE fresh (id INT PRIMARY KEY, s VARCHAR(9) UNIQUE)'],
+  ['ALTER TABLE inherits CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin'],
+  [
+    "SELECT column_name FROM information_schema.columns WHERE table_name = 't' AND data_type LIKE 'i%' ORDER BY 1",
+  ],
+  ["SHOW COLUMNS FROM t WHERE Field = 'i'"],
+])('%s runs with the setting', async (sql, ...values) => {
+  await client.query(turnOn);
+  await expect(client.execute(sql, values)).resolves.toBeDefined();
+});
+
+test('a refused statement has no effect and leaves its transaction open, also if it is large', async () => {
+  for (const sql of [turnOn, 'BEGIN', "INSERT INTO attribute VALUES ('x')"]) await client.query(sql);
+  const large = `DELETE FROM attribute WHERE s <> '${'y'.repeat(largeTextMin)}'`;
+  for (const sql of [large, 'CREATE TABLE b (s TEXT COLLATE ascii_bin)'])
+    await expect(client.query(sql)).rejects.toThrow('; use COLLATE');
+  expect(await rowsOf(client, 'SELECT s FROM attribute')).toEqual([['x']]);
+  await client.query('ROLLBACK');
+  expect(await rowsOf(client, 'SELECT s FROM attribute')).toEqual([]);
+});
+
+test("new sessions take the tenant's default, and may turn it off", async () => {
+  const setting = 'SELECT @@ob_refuse_differences, @@global.ob_refuse_differences';
+  const differing = 'SELECT id FROM t WHERE f = 0.5';
+  await expect(client.query('SET GLOBAL ob_refuse_differences = 2')).rejects.toMatchObject({ errno: 1231 });
+  await client.query('SET GLOBAL ob_refuse_differences = ON');
+  expect(await rowsOf(client, setting)).toEqual([[0, 1]]);
+  const later = await connect();
+  await expect(later.query(differing)).rejects.toThrow('FLOAT');
+  await later.query('SET ob_refuse_differences = OFF');
+  expect(await rowsOf(later, differing)).toEqual([]);
+  await client.query('SET GLOBAL ob_refuse_differences = DEFAULT');
+  expect(await rowsOf(await connect(), setting)).toEqual([[0, 0]]);
+});
