@@ -1,5 +1,5 @@
 /** Sites that restart at new addresses, and what `status` says of them. The tests share the sites and run in order. */
-import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -47,8 +47,12 @@ describe('paired sites', { tags: ['shard3'] }, () => {
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'obstandby-moved-'));
     archive = join(directory, 'archive');
-    mkdirSync(archive);
-    [a, b] = ['a', 'b'].map(name => new LocalSite(name, directory));
+    // Site b reaches the archive through a link, so it can lose the archive while site a keeps it.
+    const location = join(directory, 'export');
+    mkdirSync(location);
+    symlinkSync(location, archive);
+    a = new LocalSite('a', directory, process.env, { archive: { location } });
+    b = new LocalSite('b', directory);
     await Promise.all([a.start(), b.start()]);
     for (const name of ['shop', 'single'])
       await a.api.call('tenant-create', { name, rootPassword: 'secret' });
@@ -105,6 +109,7 @@ describe('paired sites', { tags: ['shard3'] }, () => {
         () => obstandby(a, 'status'),
         result => result.exitCode === exitCode && result.body.survival.site.verdict === verdict,
       );
+    await status(0, 'yes');
     renameSync(archive, `${archive}-away`);
     expect((await status(4, 'partly')).body.findings).toMatchObject([
       { tenant: 'shop', commands: [{ args: ['status', 'shop'], isElsewhere: true }] },
