@@ -33,7 +33,8 @@ export class Staging {
   async clear(): Promise<void> {
     for (const { expiry } of this.#uploads.values()) expiry.cancel();
     this.#uploads.clear();
-    await rm(this.#directory, { recursive: true, force: true });
+    const { disk } = this.#host;
+    if ((await disk.list(this.#directory)).length > 0) await disk.removeDirectory(this.#directory);
   }
 
   /** Gives `use` a path with room for `bytes`. The caller deletes the file. Throws OBS_EXPORT_FAILED. */
