@@ -8,6 +8,7 @@
  *     tenant-<incarnation>/manifest/<20 digits>        the chain; only milestones remain of its old part
  *     tenant-<incarnation>/round-…/piece-…/stream-…/<start LSN>-<end LSN>.<hash>   segments
  *     tenant-<incarnation>/backup/<start SCN>-<nonce>/{record,piece-…}             base backups
+ *     catalogue/<key id>/{small,full}-<nonce>.<hash>   the catalogue of the sites that write here
  *     quiet/<incarnation>/<epoch>-<SCN>{.<writer>.<ticket>,=final}   marker of an idle tenant
  *     clock/<incarnation>/<from>-<to>                  times for which a wrong clock spoiled the SCNs
  *     watermarks/<writer>                              how long the tenants with this writer's tickets stayed idle
@@ -56,7 +57,10 @@ export const tenantsPrefix = 'tenants/';
 export const tenantPointerKey = (name: string, incarnation: string): string =>
   `${tenantsPrefix}${keyPart(name)}/${keyPart(incarnation)}`;
 
-export const holdsData = (key: string): boolean => /^tenant-[^/]+\/(round-|backup\/[^/]+\/piece-)/.test(key);
+export const cataloguePrefix = 'catalogue/';
+
+export const holdsData = (key: string): boolean =>
+  key.startsWith(cataloguePrefix) || /^tenant-[^/]+\/(round-|backup\/[^/]+\/piece-)/.test(key);
 
 export const clockSpansPrefix = (incarnation: string): string => `clock/${keyPart(incarnation)}/`;
 export const markersPrefix = 'quiet/';

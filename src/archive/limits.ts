@@ -120,3 +120,9 @@ export const archivePollMs = 250;
 
 /** Log that a restore reads at a time while it looks for the end of an adoption. */
 export const adoptionScanBytes = 1_048_576;
+
+/** The records in one object of the catalogue, and the number of smaller objects at which a writer merges them. */
+export const catalogueObjectRecordsMax = 2_000;
+export const catalogueSmallObjectsMax = 32;
+/** How often a reader lists the catalogue while writers replace its objects. */
+export const catalogueListingsMax = 8;

@@ -1,0 +1,168 @@
+/**
+ * The records of a site's catalogue, and the rule that merges them. Pure.
+ *
+ * Merging is commutative and idempotent, so records may arrive late, twice, and from several sites. Only the
+ * primary's site writes a tenant's record, and the role epoch orders the sites. No clock decides a merge.
+ */
+import { z } from 'zod';
+
+const text = z.string().max(2048);
+const id = z.string().regex(/^[\w-]{1,128}$/);
+const count = z.int().min(0);
+
+const settings = {
+  /** The jobs that an operator has scheduled or paused. */
+  jobs: z.array(
+    z.object({
+      kind: text,
+      schedule: z
+        .object({ when: text, timeZone: text, jitterMs: count, keepMs: count.nullable() })
+        .nullable(),
+      paused: z.boolean(),
+    }),
+  ),
+  parameters: z.record(text, text),
+};
+
+const tenantRecord = z.object({
+  kind: z.literal('tenant'),
+  incarnation: id,
+  name: id,
+  /** The id of the site that wrote this record, as the primary of `epoch`. */
+  site: text,
+  epoch: count,
+  version: count,
+  /** When it had the name, in microseconds and oldest first. An undrop begins another period. */
+  periods: z.array(z.object({ from: count, to: count.nullable() })).min(1),
+  /** Null while the tenant lives. */
+  drop: z
+    .object({
+      /** The archive has every acknowledged commit. */
+      isArchived: z.boolean(),
+      /** Paired sites remove their standbys. */
+      withStandbys: z.boolean(),
+      /** `kept`: retention does not apply. `expired`: retention has removed the data. */
+      data: z.enum(['retained', 'kept', 'expired']),
+    })
+    .nullable(),
+  /** The locations that it has archived to, without credentials. The last is the latest. */
+  archives: z.array(text),
+  group: text.nullable(),
+  /** Null for maximum performance. */
+  protection: z
+    .object({
+      mode: z.enum(['maximum-availability', 'maximum-protection', 'bounded-rpo']),
+      maxLagMs: count.nullable(),
+      timeoutMs: count,
+      provisionalReads: z.boolean().optional(),
+    })
+    .nullable(),
+  ...settings,
+});
+
+/** All that remains of an erased tenant. It replaces the tenant's record, whatever the epoch. */
+const erasedRecord = z.object({ kind: z.literal('erased'), incarnation: id });
+
+const siteRecord = z.object({ kind: z.literal('site'), site: text, name: text, version: count, ...settings });
+
+/** An API token. A revocation is final. */
+const tokenRecord = z.object({
+  kind: z.literal('token'),
+  hash: text,
+  site: text,
+  name: text,
+  scope: z.enum(['read', 'operate']),
+  createTime: count,
+  isRevoked: z.boolean(),
+});
+
+export const catalogueRecord = z.discriminatedUnion('kind', [
+  tenantRecord,
+  erasedRecord,
+  siteRecord,
+  tokenRecord,
+]);
+
+export type CatalogueRecord = z.output<typeof catalogueRecord>;
+export type TenantRecord = z.output<typeof tenantRecord>;
+export type SiteRecord = z.output<typeof siteRecord>;
+export type TokenRecord = z.output<typeof tokenRecord>;
+
+export function keyOf(record: CatalogueRecord): string {
+  if (record.kind === 'site') return `site ${record.site}`;
+  return record.kind === 'token' ? `token ${record.hash}` : record.incarnation;
+}
+
+/** Two forced failovers can open the same epoch. The site ids then break the tie, as they do for fencing. */
+function rankOf(record: CatalogueRecord): readonly [number, string, number] {
+  if (record.kind === 'tenant') return [record.epoch, record.site, record.version];
+  if (record.kind === 'token') return [Number(record.isRevoked), record.site, 0];
+  return [record.kind === 'site' ? record.version : Number.POSITIVE_INFINITY, '', 0];
+}
+
+/** The tenant that has a name. `rivals` are other sites' tenants that had it at the same time. */
+export interface NameOwner {
+  readonly tenant: TenantRecord;
+  readonly rivals: readonly TenantRecord[];
+}
+
+export class Catalogue {
+  readonly #records = new Map<string, CatalogueRecord>();
+
+  constructor(records: Iterable<CatalogueRecord> = []) {
+    for (const record of records) this.add(record);
+  }
+
+  /** Whether `add` would keep the record. */
+  isNews(record: CatalogueRecord): boolean {
+    const known = this.#records.get(keyOf(record));
+    if (known === undefined) return true;
+    const [one, other] = [rankOf(record), rankOf(known)];
+    const at = ([0, 1, 2] as const).find(index => one[index] !== other[index]);
+    return at !== undefined && one[at] > other[at];
+  }
+
+  add(record: CatalogueRecord): void {
+    if (this.isNews(record)) this.#records.set(keyOf(record), record);
+  }
+
+  get records(): CatalogueRecord[] {
+    return [...this.#records.values()];
+  }
+
+  /** The living and the dropped. */
+  get tenants(): TenantRecord[] {
+    return this.records.filter(record => record.kind === 'tenant');
+  }
+
+  get tokens(): TokenRecord[] {
+    return this.records.filter(record => record.kind === 'token');
+  }
+
+  tenant(incarnation: string): TenantRecord | undefined {
+    const record = this.#records.get(incarnation);
+    return record?.kind === 'tenant' ? record : undefined;
+  }
+
+  site(site: string): SiteRecord | undefined {
+    const record = this.#records.get(`site ${site}`);
+    return record?.kind === 'site' ? record : undefined;
+  }
+
+  isErased(incarnation: string): boolean {
+    return this.#records.get(incarnation)?.kind === 'erased';
+  }
+
+  /** The owner of each name at a time in microseconds, or now. Among rivals, the last to take the name owns it. */
+  ownersAt(time: number | null = null): NameOwner[] {
+    const since = ({ periods, drop }: TenantRecord): number | undefined => {
+      if (time === null) return drop === null ? periods.at(-1)?.from : undefined;
+      return periods.find(({ from, to }) => from <= time && (to === null || time < to))?.from;
+    };
+    const living = this.tenants.filter(tenant => since(tenant) !== undefined);
+    return [...Map.groupBy(living, ({ name }) => name).values()].flatMap(named => {
+      const [tenant, ...rivals] = named.sort((one, other) => (since(other) ?? 0) - (since(one) ?? 0));
+      return tenant === undefined ? [] : { tenant, rivals };
+    });
+  }
+}
