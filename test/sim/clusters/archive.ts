@@ -17,6 +17,8 @@ export type ArchiveState = 'available' | 'silent' | 'unmounted';
 export class SimArchive {
   readonly location: string;
   state: ArchiveState = 'available';
+  /** The round trip of a request. */
+  latencyMs = 0;
   readonly #path: string;
   readonly #directories = new WeakMap<SimProcess, ObjectDirectory>();
   readonly #running = new Set<Promise<unknown>>();
@@ -53,6 +55,11 @@ export class SimArchive {
     const process = must(processOf(clock), 'the process that calls the archive');
     const directory = this.#directories.get(process) ?? new ObjectDirectory(this.#path);
     this.#directories.set(process, directory);
+    // Only a directory needs the check that it lies outside the data directory.
+    if (call !== 'apart') {
+      process.count('archive', `${call} ${String(parameters[0])}`);
+      if (this.latencyMs > 0) await sleep(clock, this.latencyMs);
+    }
     return process.io(() => {
       const all = bytes === undefined ? parameters : [...parameters, bytes];
       const work = Promise.resolve()

@@ -12,6 +12,8 @@ const latencyMs = 1;
 const systemError = (code: string): Error => Object.assign(new Error(code), { code });
 
 export class Network {
+  /** The one-way delay between sites, whose hosts differ in their first letter. Set it only upwards. */
+  siteLatencyMs = latencyMs;
   readonly #scheduler: Scheduler;
   readonly #listeners = new Map<string, { process: SimProcess; accept: (connection: Connection) => void }>();
   /** packets that wait for a partition to heal, by `from to` */
@@ -75,7 +77,7 @@ export class Network {
   }
 
   #send(from: string, to: string, arrive: () => void): void {
-    this.#scheduler.loop.after(latencyMs, () => {
+    this.#scheduler.loop.after(from[0] === to[0] ? latencyMs : this.siteLatencyMs, () => {
       const delayed = this.#cuts.get(`${from} ${to}`);
       if (delayed === undefined) arrive();
       else delayed.push(arrive);

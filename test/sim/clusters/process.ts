@@ -3,14 +3,18 @@
  * no I/O starts or completes, and the data directory stays exactly as SIGKILL would have left it.
  */
 import { cpSync, renameSync, rmSync } from 'node:fs';
+import { basename, relative } from 'node:path';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { type Disk, type DiskFile, nodeDisk } from '../../../src/platform/disk.ts';
 import type { WorkerChannel, WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { simClock } from '../../support/sim/clock.ts';
+import type { CostKind } from './costs.ts';
 import type { Scheduler } from './scheduler.ts';
 
 type Methods = Record<string, (...parameters: unknown[]) => Promise<unknown>>;
+
+const durableCalls = /^(writeDurable|sync|truncate|replaceFile|remove|rename|makeDirectory|removeDirectory)$/;
 
 const processes = new WeakMap<Clock, SimProcess>();
 
@@ -45,6 +49,10 @@ export class SimProcess {
     };
     const attach: WorkerPool['attach'] = (...listeners) => this.#attach(workers, ...listeners);
     this.pool = { attach, longReads: workers.longReads } as WorkerPool;
+  }
+
+  count(kind: CostKind, what: string): void {
+    if (this.isAlive) this.#scheduler.costs.add(kind, basename(this.#directory), what);
   }
 
   /** Starts real work. Never settles once the process is dead. */
@@ -116,8 +124,13 @@ export class SimProcess {
   #guarded<T extends object>(target: T, methods: object = target): T {
     const guard = (name: string) => [
       name,
-      (...parameters: unknown[]) =>
-        this.io(() => must((target as Methods)[name], name).apply(target, parameters)),
+      (...parameters: unknown[]) => {
+        if (durableCalls.test(name)) {
+          const path = relative(this.#directory, String('path' in target ? target.path : parameters[0]));
+          if (/^tenants\/(?!1\b)/.test(path)) this.count('flush', `${name} ${path}`);
+        }
+        return this.io(() => must((target as Methods)[name], name).apply(target, parameters));
+      },
     ];
     return Object.fromEntries(Object.getOwnPropertyNames(methods).map(guard));
   }
@@ -125,13 +138,23 @@ export class SimProcess {
   /** Messages from the worker wait in an inbox, and are delivered in their order when a response is due. */
   #attach(workers: WorkerPool, ...[onCaptured, onDamage]: Parameters<WorkerPool['attach']>): WorkerChannel {
     const inbox: (() => void)[] = [];
+    let tenant = '';
     const channel = workers.attach(
-      captured => inbox.push(() => onCaptured(captured)),
+      captured =>
+        inbox.push(() => {
+          if (tenant === 'sys') this.count('sysCommit', tenant);
+          onCaptured(captured);
+        }),
       error => inbox.push(() => onDamage?.(error)),
     );
     const handle = { close: () => channel.ask('close', {}).finally(() => channel.release()) };
     this.#handles.add(handle);
     const send: WorkerChannel['send'] = (kind, request, settler) => {
+      if (kind === 'recover' || kind === 'reopen') {
+        tenant = /"tenantName":"(.*?)"/.exec(JSON.stringify(request, ['database', 'tenantName']))?.[1] ?? '';
+        if (tenant !== 'sys') this.count('open', tenant);
+      }
+      if (kind === 'makeDurable' && tenant !== 'sys') this.count('flush', `checkpoint ${tenant}`);
       const response = () =>
         new Promise<() => void>(resolve => {
           channel.send(kind, request, {

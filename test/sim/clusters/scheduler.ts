@@ -4,9 +4,13 @@
  * and waiting for one costs only the events in between.
  */
 import { EventLoop } from '../../support/sim/event-loop.ts';
+import { Costs } from './costs.ts';
 
 export class Scheduler {
   readonly loop = new EventLoop();
+  readonly costs = new Costs(() => this.now);
+  /** Time also stands still for file operations that bypass the disk port, as those of an adoption do. */
+  waitsForFiles = false;
   #blockers: Promise<unknown>[] = [];
   #failure: { readonly error: unknown } | null = null;
 
@@ -63,8 +67,11 @@ export class Scheduler {
     do {
       while (this.#blockers.length > 0) await Promise.all(this.#blockers.splice(0));
       await new Promise(resolve => setImmediate(resolve));
-    } while (this.#blockers.length > 0 || hasImmediates());
+    } while (this.#blockers.length > 0 || this.#isBusy());
+  }
+
+  #isBusy(): boolean {
+    const active = process.getActiveResourcesInfo();
+    return active.some(name => name === 'Immediate' || (this.waitsForFiles && /FSReq|CloseReq/.test(name)));
   }
 }
-
-const hasImmediates = (): boolean => process.getActiveResourcesInfo().includes('Immediate');

@@ -246,6 +246,7 @@ export class Server {
         advertise,
         disk,
         pool,
+        observer: { electionWon: () => process.count('election', ''), store: opening => opening },
         peerTls: null,
         siteNames,
         sourceServers: new SourceServers(platform),
@@ -268,14 +269,21 @@ export class Server {
       this.#surroundings.hasRoutes === true
         ? createConfigServer(parts, directory, cluster?.links ?? null, config)
         : null;
+    const peers =
+      routes === null ? peerDirectory(parts) : withRegistration(peerDirectory(parts), parts, routes);
     const logServer: LogServer = new LogServer({
       ...platform,
       address: { host: name, port: config.peer.port },
       cluster: clusterName,
       site: directory.siteId,
       advertise,
-      directory:
-        routes === null ? peerDirectory(parts) : withRegistration(peerDirectory(parts), parts, routes),
+      directory: {
+        ...peers,
+        verifier: (tenant, ...login) => {
+          process.count('login', tenant);
+          return peers.verifier(tenant, ...login);
+        },
+      },
     });
     await logServer.start();
     await parts.open();
