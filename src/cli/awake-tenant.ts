@@ -1,4 +1,5 @@
 /** The status of a tenant for a command that needs its real state. That of a dormant tenant has placeholders. */
+import { awakeStatus } from '../api/awake-status.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { ApiClient } from '../client/api-client.ts';
 
@@ -6,7 +7,11 @@ import type { ApiClient } from '../client/api-client.ts';
 export async function awakeTenant(api: ApiClient, name: string, listed?: TenantInfo): Promise<TenantInfo> {
   const info = listed ?? (await api.call('tenant-show', { name }));
   if (info.dormant === undefined) return info;
-  // Any operation at its leader wakes it.
-  await api.call('certificate', { name });
-  return api.call('tenant-show', { name });
+  return awakeStatus(
+    {
+      lossCertificate: () => api.call('certificate', { name }),
+      tenant: () => api.call('tenant-show', { name }),
+    },
+    name,
+  );
 }

@@ -128,7 +128,7 @@ export class ElectionTurn implements Candidate {
   }
 
   /** A client's request is remembered, since the leader's lease may not have expired yet. */
-  expedite(asker: Asker): void {
+  want(asker: Asker): void {
     if (asker === 'client') this.#askedAt = this.#stream.now();
     this.#promote('answered');
   }

@@ -295,8 +295,8 @@ export class LogStream implements LogAccess, ReplicatedLog {
   }
 
   /** If the stream needs an election, a client starts it at once. Standbys ask for all streams together, and only go first. */
-  expedite(asker: Asker = 'client'): void {
-    this.#driver.turn?.expedite(asker);
+  want(asker: Asker = 'client'): void {
+    this.#driver.turn?.want(asker);
     if (asker === 'client' && this.isCutOff) this.stir();
   }
 

@@ -111,8 +111,7 @@ export class TenantHandlers implements LocalOperations {
     const userTenant = replica?.userTenant;
     if (userTenant !== undefined)
       return withFollowers || userTenant.leadership !== null ? tenantInfo(this.#host, userTenant) : undefined;
-    const closed = this.#registry.closedReplica(id);
-    return closed === undefined ? undefined : closedTenantInfo(closed);
+    return replica?.failed && closedTenantInfo(replica.failed);
   }
 
   columnstoreInfo(id: TenantId): ColumnstoreInfo | undefined {
@@ -125,7 +124,7 @@ export class TenantHandlers implements LocalOperations {
 
   /** Wakes a dormant tenant. If this server is taking over as its leader, waits until that has succeeded or failed. */
   async settled(name: string): Promise<void> {
-    await this.#registry.wake(name);
+    await this.#registry.whenElected(name);
     const { clock } = this.#host;
     const deadline = clock.now() + tenantOpenMs;
     for (;;) {

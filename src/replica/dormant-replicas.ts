@@ -9,128 +9,116 @@
 import { join } from 'node:path';
 import { pipelined } from '../archive/store/pipeline.ts';
 import { isObError, isSurvivable } from '../base/errors.ts';
-import { type MonoMs, type NodeId, type TenantId, tenantId } from '../base/scalars.ts';
+import { type NodeId, type TenantId, tenantId } from '../base/scalars.ts';
 import { blockIdOfFileName } from '../codec/block-header.ts';
 import { decodePalfMessage } from '../codec/palf-message-codec.ts';
-import type { LateOpen } from '../logstream/log-stream-options.ts';
 import { sleep } from '../platform/clock.ts';
-import type { RoleSummary } from '../sys/sys-store.ts';
 import type { TenantHost } from './host.ts';
+import type { Dormancy, HostedReplica } from './hosted-replica.ts';
 import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from './limits.ts';
-import { type Demand, OpenQueue } from './open-queue.ts';
+import { askerOf, type Demand, OpenQueue } from './open-queue.ts';
 import type { ReplicaFile } from './replica-file.ts';
-import { userLogStream } from './replica-log.ts';
+import { type ReplicaBirth, userLogStream } from './replica-log.ts';
 import { tenantPaths } from './tenant-paths.ts';
 
 const unreadableMs = Number.MAX_SAFE_INTEGER;
 
-export interface DormantReplica {
-  /** The election priority with which it will open. */
-  priority: number;
-  /** Null until the sys tenant has been read. */
-  role: RoleSummary | null;
-}
-
-interface Entry extends DormantReplica {
-  readonly messages: Map<NodeId, Uint8Array>;
-  readonly opened: PromiseWithResolvers<void>;
-  leaveNet: () => void;
-  /** The highest demand for its leader. */
-  demand: Demand | null;
-}
-
 export interface DormantOptions {
   readonly host: TenantHost;
+  readonly replicas: ReadonlyMap<TenantId, HostedReplica>;
   /** Opens the log, or records why that failed. */
-  readonly open: (id: TenantId, priority: number, late: LateOpen) => Promise<void>;
-  /** Called next. Resolves when the database has opened too, or has failed to. */
-  readonly onOpened: (id: TenantId, demand: Demand | null) => Promise<void>;
+  readonly open: (file: ReplicaFile & ReplicaBirth) => Promise<void>;
 }
 
 export class DormantReplicas {
   readonly #options: DormantOptions;
-  readonly #entries = new Map<TenantId, Entry>();
   readonly #queue: OpenQueue;
-  /** The server has held the lock on its data directory since before this time. */
-  readonly #closedSince: MonoMs;
+  #isClosed = false;
 
-  constructor(options: DormantOptions, files: readonly ReplicaFile[]) {
-    const { clock, cluster, onFatal } = options.host;
+  constructor(options: DormantOptions) {
+    const { clock, onFatal } = options.host;
     this.#options = options;
-    this.#closedSince = clock.now();
     this.#queue = new OpenQueue(clock, id => this.#open(id).catch(onFatal));
-    for (const { tenant, priority } of files) {
-      const { id } = tenant;
-      const key = { tenantId: id, stream: userLogStream };
-      this.#queue.add(id);
-      this.#entries.set(id, {
-        priority,
-        role: null,
-        messages: new Map(),
-        opened: Promise.withResolvers(),
-        leaveNet:
-          cluster?.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes)) ?? (() => {}),
-        demand: null,
-      });
-    }
-    Promise.all([this.#openInBackground(), this.#readRoles()]).catch(onFatal);
   }
 
-  /** A replica is dormant until its log has opened, or has failed to. */
-  get(id: TenantId): DormantReplica | undefined {
-    return this.#entries.get(id);
+  /** Makes the replicas that a starting server has found dormant, and begins to open them. */
+  start(ids: readonly TenantId[]): void {
+    const { host, replicas } = this.#options;
+    for (const replica of ids.flatMap(id => replicas.get(id) ?? []))
+      replica.becomeDormant(this.#enter(replica.id, replica.file.priority));
+    Promise.all([this.#openInBackground(ids), this.#readRoles()]).catch(host.onFatal);
   }
 
-  /** Has the replica opened and its leader elected. Resolves when it is no longer dormant. */
-  async want(id: TenantId, demand: Demand): Promise<void> {
-    const entry = this.#entries.get(id);
-    if (entry === undefined) return;
-    if (entry.demand !== 'client') entry.demand = demand;
+  /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
+  async want({ id, dormant }: HostedReplica, demand: Demand): Promise<void> {
+    if (dormant === undefined) return;
+    if (dormant.demand !== 'client') dormant.demand = demand;
     this.#queue.want(id, demand);
-    await entry.opened.promise;
+    await dormant.opened.promise;
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#queue.close();
-    for (const { leaveNet, opened } of this.#entries.values()) {
-      leaveNet();
-      opened.resolve();
+    for (const { dormant } of this.#options.replicas.values()) {
+      dormant?.leaveNet();
+      dormant?.opened.resolve();
     }
-    this.#entries.clear();
+  }
+
+  #enter(id: TenantId, priority: number): Dormancy {
+    const { clock, cluster } = this.#options.host;
+    const key = { tenantId: id, stream: userLogStream };
+    this.#queue.add(id);
+    return {
+      priority,
+      role: null,
+      demand: null,
+      closedSince: clock.now(),
+      messages: new Map(),
+      opened: Promise.withResolvers(),
+      leaveNet: cluster?.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes)) ?? (() => {}),
+    };
+  }
+
+  #dormancyOf(id: TenantId): Dormancy | undefined {
+    return this.#options.replicas.get(id)?.dormant;
   }
 
   #receive(id: TenantId, from: NodeId, bytes: Uint8Array): void {
     const { kind } = decodePalfMessage(bytes);
     // A pre-vote promises nothing, so it may be answered late. That saves its sender a round.
-    if (kind === 'canvass') this.#entries.get(id)?.messages.set(from, Uint8Array.from(bytes));
+    if (kind === 'canvass') this.#dormancyOf(id)?.messages.set(from, Uint8Array.from(bytes));
     // A leader that only renews its lease has a majority without this replica.
     this.#queue.want(id, kind === 'renew' ? 'owed' : 'peer');
   }
 
+  /** Resolves when the database has opened too, or has failed to. */
   async #open(id: TenantId): Promise<void> {
-    const entry = this.#entries.get(id);
-    if (entry === undefined) return;
-    const { messages, priority } = entry;
-    const late: LateOpen = { closedSince: this.#closedSince, messages, onListening: entry.leaveNet };
+    const replica = this.#options.replicas.get(id);
+    if (replica?.dormant === undefined) return;
+    const { dormant, file } = replica;
+    const { messages, priority, closedSince, leaveNet } = dormant;
     try {
-      await this.#options.open(id, priority, late);
+      await this.#options.open({ ...file, priority, late: { closedSince, messages, onListening: leaveNet } });
     } finally {
-      entry.leaveNet();
-      this.#entries.delete(id);
-      entry.opened.resolve();
+      leaveNet();
+      dormant.opened.resolve();
     }
-    await this.#options.onOpened(id, entry.demand);
+    if (this.#isClosed) return;
+    if (dormant.demand !== null) replica.userTenant?.want(askerOf(dormant.demand));
+    await replica.userTenant?.replica.engineAttempted();
   }
 
   /** The server that opens a tenant first usually wins its election, so each begins with the idle tenants that it should lead. */
-  async #openInBackground(): Promise<void> {
+  async #openInBackground(ids: readonly TenantId[]): Promise<void> {
     const withTime = async (id: TenantId) => ({ id, writtenMs: await this.#writtenMs(id) });
     const all = [];
-    for await (const each of pipelined(this.#entries.keys(), startFileReadsMax, withTime)) all.push(each);
+    for await (const each of pipelined(ids, startFileReadsMax, withTime)) all.push(each);
     all.sort((one, other) => other.writtenMs - one.writtenMs);
     const lastMs = all.find(({ writtenMs }) => writtenMs < unreadableMs)?.writtenMs ?? 0;
     const inUse = all.filter(({ writtenMs }) => writtenMs > lastMs - inUseBeforeStartMs);
-    const priorityOf = (id: TenantId): number => this.#entries.get(id)?.priority ?? 0;
+    const priorityOf = (id: TenantId): number => this.#dormancyOf(id)?.priority ?? 0;
     const idle = all.slice(inUse.length).sort((one, other) => priorityOf(one.id) - priorityOf(other.id));
     this.#queue.openInBackground([...inUse, ...idle].map(({ id }) => id));
   }
@@ -149,15 +137,16 @@ export class DormantReplicas {
 
   async #readRoles(): Promise<void> {
     const { store, clock } = this.#options.host;
-    for (let after = tenantId(1); this.#entries.size > 0; ) {
+    for (let after = tenantId(1); !this.#isClosed; ) {
       try {
         const page = await store.roleSummaries(after);
         if (page.length === 0) return;
         for (const role of page) {
           after = role.id;
-          const entry = this.#entries.get(role.id);
-          if (entry !== undefined) entry.role = role;
-          if (role.isProtected || role.switchoverStatus !== 'NORMAL') void this.want(role.id, 'owed');
+          const replica = this.#options.replicas.get(role.id);
+          if (replica?.dormant === undefined) continue;
+          replica.dormant.role = role;
+          if (role.isProtected || role.switchoverStatus !== 'NORMAL') void this.want(replica, 'owed');
         }
       } catch (error) {
         if (!isSurvivable(error)) throw error;

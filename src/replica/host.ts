@@ -2,7 +2,7 @@
  * The dependencies that a server provides to each tenant: the platform, links to the other cluster members, the site
  * identity, the settings and the sys tenant's tables.
  */
-import type { NodeId, TenantId } from '../base/scalars.ts';
+import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { StreamServices } from '../logstream/stream-services.ts';
 import type { PalfSettings } from '../palf/settings.ts';
@@ -13,8 +13,11 @@ import type { Logger } from '../platform/logger.ts';
 import type { ClientTls, Net } from '../platform/net.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
+import type { GroupMember } from '../role/group/membership.ts';
+import type { RoleRow } from '../role/row.ts';
 import type { ByteStream } from '../rpc/byte-stream.ts';
 import type { MemberNet } from '../rpc/member-net.ts';
+import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { FollowerView } from '../standby/network/peer-tenant.ts';
 import type { LoginLimiter } from '../standby/network/login-limiter.ts';
 import type { SourceServers } from '../standby/network/source-servers.ts';
@@ -25,9 +28,7 @@ import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/main/worker-pool.ts';
 import type { ArchiveProbes } from './archive-probes.ts';
 import type { GroupClock } from './group/group-clock.ts';
-import type { MemberProgress } from './group/member-progress.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
-import type { ClosedEndRequests } from './follower-scns.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { SiteLease } from './site-lease.ts';
 import type { SiteNames } from './site-names.ts';
@@ -68,7 +69,7 @@ export interface ClusterPorts {
   readonly timing: Partial<Omit<PalfSettings, 'priority'>>;
   readonly services: StreamServices;
   readonly polls: PollScheduler;
-  readonly closedEnds: ClosedEndRequests;
+  readonly closedEnds: { ask(leader: NodeId, tenant: TenantId): Promise<ClosedEnd | undefined> };
   /** Returns null for an unknown node. */
   endpointsOf(node: NodeId): NodeEndpoints | null;
   /** Returns the nodes with a replica of that tenant, full replicas first. Empty for an unknown tenant. */
@@ -81,10 +82,18 @@ export interface ReplicaObserver {
   store(opening: Promise<ObjectStore>): Promise<ObjectStore>;
 }
 
+/** Requests to the other members of a group (`group/member-progress.ts`). */
+export interface GroupProgress {
+  completeScn(member: GroupMember): Promise<Scn>;
+  isChecking(member: GroupMember): Promise<boolean | null>;
+  review(member: GroupMember): Promise<void>;
+  rows(members: readonly GroupMember[]): Promise<RoleRow[]>;
+}
+
 /** What the members of tenant groups need from their server. */
 export interface GroupServices {
   readonly clock: GroupClock;
-  readonly progress: MemberProgress;
+  readonly progress: GroupProgress;
   /** A server of this site whose release has no groups, or null. */
   olderServer(): string | null;
 }

@@ -24,12 +24,12 @@ import {
   wallMicros,
 } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
-import { type Clock, sleep, systemWall, type Timer } from '../platform/clock.ts';
+import { type Clock, sleep, type Timer } from '../platform/clock.ts';
 import type { ApplyBound } from '../role/group/membership.ts';
-import { elapsedMs, type Instant } from '../role/observer/protocol.ts';
 import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from './host.ts';
 import { heardLeaderMs, leaderPollMs, leaderPollRetryMs, memberRequestMs } from './limits.ts';
+import { ageMs, type Moment, momentOf } from './moment.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { ReplicaIdentity } from './replica-log.ts';
 
@@ -79,18 +79,10 @@ export interface Guidance {
 /** The part of the guidance that a follower keeps between polls. */
 export type LeaderPolicy = Pick<Guidance, 'keptFrom' | 'delayMs' | 'applyBound' | 'serves' | 'owes'>;
 
-/** A time on both clocks of this node. The monotonic one stops during a suspend, and the wall clock can be set. */
-export type Moment = Instant;
-
-export const momentOf = (clock: Clock): Moment => ({ at: clock.now(), wall: systemWall(clock) });
-
 const before = ({ at, wall }: Moment, ms: number): Moment => ({
   at: (at - ms) as MonoMs,
   wall: wallMicros(wall - ms * 1_000),
 });
-
-/** Uses the clock that shows more elapsed time, so that a suspend or a clock change overestimates the age. */
-export const ageMs = (clock: Clock, since: Moment): number => elapsedMs(since, momentOf(clock));
 
 /** A local replica that answers polls. `guidance` throws OBS_TENANT_NOT_LEADER if it does not lead. */
 export interface GuideSource {

@@ -10,6 +10,7 @@ import { lsn, proposalId, scn, sysTenantId, type TenantId } from '../base/scalar
 import { SerialQueue } from '../base/serial-queue.ts';
 import { failureInfo } from './closed-tenant.ts';
 import type { ReplicaHost } from './host.ts';
+import type { HostedReplica } from './hosted-replica.ts';
 import { sweptReplicas } from './limits.ts';
 import type { LocalReplica, LocalReplicas, ReplicaSpec } from './local-replicas.ts';
 import { transferAfterWrites } from './planned-transfer.ts';
@@ -23,7 +24,7 @@ import {
 import { sysLogStream, userLogStream } from './replica-log.ts';
 import type { SysTenant } from './sys-tenant.ts';
 import { tenantPaths } from './tenant-paths.ts';
-import type { RegisteredReplica, TenantRegistry } from './tenant-registry.ts';
+import type { TenantRegistry } from './tenant-registry.ts';
 import type { TenantReplica } from './tenant-replica.ts';
 
 export interface ReplicaSetOptions {
@@ -219,7 +220,7 @@ export class ReplicaSet implements LocalReplicas {
 }
 
 function localReplica(
-  { file, userTenant, failure, dormant }: RegisteredReplica,
+  { file, userTenant, failure, dormant }: HostedReplica,
   host: ReplicaHost,
 ): LocalReplica {
   if (dormant !== undefined)

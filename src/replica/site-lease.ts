@@ -23,7 +23,7 @@ import {
 } from '../role/observer/server-lease.ts';
 import type { Revocation } from '../role/observer/site-core.ts';
 import { parseBody } from '../rpc/node-body.ts';
-import { momentOf } from './leader-poll.ts';
+import { momentOf } from './moment.ts';
 import { siteLeaseCallMs, siteLeaseRenewMs, siteLeaseRetryMs, waiverCallMs } from './limits.ts';
 
 /** The requests of a server to the root service, and the one in the other direction. */

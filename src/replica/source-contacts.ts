@@ -9,9 +9,10 @@ import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
 import { lsn, roleEpoch, scn, wallMicros } from '../base/scalars.ts';
 import { parseJson } from '../codec/json-bytes.ts';
-import type { Timer } from '../platform/clock.ts';
+import type { Clock, Timer } from '../platform/clock.ts';
+import type { Disk } from '../platform/disk.ts';
+import type { Logger } from '../platform/logger.ts';
 import type { SourceEnd } from '../standby/sync-status.ts';
-import type { ReplicaHost } from './host.ts';
 import { contactsSaveMs, contactsSaveMsPerTenant } from './limits.ts';
 
 const whole = z.int().min(0);
@@ -29,14 +30,22 @@ const contactsFile = z.array(
 /** Returns the contact, or null if the sys tenant has it. */
 type Unsaved = () => SourceEnd | null;
 
+interface ContactsHost {
+  readonly clock: Clock;
+  readonly disk: Disk;
+  readonly logger: Logger;
+  readonly dataDirectory: string;
+  readonly onFatal: (error: unknown) => void;
+}
+
 export class SourceContacts {
-  readonly #host: Pick<ReplicaHost, 'clock' | 'disk' | 'logger' | 'onFatal'>;
+  readonly #host: ContactsHost;
   readonly #path: string;
   readonly #standbys = new Map<string, Unsaved>();
   #saved = new Map<string, SourceEnd>();
   #timer: Timer | null = null;
 
-  constructor(host: Pick<ReplicaHost, 'clock' | 'disk' | 'logger' | 'onFatal' | 'dataDirectory'>) {
+  constructor(host: ContactsHost) {
     this.#host = host;
     this.#path = `${host.dataDirectory}/source-contacts`;
   }

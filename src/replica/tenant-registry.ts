@@ -1,6 +1,7 @@
 /**
  * Registry of the user tenant replicas on this server. Opens them from their directories, at startup or on demand
  * (`dormant-replicas.ts`), finds them by name or id, and creates and removes them. Changes to one tenant are serialised.
+ * `hosted-replica.ts` has the states of a replica.
  *
  * A tenant is identified by its id. Two replicas can share a name if a tenant was dropped and re-created while this server
  * was down. Until the server learns of the drop, the name refers to the newer one.
@@ -23,8 +24,9 @@ import type { StoredTenant } from '../sys/sys-store.ts';
 import { databasePath } from '../tenant/database-path.ts';
 import { refuseForeignHolders } from '../tenant/pages/recovery-guard.ts';
 import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
-import { type DormantOptions, type DormantReplica, DormantReplicas } from './dormant-replicas.ts';
+import { DormantReplicas } from './dormant-replicas.ts';
 import type { TenantHost } from './host.ts';
+import { HostedReplica } from './hosted-replica.ts';
 import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax, startFileReadsMax } from './limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import { askerOf, type Demand } from './open-queue.ts';
@@ -43,16 +45,6 @@ import { UserTenant } from './user-tenant.ts';
 /** A server that is starting ranks with a stopped one. */
 const startingPriority = 1_000;
 
-/** A replica here, open or not. */
-export interface RegisteredReplica {
-  readonly file: ReplicaFile;
-  /** Undefined if the replica is dormant, is being opened, or failed to open. */
-  readonly userTenant: UserTenant | undefined;
-  /** Why it failed to open. */
-  readonly failure: ObError | null;
-  readonly dormant: DormantReplica | undefined;
-}
-
 /** A replica that is being made from a copy. */
 interface Copying {
   readonly replicaId: number;
@@ -63,14 +55,11 @@ interface Copying {
 
 export class TenantRegistry {
   readonly #host: TenantHost;
-  readonly #tenants = new Map<TenantId, UserTenant>();
-  /** The replicas that are being opened, or are dormant. */
-  readonly #opening = new Set<TenantId>();
-  readonly #closed = new Map<TenantId, ClosedTenant>();
-  #dormant: DormantReplicas | null = null;
-  readonly #files = new Map<TenantId, ReplicaFile>();
+  readonly #replicas = new Map<TenantId, HostedReplica>();
+  readonly #dormant: DormantReplicas;
   /** Maps each name to the tenant that has it now. */
   readonly #ids = new Map<string, TenantId>();
+  /** The tenants that a change is working on, or that wait to be opened. */
   readonly #busy = new Set<TenantId>();
   readonly #copying = new Map<TenantId, Copying>();
   /** The running operations on replicas and their files. */
@@ -85,15 +74,20 @@ export class TenantRegistry {
 
   constructor(host: TenantHost) {
     this.#host = host;
+    this.#dormant = new DormantReplicas({
+      host,
+      replicas: this.#replicas,
+      open: file => this.#openFirst(file),
+    });
   }
 
   get userTenants(): readonly UserTenant[] {
-    return [...this.#tenants.values()];
+    return this.replicas.flatMap(({ userTenant }) => userTenant ?? []);
   }
 
   /** Returns the ids of all replicas, open or not. The iterator stays valid while replicas come and go. */
   ids(): MapIterator<TenantId> {
-    return this.#files.keys();
+    return this.#replicas.keys();
   }
 
   /** Calls `listener` when a replica is opened, numbered or removed, and when the state of its log changes. */
@@ -117,12 +111,16 @@ export class TenantRegistry {
     });
   }
 
-  find(name: string): UserTenant | undefined {
-    const id = this.#ids.get(name);
-    return id === undefined ? undefined : this.#tenants.get(id);
+  #lookUp(tenant: string | TenantId): HostedReplica | undefined {
+    const id = typeof tenant === 'string' ? this.#ids.get(tenant) : tenant;
+    return id === undefined ? undefined : this.#replicas.get(id);
   }
 
-  /** For an operation, so the tenant is hurried. Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
+  find(name: string): UserTenant | undefined {
+    return this.#lookUp(name)?.userTenant;
+  }
+
+  /** For an operation, so the tenant is wanted. Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
   get(name: string): UserTenant {
     const userTenant = this.find(name);
     this.want(name, 'client');
@@ -132,59 +130,45 @@ export class TenantRegistry {
 
   /** The tenant is in demand: its replica is opened if it is dormant, and goes before others in every queue. */
   want(tenant: string | TenantId, demand: Demand): void {
-    const id = typeof tenant === 'string' ? this.#ids.get(tenant) : tenant;
-    if (id === undefined) return;
-    void this.#dormant?.want(id, demand);
-    this.#tenants.get(id)?.hurry(askerOf(demand));
+    const replica = this.#lookUp(tenant);
+    if (replica === undefined) return;
+    void this.#dormant.want(replica, demand);
+    replica.userTenant?.want(askerOf(demand));
   }
 
-  /** Opens a dormant replica for a client or an operator, and waits for its first election (`UserTenant.whenElected`). */
-  async wake(name: string): Promise<void> {
-    const id = this.#ids.get(name);
-    if (id === undefined) return;
-    await this.#dormant?.want(id, 'client');
-    await this.#tenants.get(id)?.whenElected();
+  /** Wants the tenant for a client, and waits for its first election (`UserTenant.whenElected`). */
+  async whenElected(name: string): Promise<void> {
+    const replica = this.#lookUp(name);
+    if (replica === undefined) return;
+    await this.#dormant.want(replica, 'client');
+    await replica.userTenant?.whenElected();
   }
 
   /** By id, open or not. */
-  replica(id: TenantId): RegisteredReplica | undefined {
-    const file = this.#files.get(id);
-    return file === undefined ? undefined : this.#registered(file);
+  replica(id: TenantId): HostedReplica | undefined {
+    return this.#replicas.get(id);
   }
 
-  get replicas(): readonly RegisteredReplica[] {
-    return [...this.#files.values()].map(file => this.#registered(file));
-  }
-
-  #registered(file: ReplicaFile): RegisteredReplica {
-    const { id } = file.tenant;
-    const failure = this.#closed.get(id)?.failure ?? null;
-    const userTenant = this.#tenants.get(id);
-    const dormant = userTenant === undefined && failure === null ? this.#dormant?.get(id) : undefined;
-    return { file, userTenant, failure, dormant };
+  get replicas(): readonly HostedReplica[] {
+    return [...this.#replicas.values()];
   }
 
   /** Tenants that did not open. */
   get closed(): readonly ClosedTenant[] {
-    return [...this.#closed.values()];
-  }
-
-  closedReplica(id: TenantId): ClosedTenant | undefined {
-    return this.#closed.get(id);
+    return this.replicas.flatMap(({ failed }) => failed ?? []);
   }
 
   findClosed(name: string): ClosedTenant | undefined {
-    const id = this.#ids.get(name);
-    return id === undefined ? undefined : this.#closed.get(id);
+    return this.#lookUp(name)?.failed;
   }
 
   /** Explains why a local replica's tenant is unavailable. Undefined if it is available, or has no replica here. */
   absence(name: string): ObError | undefined {
-    const id = this.#ids.get(name);
-    if (id === undefined) return undefined;
-    if (this.#opening.has(id)) return new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
-    const failure = this.#closed.get(id)?.failure;
-    return failure && notOpened(name, failure);
+    const replica = this.#lookUp(name);
+    if (replica === undefined || replica.kind === 'open' || replica.file.state === 'DROPPING')
+      return undefined;
+    if (replica.kind === 'failed') return notOpened(name, must(replica.failure, 'a failure'));
+    return new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
   }
 
   /**
@@ -196,34 +180,23 @@ export class TenantRegistry {
     const files = (await this.#filesHere()).filter(({ tenant: { id } }) => !this.#isTaken(id));
     for (const file of files) {
       this.#learn(file);
-      this.#opening.add(file.tenant.id);
       this.#busy.add(file.tenant.id);
     }
     const { budget } = this.#host.pool;
     const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
-    if (files.length > eagerReplicasMax || isCrowded) return this.#leaveDormant(files);
+    if (this.#isClosed) return;
+    if (files.length > eagerReplicasMax || isCrowded)
+      return this.#dormant.start(files.map(({ tenant }) => tenant.id));
     // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
     const penalty =
       this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
     const open = async (): Promise<void> => {
       for (let file = files.shift(); file !== undefined && !this.#isClosed; file = files.shift()) {
         await this.#openFirst({ ...file, priority: file.priority + penalty });
-        await this.#tenants.get(file.tenant.id)?.replica.engineAttempted();
+        await this.replica(file.tenant.id)?.userTenant?.replica.engineAttempted();
       }
     };
     await Promise.all(Array.from({ length: openingsAtOnce.start }, open));
-  }
-
-  #leaveDormant(files: readonly ReplicaFile[]): void {
-    if (this.#isClosed) return;
-    const open: DormantOptions['open'] = (id, priority, late) =>
-      this.#openFirst({ ...must(this.#files.get(id), 'the file of a dormant replica'), priority, late });
-    const onOpened = async (id: TenantId, demand: Demand | null): Promise<void> => {
-      const userTenant = this.#isClosed ? undefined : this.#tenants.get(id);
-      if (demand !== null) userTenant?.hurry(askerOf(demand));
-      await userTenant?.replica.engineAttempted();
-    };
-    this.#dormant = new DormantReplicas({ host: this.#host, open, onOpened }, files);
   }
 
   async #openFirst(file: ReplicaFile & ReplicaBirth): Promise<void> {
@@ -237,9 +210,8 @@ export class TenantRegistry {
     if (known === undefined) return;
     const { id } = known.record;
     await this.#untilRetried(id);
-    if (!this.#closed.has(id)) return;
-    const file = must(this.#files.get(id), 'the file of a closed replica');
-    await this.#alone(file, () => this.#open(file));
+    const replica = this.replica(id);
+    if (replica?.failed !== undefined) await this.#alone(replica.file, () => this.#open(replica.file));
   }
 
   /**
@@ -248,7 +220,7 @@ export class TenantRegistry {
    */
   async create(spec: ReplicaSpec): Promise<void> {
     const { id } = spec.tenant;
-    if (this.#files.has(id)) await this.drop(id);
+    if (this.#replicas.has(id)) await this.drop(id);
     await this.#alone(spec, async () => {
       // Unidentified files in the directory must not become part of the new replica.
       const { disk, dataDirectory } = this.#host;
@@ -263,13 +235,13 @@ export class TenantRegistry {
         throw error;
       }
       // Its first election must not wait behind a recovery.
-      this.#tenants.get(id)?.log.expedite();
+      this.replica(id)?.userTenant?.log.want();
     });
   }
 
   /** Throws the reason why a new replica is closed. A disk without space for it is not fatal to the server. */
   #mustBeOpen(id: TenantId): void {
-    const closed = this.#closed.get(id);
+    const closed = this.replica(id)?.failed;
     if (closed === undefined) return;
     const { failure, record } = closed;
     throw failure.kind === 'disk'
@@ -320,7 +292,7 @@ export class TenantRegistry {
       if (this.#copying.get(id)?.abort === abort) this.#copying.delete(id);
       end();
     }
-    return must(this.#tenants.get(id), 'a replica that has just opened');
+    return must(this.replica(id)?.userTenant, 'a replica that has just opened');
   }
 
   /** Cancels the copy that is creating this replica, if any, and resolves when it has stopped. */
@@ -333,13 +305,14 @@ export class TenantRegistry {
 
   /** Closes a replica and removes its files. */
   async drop(id: TenantId): Promise<void> {
-    await this.#dormant?.want(id, 'client');
+    const replica = this.replica(id);
+    if (replica === undefined) return;
+    await this.#dormant.want(replica, 'client');
     await this.#untilRetried(id);
-    const file = this.#files.get(id);
-    if (file === undefined) return;
-    await this.#alone(file, async () => {
+    if (this.replica(id) !== replica) return;
+    await this.#alone(replica.file, async () => {
       try {
-        await this.#write({ ...file, state: 'DROPPING' });
+        await this.#write({ ...replica.file, state: 'DROPPING' });
       } catch (error) {
         if (!isNoRoom(error)) throw error;
         await this.#close(id);
@@ -351,7 +324,7 @@ export class TenantRegistry {
 
   /** Assigns an id to a replica that predates replica ids. */
   async number(id: TenantId, replicaId: number): Promise<void> {
-    const file = this.#files.get(id);
+    const file = this.replica(id)?.file;
     if (file !== undefined) await this.#write({ ...file, replicaId });
   }
 
@@ -359,10 +332,10 @@ export class TenantRegistry {
   async closeAll(): Promise<void> {
     this.#isClosed = true;
     this.#retry?.cancel();
-    this.#dormant?.close();
+    this.#dormant.close();
     await Promise.allSettled(this.#steps);
     await Promise.all(this.userTenants.map(each => each.close()));
-    this.#tenants.clear();
+    for (const replica of this.#replicas.values()) replica.becomeStored();
   }
 
   // --- opening ---
@@ -372,31 +345,31 @@ export class TenantRegistry {
     const { cluster, disk, dataDirectory, logger } = this.#host;
     const { id, name } = file.tenant;
     const record: StoredTenant = { ...file.tenant, status: 'NORMAL' };
-    const before = this.#closed.get(id)?.failure;
-    this.#opening.add(id);
+    const replica = must(this.#replicas.get(id), 'a replica to open');
+    const before = replica.failure;
+    let userTenant: UserTenant | undefined;
+    replica.beginOpening();
     try {
       await requireLog(disk, dataDirectory, file);
       // The engine would fail the same way. If no other replica needs the log, this avoids opening it at every retry.
       if (cluster === null) refuseForeignHolders(databasePath(tenantPaths(dataDirectory, id).directory));
-      const userTenant = await UserTenant.open(this.#host, record, file);
-      if (before !== undefined) logger.info({ tenant: name }, 'tenant opened after an earlier failure');
-      this.#closed.delete(id);
-      this.#tenants.set(id, userTenant);
+      userTenant = await UserTenant.open(this.#host, record, file);
+      if (!file.hasLog) await this.#write({ ...replica.file, hasLog: true });
+      if (before !== null) logger.info({ tenant: name }, 'tenant opened after an earlier failure');
+      replica.becomeOpen(userTenant);
       this.#watch(userTenant);
-      this.#changed(id);
-      if (!file.hasLog) await this.#write({ ...must(this.#files.get(id), 'its file'), hasLog: true });
     } catch (error) {
       if (!isObError(error) || error.kind === 'bug') throw error;
-      this.#closed.set(id, { record, row: await this.#lastRow(id), failure: error });
+      await userTenant?.close();
+      replica.becomeFailed({ record, row: await this.#lastRow(id), failure: error });
       if (before?.code !== error.code)
         logger.error(
           { tenant: name, ...error.toJSON() },
           'tenant failed to open; other tenants are not affected',
         );
       this.#retryLater();
-    } finally {
-      this.#opening.delete(id);
     }
+    this.#changed(id);
   }
 
   #retryLater(): void {
@@ -412,12 +385,8 @@ export class TenantRegistry {
 
   /** Retries one replica at a time, because many closed replicas usually share one cause. */
   async #retryAll(): Promise<void> {
-    for (const { record, failure } of this.closed) {
-      const { id } = record;
-      const file = this.#files.get(id);
-      // A command may be working on it, or may have changed it meanwhile.
-      const isWanted = file !== undefined && this.#closed.has(id) && !this.#busy.has(id);
-      if (this.#isClosed || !isWanted || retryMsOf(failure) === null) continue;
+    for (const { id, file, failure } of this.#replicas.values()) {
+      if (this.#isClosed || failure === null || this.#busy.has(id) || retryMsOf(failure) === null) continue;
       const ended = this.#alone(file, () => this.#open(file));
       this.#retried = { id, ended };
       await ended;
@@ -471,7 +440,7 @@ export class TenantRegistry {
 
   /** True if a command is working on the replica, or has already opened it. */
   #isTaken(id: TenantId): boolean {
-    return this.#busy.has(id) || this.#tenants.has(id) || this.#closed.has(id);
+    return this.#busy.has(id) || this.#replicas.has(id);
   }
 
   async #complete(tenant: StoredTenant): Promise<ReplicaFile> {
@@ -494,29 +463,30 @@ export class TenantRegistry {
   async #write(file: ReplicaFile): Promise<void> {
     const { disk, dataDirectory } = this.#host;
     await writeReplicaFile(disk, dataDirectory, file);
-    if (file.state === 'HERE') this.#learn(file);
+    if (file.state !== 'MAKING') this.#learn(file);
   }
 
   #learn(file: ReplicaFile): void {
     const { id, name } = file.tenant;
-    this.#files.set(id, file);
+    const replica = this.replica(id) ?? new HostedReplica(file);
+    replica.file = file;
+    this.#replicas.set(id, replica);
     this.#changed(id);
     if ((this.#ids.get(name) ?? 0) < id) this.#ids.set(name, id);
   }
 
   #forget(id: TenantId): void {
-    const name = this.#files.get(id)?.tenant.name;
-    this.#files.delete(id);
+    const name = this.replica(id)?.file.tenant.name;
+    this.#replicas.delete(id);
     this.#changed(id);
     if (name === undefined || this.#ids.get(name) !== id) return;
     this.#ids.delete(name);
-    for (const file of this.#files.values()) if (file.tenant.name === name) this.#learn(file);
+    for (const { file } of this.#replicas.values()) if (file.tenant.name === name) this.#learn(file);
   }
 
   async #close(id: TenantId): Promise<void> {
-    const userTenant = this.#tenants.get(id);
-    this.#tenants.delete(id);
-    this.#closed.delete(id);
+    const userTenant = this.replica(id)?.userTenant;
+    this.replica(id)?.becomeStored();
     await userTenant?.close();
   }
 

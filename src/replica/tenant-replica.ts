@@ -11,6 +11,7 @@ import type { ReplicaFailure } from '../api/tenant-types.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import type { LogHold } from '../base/log-access.ts';
 import { type LogStreamId, lsn, type NodeId } from '../base/scalars.ts';
+import type { Asker } from '../logstream/election-turn.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import type { RoleChange } from '../logstream/log-stream-options.ts';
 import type { FollowerApply } from '../standby/follower-apply.ts';
@@ -18,17 +19,10 @@ import type { ReplyHold } from '../tenant/main/commit-pipeline.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import { Admission } from './admission.ts';
 import type { ReplicaHost } from './host.ts';
-import {
-  ageMs,
-  askLastServed,
-  type Guidance,
-  type LeaderPolicy,
-  LeaderPoll,
-  type Moment,
-  momentOf,
-} from './leader-poll.ts';
+import { askLastServed, type Guidance, type LeaderPolicy, LeaderPoll } from './leader-poll.ts';
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
 import { heardLeaderMs, wantedMs } from './limits.ts';
+import { ageMs, type Moment, momentOf } from './moment.ts';
 import type { ReplayTap } from './replay-tap.ts';
 import { ReplicaEngine } from './replica-engine.ts';
 import { ReplicaRecovery } from './replica-recovery.ts';
@@ -216,8 +210,9 @@ export class TenantReplica {
     return this.#options.host.clock.now() < this.#wantedUntil;
   }
 
-  noteWanted(): void {
-    this.#wantedUntil = this.#options.host.clock.now() + wantedMs;
+  want(asker: Asker): void {
+    if (asker === 'client') this.#wantedUntil = this.#options.host.clock.now() + wantedMs;
+    this.log.want(asker);
   }
 
   /** Sets the election priority. A damaged replica ranks behind all others. */
@@ -311,7 +306,7 @@ export class TenantReplica {
   /** Returns undefined if a write or a strong read may run at once, and otherwise a promise (see `Admission`). */
   admit(): Promise<void> | undefined {
     if (this.#engine.current?.leads === true && this.log.holdsLease()) return undefined;
-    this.log.expedite();
+    this.log.want();
     return this.#admission.wait();
   }
 

@@ -109,15 +109,14 @@ export class UserTenant {
    * The tenant is in demand: its election, its takeover and its retries do not wait behind others. Other sites may ask for all
    * tenants together, so their requests only go before the tenants that nobody asks for.
    */
-  hurry(asker: Asker = 'client'): void {
-    if (asker === 'client') this.replica.noteWanted();
+  want(asker: Asker = 'client'): void {
     if (this.leadership === null && this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
-    if (asker === 'client') this.leadership?.hurry();
-    this.log.expedite(asker);
+    if (asker === 'client') this.leadership?.want();
+    this.replica.want(asker);
   }
 
   /**
-   * Hurries the tenant. If it was dormant, waits for a bounded time until it has a leader and has applied its log: a request would
+   * Wants the tenant. If it was dormant, waits for a bounded time until it has a leader and has applied its log: a request would
    * otherwise be refused, or be checked against the users of the last checkpoint. Requests share one wait, and do not wait out
    * a longer outage.
    */
@@ -125,7 +124,7 @@ export class UserTenant {
     const now = this.#host.clock.now();
     const mayWait = (this.#isNew || this.log.isDormant) && now - this.#election.since > tenantOpenMs;
     this.#isNew = false;
-    this.hurry();
+    this.want();
     if (mayWait) this.#election = { since: now, ended: this.#awaitElection() };
     return this.#election.ended;
   }

@@ -68,7 +68,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
   return {
     async wake(name, isOpenSession = false) {
       if (name !== 'sys' && !isOpenSession) await host.load?.admit('logins');
-      await registry.wake(name);
+      await registry.whenElected(name);
     },
     find(name) {
       if (name === 'sys') {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { layers } from './layers.ts';
-import { filesBelow, type LayerEdge, layerEdges, readSource } from './source-tree.ts';
+import { filesBelow, importCircle, type LayerEdge, layerEdges, readSource } from './source-tree.ts';
 
 const violations = (edges: readonly LayerEdge[]): string[] =>
   edges
@@ -45,4 +45,10 @@ test('a folder that is allowed for types only may not be loaded', () => {
 test('every folder of src has a row in the table', () => {
   const folders = new Set(sources.map(({ path }) => path.split('/')[1] ?? ''));
   expect([...folders].filter(folder => layers[folder] === undefined)).toEqual([]);
+});
+
+test('the host of the replicas imports nothing that imports it', () => {
+  expect(importCircle('src/replica/host.ts')).toBeNull();
+  const read = (path: string): string => `import type { T } from './${path === 'a.ts' ? 'b' : 'a'}.ts';`;
+  expect(importCircle('a.ts', read)).toEqual(['a.ts', 'b.ts']);
 });

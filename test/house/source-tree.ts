@@ -49,3 +49,16 @@ export function layerEdges(files: readonly { path: string; source: string }[]): 
   }
   return edges;
 }
+
+/** A shortest chain of imports that leads from a file back to itself, or null. Imports of types count. */
+export function importCircle(start: string, read = readSource): string[] | null {
+  const chains = new Map([[start, [start]]]);
+  for (const [path, chain] of chains)
+    for (const { specifier } of importsOf(read(path))) {
+      if (!specifier.startsWith('.')) continue;
+      const next = join(dirname(path), specifier);
+      if (next === start) return chain;
+      if (!chains.has(next)) chains.set(next, [...chain, next]);
+    }
+  return null;
+}

@@ -6,7 +6,8 @@ import { followerHoldMs, recycleAtShare } from '../../src/base/limits.ts';
 import type { LogState } from '../../src/base/log-access.ts';
 import { lsn, type NodeId, nodeId, tenantId } from '../../src/base/scalars.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
-import { type LeaderPolicy, LeaderPoll, type Moment, momentOf } from '../../src/replica/leader-poll.ts';
+import { type LeaderPolicy, LeaderPoll } from '../../src/replica/leader-poll.ts';
+import { type Moment, momentOf } from '../../src/replica/moment.ts';
 import {
   leaderPollMs,
   leaderPollsMax,

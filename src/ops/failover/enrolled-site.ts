@@ -8,7 +8,7 @@ import type { SiteFinding } from '../../api/site-types.ts';
 import type { TenantOutcome } from '../../api/tenant-batch.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
-import { momentOf } from '../../replica/leader-poll.ts';
+import { momentOf } from '../../replica/moment.ts';
 import { siteLeaseRenewMs } from '../../replica/limits.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
 import {

@@ -5,7 +5,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { verifyRateDefault } from '../../base/limits.ts';
-import { awakeStatus } from '../awake-status.ts';
+import { awakeStatus } from '../../api/awake-status.ts';
 import { idleReason, isInSync } from './idle-tenants.ts';
 import { runTextLengthMax } from './limits.ts';
 import type { Assignment, RunReport } from './schedule-core.ts';

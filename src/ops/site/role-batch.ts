@@ -10,7 +10,7 @@ import { type ActionResult, runBatch, selectTenants, whyNotFollowing } from '../
 import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { awakeStatus } from '../awake-status.ts';
+import { awakeStatus } from '../../api/awake-status.ts';
 import { type ChangeGroup, type RoleOperations, withGroups } from '../group/batch-operations.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
 import type { BatchJournal, SiteStore } from './site-store.ts';

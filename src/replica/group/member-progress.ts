@@ -7,7 +7,7 @@ import type { RoleRow } from '../../role/row.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody, tenantShape } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import type { TenantHost } from '../host.ts';
+import type { GroupProgress, TenantHost } from '../host.ts';
 import { memberRequestMs } from '../limits.ts';
 import type { TenantRegistry } from '../tenant-registry.ts';
 
@@ -31,7 +31,7 @@ export interface MemberProgressOptions {
   readonly hasTopology: () => boolean;
 }
 
-export class MemberProgress {
+export class MemberProgress implements GroupProgress {
   readonly #options: MemberProgressOptions;
   /** By incarnation. The replicas of this server share a request that is in flight. */
   readonly #requests = new Map<string, Promise<Scn>>();

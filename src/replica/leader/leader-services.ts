@@ -11,8 +11,7 @@ import { protectionOf } from '../../role/protection/record.ts';
 import { isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sys-store.ts';
-import type { MemberProgress } from '../group/member-progress.ts';
-import type { TenantHost } from '../host.ts';
+import type { GroupProgress, TenantHost } from '../host.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import { userLogStream } from '../replica-log.ts';
 import type { ForkState } from '../rejoin/fork-state.ts';
@@ -112,7 +111,7 @@ export class LeaderServices {
   }
 
   /** A client or an operator wants the tenant: its retries, its restart check and its pull do not wait behind others. */
-  hurry(): void {
+  want(): void {
     this.retries.hurry();
     if (this.local.writable) return;
     this.#peers.hurry();
@@ -148,7 +147,7 @@ export class LeaderServices {
     };
     const sites = host.sightings ?? new SiteSightings(host.clock);
     const life = new PrimaryWitnesses({ clock: host.clock, sites, pull, peers: this.#peers, archives });
-    const progress = (): MemberProgress => must(host.groups, 'the services of groups')().progress;
+    const progress = (): GroupProgress => must(host.groups, 'the services of groups')().progress;
     const others = (): GroupMember[] =>
       this.role.view().row.group?.members.filter(({ name }) => name !== record.name) ?? [];
     const members: Members = {

@@ -14,7 +14,7 @@ import { copyOfReply, type ProtectionLevel, protectionOf } from '../../role/prot
 import type { HeldLease } from '../../role/protection/verdict.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { TenantHost } from '../host.ts';
-import { ageMs, type Moment, momentOf } from '../leader-poll.ts';
+import { ageMs, type Moment, momentOf } from '../moment.ts';
 import { protectionRenewMs } from '../limits.ts';
 import type { MemberReleases } from './member-releases.ts';
 import {

@@ -1,4 +1,5 @@
 /** Runs SET SYNC_STANDBY_DEST. Standbys connect to their primary, so the statement only selects one; its credentials are unused. */
+import { awakeStatus } from '../../api/awake-status.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { protectionTimeoutMs } from '../../api/protection-types.ts';
 import { parseDuration } from '../../base/duration.ts';
@@ -10,9 +11,8 @@ export async function setSyncStandbyDest(
   dest: string,
 ): Promise<void> {
   const invalid = (why: string): ObError => new ObError('OBS_PROTECTION_DEST_INVALID', { why });
-  // Any operation at its leader wakes a dormant tenant, whose status has placeholders.
-  if ((await operations.tenant(tenant)).dormant !== undefined) await operations.lossCertificate(tenant);
-  const { followers, protection } = await operations.tenant(tenant);
+  const seen = await operations.tenant(tenant);
+  const { followers, protection } = seen.dormant === undefined ? seen : await awakeStatus(operations, tenant);
   const mode = protection?.mode ?? 'maximum-performance';
   if (dest.trim() === '') {
     if (mode !== 'maximum-performance') throw invalid(`it cannot be cleared in ${mode}`);

@@ -85,7 +85,7 @@ const mutants: readonly Mutant[] = [
   },
   {
     mistake: 'a request does not start an election',
-    patches: [skip(ElectionTurn.prototype, it => it.expedite)],
+    patches: [skip(ElectionTurn.prototype, it => it.want)],
     caughtBy: /^N4:/,
     seed: 1,
   },

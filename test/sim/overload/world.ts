@@ -245,7 +245,7 @@ export class OverloadWorld {
       const server = this.#random.pick(this.#running);
       let isServed = false;
       const request = (): void => {
-        server.replica(tenant).driver.turn?.expedite('client');
+        server.replica(tenant).driver.turn?.want('client');
         if (!isServed) server.cpu.after(retryMs, request);
       };
       server.cpu.after(0, request);
@@ -334,7 +334,7 @@ export class OverloadWorld {
       server.cpu.after(0, () => {
         const at = server.replica(tenant);
         if (at.serves) this.#writes.set(tenant, { at, end: at.write(), began: this.loop.now });
-        else at.driver.turn?.expedite('client');
+        else at.driver.turn?.want('client');
       });
     const pauseMs = leader === undefined ? 4 * retryMs : this.#random.between(writeEveryMs / 2, writeEveryMs);
     this.loop.after(pauseMs, () => this.#keepWriting(tenant));

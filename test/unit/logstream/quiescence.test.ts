@@ -331,7 +331,7 @@ simulated('when a server dies its streams elect a few at a time, first those tha
     });
   fleet.isolate(fleet.a);
   const wanted = [7, 40, 77, 100, 127];
-  for (const index of wanted) fleet.b.log(index).expedite();
+  for (const index of wanted) fleet.b.log(index).want();
   expect(fleet.until(2_000, () => wanted.every(index => order.includes(index)))).toBe(true);
   expect(fleet.until(8_000, () => order.length === streams)).toBe(true);
   expect(order.slice(0, electionsMax)).toEqual(expect.arrayContaining(wanted));
@@ -366,7 +366,7 @@ simulated('a stream that waits for its turn is dormant, until a request at any r
   ] as const) {
     const replicas = [fleet.b.log(index), fleet.c.log(index)];
     expect(replicas.map(log => log.isDormant)).toEqual([true, true]);
-    asked.log(index).expedite();
+    asked.log(index).want();
     expect(fleet.until(100, () => replicas.some(leads))).toBe(true);
     expect(replicas.map(log => log.isDormant)).toEqual([false, false]);
   }
@@ -448,7 +448,7 @@ simulated(
     expect(fleet.a.logs.some(leads)).toBe(false);
     const quiet = fleet.a.logs.filter(log => log.isQuiet);
     expect(quiet.length).toBeGreaterThan(streams / 4);
-    quiet.at(-1).expedite();
+    quiet.at(-1).want();
     expect(quiet.at(-1).isQuiet).toBe(false);
     expect(fleet.until(4 * leaseMs, () => leaders().length === 0)).toBe(true);
   },

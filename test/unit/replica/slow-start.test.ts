@@ -59,12 +59,12 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
   vi.spyOn(UserTenant, 'open').mockImplementation(async (_, record, birth) => {
     births.set(record.name, birth);
     const log = { onStateChanged: () => {}, onCommitted: () => {} };
-    const [hurry, nothing] = [() => hurried.add(record.name), async () => {}];
+    const [want, nothing] = [() => hurried.add(record.name), async () => {}];
     return {
       log,
       record,
       leadership: null,
-      hurry,
+      want,
       whenElected: nothing,
       close: nothing,
       replica: { engineAttempted: nothing },
@@ -188,12 +188,12 @@ test('a dormant replica can be dropped, one that fails is listed, and a shutdown
   await registry.drop(firstId);
   expect(registry.replica(firstId)).toBeUndefined();
   vi.mocked(UserTenant.open).mockRejectedValueOnce(new ObError('OBS_LOG_CORRUPT'));
-  await registry.wake('t1');
+  await registry.whenElected('t1');
   expect(registry.replica(firstId + 1)).toMatchObject({
     dormant: undefined,
     failure: { code: 'OBS_LOG_CORRUPT' },
   });
-  const waits = Array.from({ length: 30 }, (_, n) => registry.wake(`t${n + 2}`));
+  const waits = Array.from({ length: 30 }, (_, n) => registry.whenElected(`t${n + 2}`));
   await registry.closeAll();
   await Promise.all(waits);
   expect(registry.userTenants).toEqual([]);
@@ -256,8 +256,8 @@ test('a term of the sys tenant can end while its server is still opening replica
 test('a clean stop warns of the tenants whose archives it could not check', async () => {
   const { registry } = await restarted();
   const warn = vi.fn();
-  await registry.wake('t1');
-  await registry.wake('t2');
+  await registry.whenElected('t1');
+  await registry.whenElected('t2');
   registry.find('t2').log.isDormant = true;
   await flushArchives(registry, { warn });
   expect(warn.mock.calls).toEqual([[{ tenants: eagerReplicasMax - 1 }, expect.stringContaining('dormant')]]);

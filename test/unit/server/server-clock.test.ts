@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { clockDoubtMs, clockHoldMsMin, clockSaveMs } from '../../../src/base/limits.ts';
 import { type Clock, earliestWall, systemWall } from '../../../src/platform/clock.ts';
-import { ageMs, momentOf } from '../../../src/replica/leader-poll.ts';
+import { ageMs, momentOf } from '../../../src/replica/moment.ts';
 import { MachineClock } from '../../support/machine-clock.ts';
 
 const hourMs = 3_600_000;

@@ -1,6 +1,6 @@
 /** The status of a tenant for work that depends on it. A plain status request wakes no tenant, and so may return placeholders. */
-import type { ServerOperations } from '../api/operations.ts';
-import type { TenantInfo } from '../api/tenant-types.ts';
+import type { ServerOperations } from './operations.ts';
+import type { TenantInfo } from './tenant-types.ts';
 
 /** Throws OBS_CLUSTER_NO_LEADER. */
 export async function awakeStatus(
