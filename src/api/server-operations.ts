@@ -14,6 +14,7 @@ import type {
   TenantJob,
   TenantPlacement,
 } from './cluster-types.ts';
+import type { DataOperations } from './data-operations.ts';
 import type { ClusterEvent, EventFilter } from './event-types.ts';
 import type { FleetOperations } from './fleet-operations.ts';
 import type { GroupOperations } from './group-types.ts';
@@ -57,6 +58,7 @@ import type { Verification } from './verify-types.ts';
 
 export interface ServerOperations
   extends SiteOperations,
+    DataOperations,
     FleetOperations,
     AutoFailoverOperations,
     GroupOperations {

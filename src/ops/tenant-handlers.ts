@@ -4,6 +4,7 @@
  * other server they throw OBS_TENANT_NOT_LEADER, which names the leader.
  */
 
+import type { RewindOutcome } from '../api/data-operations.ts';
 import type { ArchiveListing, BackupOutcome, BackupReuse, RestoreTestOutcome } from '../api/job-types.ts';
 import type { ProtectionInfo, ProtectionOrder } from '../api/protection-types.ts';
 import type { DrillOutcome } from '../api/rejoin-types.ts';
@@ -45,6 +46,8 @@ import {
   unfencedArchiveInfo,
 } from '../replica/tenant-info.ts';
 import type { TenantRegistry } from '../replica/tenant-registry.ts';
+import { ScratchWork } from '../replica/scratch-work.ts';
+import { rewindTenant } from '../replica/transfer/rewind.ts';
 import { type UserTenant, untilWritable } from '../replica/user-tenant.ts';
 import { Verifier } from '../replica/verify/verifier.ts';
 import type { CommandResult, RoleCommand } from '../role/commands.ts';
@@ -85,6 +88,7 @@ export class TenantHandlers implements LocalOperations {
   readonly verifier: Verifier;
   readonly restoreTests: RestoreTests;
   readonly drills: Drills;
+  readonly rewinds: ScratchWork;
   readonly #host: TenantHost;
   readonly #registry: TenantRegistry;
   readonly #tokens: TenantTokenStore | undefined;
@@ -97,6 +101,7 @@ export class TenantHandlers implements LocalOperations {
     this.#tokens = options.tokens;
     this.#columnstores = options.columnstores ?? null;
     this.restoreTests = new RestoreTests(options.host);
+    this.rewinds = new ScratchWork(options.host, 'rewind');
     this.drills = new Drills(options.host);
   }
 
@@ -312,6 +317,10 @@ export class TenantHandlers implements LocalOperations {
 
   async expireCells(name: string): Promise<{ readonly families: number; readonly cells: number }> {
     return expireTenantCells(this.#registry.get(name).replica, this.#host.clock);
+  }
+
+  async rewindTenant(name: string, { untilScn }: { untilScn: Scn }): Promise<RewindOutcome> {
+    return rewindTenant(this.#host, this.rewinds, this.#registry.get(name), untilScn);
   }
 
   async restoreTest(name: string): Promise<RestoreTestOutcome> {

@@ -67,6 +67,7 @@ export function remoteSysEngine(options: RemoteSysOptions): TenantEngine {
     resumeWrites: () => {},
     leadershipEnded: () => {},
     demote: refuse,
+    rewindTo: refuse,
     checkpoint: refuse,
     deferCheckpoints: () => () => {},
     snapshot: refuse,

@@ -256,7 +256,7 @@ export interface TenantEngine {
   state(): EngineState;
   /** True while the engine believes that it leads, so that its strong reads are current. */
   readonly leads: boolean;
-  /** Counts promotions and demotions. Anything cached about the data may be stale after one. */
+  /** Counts promotions, demotions and rewinds. Anything cached about the data may be stale after one. */
   readonly modeChanges: number;
   /** The first damaged page found since it opened. From then on it refuses writes, client reads and snapshots. */
   readonly damage: ObError | null;
@@ -284,6 +284,11 @@ export interface TenantEngine {
   demote(): Promise<void>;
   /** While this engine leads, keep-alive entries advance the SCN until the returned function is called. */
   keepAwake(): () => void;
+  /**
+   * Leader: commits the past state in the database file at `path`, which it modifies. Writes wait meanwhile. Returns an SCN
+   * of the state that it replaced.
+   */
+  rewindTo(path: string): Promise<Scn>;
   /** Copies committed pages into the database file and makes it durable. Returns the new checkpoint LSN. */
   checkpoint(): Promise<Lsn>;
   /** Until the returned function is called, only a request or a WAL at its limit starts a checkpoint. */

@@ -128,6 +128,12 @@ export const busyTenantsMax = 8;
 /** Undo marks of captured commits kept in a worker; older commits are undone by recovery. */
 export const undoMarksMax = 4_096;
 
+// --- rewind ---
+/** Bytes of pages that a worker compares in one request, or writes in one entry ahead of the last. */
+export const rewindSliceBytes = 8_388_608;
+/** Bytes of the pages that the last entry changes. A worker writes them without a pause. */
+export const rewindPageBytesMax = 2_147_483_648;
+
 // --- the client library's request ids and column families ---
 /** Request slots of a tenant. Beyond this, an allocation evicts the least recently used one. */
 export const requestSlotsMax = 10_000;

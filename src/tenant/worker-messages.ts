@@ -212,6 +212,10 @@ export interface WorkerOperations {
   closeSnapshot: { request: { snapshot: number }; answer: null };
   /** Verifies one slice of the pages from `first` on. */
   verifyPages: { request: { first: number }; answer: VerifiedPages };
+  /** The steps of a rewind to the database at `path`, on a leader whose writer is held (`worker/past-state.ts`). */
+  preparePast: { request: { path: string }; answer: PageUse };
+  comparePast: { request: { path: string; pages: readonly number[] }; answer: readonly number[] };
+  writePast: { request: PastPages; answer: null };
   /** Answers when everything sent before has run. */
   barrier: { request: Record<never, never>; answer: null };
   /**
@@ -226,6 +230,20 @@ export interface WorkerOperations {
   /** In place of `recover` and `start`. */
   reopen: { request: { database: SuspendedDatabase }; answer: null };
   close: { request: Record<never, never>; answer: null };
+}
+
+/** By page number, 1 if the page is in use. */
+export interface PageUse {
+  readonly now: Uint8Array;
+  readonly past: Uint8Array;
+}
+
+export interface PastPages {
+  readonly path: string;
+  readonly pages: readonly number[];
+  /** The size of the database with them. */
+  readonly databasePages: number;
+  readonly transactions: number;
 }
 
 /** All that is kept of a closed database whose file has every commit. */

@@ -4,10 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { FileObjectStore } from '../../src/archive/file/object-store.ts';
+import { scn } from '../../src/base/scalars.ts';
 import { SerialQueue } from '../../src/base/serial-queue.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { tenantInfo } from '../../src/replica/tenant-info.ts';
 import type { TenantRegistry } from '../../src/replica/tenant-registry.ts';
+import { withInternalSession } from '../../src/sql/internal-session.ts';
+import { createInitialUsers } from '../../src/sql/users.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { run, type TenantNode, TenantNodes } from '../support/tenant-nodes.ts';
 
@@ -180,4 +183,25 @@ test('starting an archive and its first backup take a fixed number of requests',
     start: { all: 22, writes: 10, manifestReads: 6 },
     backup: { all: 28, writes: 2, manifestReads: 9 },
   });
+});
+
+test('a rewind needs a working archive and a time of the tenant, and can be undone', async () => {
+  const rewind = (until: number) => control.rewindTenant('shop', { untilScn: scn(until) });
+  const ids = () => run(node, 'SELECT id FROM t');
+  await withInternalSession(node.userTenant.engine, {}, session =>
+    createInitialUsers(session, '', node.host.random),
+  );
+  await run(node, 'CREATE TABLE t AS SELECT 1 AS id');
+  const [good, goodScn] = [await ids(), node.userTenant.log.state().end.scn];
+  await expect(rewind(goodScn)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NOT_CONFIGURED' });
+  await archiveTo(`file://${join(root, 'archive')}?create=true`);
+  await run(node, 'UPDATE t SET id = 2');
+  const bad = await ids();
+  await expect(rewind(goodScn + 3_600_000_000)).rejects.toThrow('in the future');
+  await expect(rewind(1)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NOT_ENOUGH_LOG' });
+  const { undoScn } = await rewind(goodScn);
+  expect(await ids()).toEqual(good);
+  await rewind(undoScn);
+  expect(await ids()).toEqual(bad);
+  expect(existsSync(join(node.host.dataDirectory, 'rewind'))).toBe(false);
 });

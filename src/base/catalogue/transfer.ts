@@ -1,4 +1,4 @@
-/** Errors of adopting and exporting SQLite files. */
+/** Errors of adopting and exporting SQLite files, and of rewinds. */
 import type { CatalogueRow } from '../error-kind.ts';
 
 export const transferErrors = {
@@ -30,5 +30,17 @@ export const transferErrors = {
   OBS_EXPORT_FAILED: {
     message: 'cannot export to {path}: {why}',
     hint: 'No file was written, and an export never replaces one. Check the path and the free disk space, then run the command again.',
+  },
+  OBS_REWIND_TIME: {
+    message: 'cannot rewind to that time: {why}',
+    hint: 'Nothing was changed. Check the time and its zone; obstandby archive list shows the restorable times.',
+  },
+  OBS_REWIND_FILE: {
+    message: 'cannot restore the past state into {path}: {why}',
+    hint: 'No row was changed. Check the free disk space of the server, then run the command again.',
+  },
+  OBS_REWIND_TOO_LARGE: {
+    message: "too much of tenant '{tenant}' was overwritten since that time to rewind it in one transaction",
+    hint: 'Nothing was changed. Rewind in several steps, to a later time first, or restore that time into a new tenant with obstandby restore.',
   },
 } as const satisfies Record<string, CatalogueRow>;

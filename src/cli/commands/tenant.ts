@@ -11,6 +11,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { confirmDrop, lastCopy } from '../last-copy.ts';
 import { table } from '../output.ts';
 import { placementOf, withPlacement } from '../placement.ts';
+import { addRewind } from './rewind.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 
 interface CreateOptions extends CommonOptions, TenantPlacement {
@@ -105,6 +106,7 @@ export function addTenant(program: CliCommand): void {
     });
 
   addExport(tenant);
+  addRewind(tenant);
 
   withTarget(tenant.command('alter'))
     .argument('<name>')

@@ -67,7 +67,7 @@ async function openCopy(
   }
 }
 
-async function copyPast(
+export async function copyPast(
   host: TenantHost,
   tenant: UserTenant,
   until: Scn,

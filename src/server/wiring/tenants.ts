@@ -283,6 +283,7 @@ export class TenantComponents {
       birth: { members: [...members], learners: [] },
     };
     await this.local.restoreTests.scratch.removeLeftovers();
+    await this.local.rewinds.removeLeftovers();
     await this.transfers.staging.clear();
     await this.#rejoin.removeLeftovers();
     await this.host.sourceContacts?.load();
@@ -352,6 +353,7 @@ export class TenantComponents {
     await Promise.all([
       this.control.jobs.stop(),
       this.local.restoreTests.scratch.close(),
+      this.local.rewinds.close(),
       this.#rejoin.close(),
       this.columnstores?.close(),
     ]);

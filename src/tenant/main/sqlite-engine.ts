@@ -6,7 +6,7 @@
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
-import { type Lsn, lsn } from '../../base/scalars.ts';
+import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import { ApplyGate } from './apply-gate.ts';
@@ -29,10 +29,11 @@ import { HotSnapshot } from './hot-snapshot.ts';
 import { IdleTicker } from './idle-ticker.ts';
 import { drainStatementMsMin, moveLockWaitMs } from '../isolation/limits.ts';
 import type { Movable } from '../isolation/placement.ts';
-import { engineSessionsMax, gatherWritersMin } from '../limits.ts';
+import { engineSessionsMax, gatherWritersMin, rewindSliceBytes } from '../limits.ts';
 import { feedLog, type RecoveryOptions, recoverFile } from './log-feed.ts';
 import type { LongRead, LongReadOrder } from './long-reads.ts';
 import { PageScrub } from './page-scrub.ts';
+import { writePastState } from './rewind.ts';
 import { SuspendableChannel } from './suspendable-channel.ts';
 import { type AppliedState, appliedEnd, type StorageState } from '../worker-messages.ts';
 import type { Captured, WorkerPool } from './worker-pool.ts';
@@ -321,6 +322,18 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
 
   keepAwake(): () => void {
     return this.#ticker.keepAwake();
+  }
+
+  async rewindTo(path: string): Promise<Scn> {
+    if (this.#storage.databasePages * this.#storage.pageBytes > rewindSliceBytes) await this.isolate(true);
+    this.refuseWrites();
+    const quiet = await this.#quiesce(this.limits.lockWaitMs);
+    try {
+      return await writePastState(this, this.#log, this.#storage, path);
+    } finally {
+      this.modeChanges += 1;
+      quiet.release();
+    }
   }
 
   async checkpoint(): Promise<Lsn> {

@@ -285,6 +285,13 @@ export class TenantRequestHandler {
         return null;
       case 'verifyPages':
         return core.verifyPages(request.first);
+      case 'preparePast':
+        return core.pastState(request.path).prepare();
+      case 'comparePast':
+        return core.pastState(request.path).compare(request.pages);
+      case 'writePast':
+        this.#announce(core.commitRedo(core.pastState(request.path).redo(request)));
+        return null;
       case 'barrier':
         return null;
       case 'catchUp':

@@ -14,7 +14,7 @@ import { assert, must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogChunk, LogPosition } from '../../base/log-access.ts';
 import { type Lsn, lsn, scn } from '../../base/scalars.ts';
-import { redoPageNumbers } from '../../codec/redo.ts';
+import { decodeRedo, redoPageNumbers } from '../../codec/redo.ts';
 import { mayHaveFamilyTable } from '../column-families.ts';
 import { checksumsPath, databasePath } from '../database-path.ts';
 import type { EngineMode } from '../engine.ts';
@@ -33,6 +33,7 @@ import { type CapturedCommit, WalCapture } from '../pages/wal-capture.ts';
 import type { WalMark } from '../pages/wal-format.ts';
 import { WalInjector } from '../pages/wal-injector.ts';
 import { rewindWal } from '../pages/wal-rewind.ts';
+import { PastState } from './past-state.ts';
 import { RedoReader } from './redo-reader.ts';
 import { SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
@@ -310,19 +311,22 @@ export class TenantCore {
    * database it rewinds the commit instead, and throws OBS_TENANT_PAGE_DAMAGED.
    */
   capture(transactions: number): NumberedCommit | undefined {
-    const { capture, readMarks, writer } = this.#served();
+    const { capture, writer } = this.#served();
     assert(capture !== undefined, 'a leader captures');
     if (writer.failedCommits !== this.#failedCommits) capture.commitFailed();
     if (writer.cacheDrops !== this.#cacheDrops) capture.writerCacheBytes = this.#cacheKibibytes * 1_024;
     this.#cacheDrops = writer.cacheDrops;
     this.#failedCommits = writer.failedCommits;
     const commit = this.#captureVerified(capture, transactions);
-    if (commit === undefined) return undefined;
+    return commit && this.#numbered(commit);
+  }
+
+  #numbered(commit: CapturedCommit): NumberedCommit {
     this.#newest = 'in-wal';
     const sequence = ++this.#lastSequence;
     this.#visibleSequence = sequence;
     this.#undoMarks.add(sequence, commit.frameStart);
-    readMarks.onCommit();
+    this.#served().readMarks.onCommit();
     return { sequence, commit };
   }
 
@@ -350,6 +354,41 @@ export class TenantCore {
     const captured = this.capture(1);
     capture.writerCacheDropped();
     return captured;
+  }
+
+  pastState(path: string): PastState {
+    this.refuseIfDamaged();
+    if (this.hasUncapturedCommit)
+      throw new ObError('OBS_SQL_BUSY', { message: 'another program has written to the database' });
+    const { checksums, files, writer } = this.#served();
+    checksums.followCopies();
+    return new PastState(path, writer.connection, checksums, files.pageBytes);
+  }
+
+  /** Commits redo on a leader, in the way that its followers will apply it. */
+  commitRedo(parts: CapturedCommit['parts']): NumberedCommit {
+    const { capture, checksums, files, runner, writer } = this.#served();
+    assert(capture !== undefined && !runner.inWriteTransaction, "a leader's writer is held");
+    const record = decodeRedo(Buffer.concat(parts));
+    assert(record.kind === 'redo', 'the redo is valid');
+    const injector = new WalInjector(files, writer.connection, checksums);
+    const { frame, databasePages } = injector.position;
+    try {
+      injector.apply([record]);
+    } finally {
+      capture.reset();
+    }
+    runner.forget();
+    const frameEnd = injector.position;
+    return this.#numbered({
+      parts,
+      bytes: record.body.length,
+      databasePages: record.databasePages,
+      commits: 1,
+      // The first frame of a WAL may have given it its salts.
+      frameStart: { ...frameEnd, frame, databasePages },
+      frameEnd,
+    });
   }
 
   apply(chunk: LogChunk, listsPages = false): AppliedState {

@@ -1,0 +1,158 @@
+/** The worker's part of a rewind (`main/rewind.ts`): it prepares a file with a past state, and turns its pages into redo. */
+import fs from 'node:fs';
+import Database from 'better-sqlite3';
+import { ObError } from '../../base/errors.ts';
+import { DeltaRanges } from '../../codec/page-delta.ts';
+import { varintBytesMax } from '../../codec/varint.ts';
+import type { Connection } from '../pages/connection.ts';
+import type { PageChecksums } from '../pages/page-checksums.ts';
+import { threadScratch } from '../pages/scratch.ts';
+import type { PageUse, PastPages } from '../worker-messages.ts';
+
+/** Credentials, settings and the outcomes of clients' requests do not go back in time. */
+const keptTables = [
+  '__obs_user',
+  '__obs_request',
+  '__obs_dialect',
+  '__obs_isolation',
+  '__obs_optimistic',
+  '__obs_refuse_differences',
+];
+
+const definitionOf = (database: Connection, table: string): string | undefined =>
+  database.prepare<[string], string>('SELECT sql FROM sqlite_schema WHERE name = ?').pluck().get(table);
+
+const rowsOf = (database: Connection, table: string): unknown[][] =>
+  database.prepare<[], unknown[]>(`SELECT * FROM ${table}`).raw().safeIntegers().all();
+
+export class PastState {
+  readonly #path: string;
+  readonly #tenant: Connection;
+  readonly #current: PageChecksums;
+  readonly #pageBytes: number;
+
+  constructor(path: string, tenant: Connection, current: PageChecksums, pageBytes: number) {
+    this.#path = path;
+    this.#tenant = tenant;
+    this.#current = current;
+    this.#pageBytes = pageBytes;
+  }
+
+  /** Copies what a rewind keeps from the tenant into the file. */
+  prepare(): PageUse {
+    const tenant = this.#tenant;
+    const past = new Database(this.#path, { fileMustExist: true });
+    try {
+      if (definitionOf(past, '__obs_user') === undefined)
+        throw new ObError('OBS_REWIND_TIME', { why: 'the tenant did not exist yet' });
+      past.exec('PRAGMA synchronous = OFF; PRAGMA secure_delete = ON; BEGIN');
+      for (const table of keptTables) copyTable(tenant, past, table);
+      keepCounters(tenant, past);
+      // Every cache of the schema, on every replica, goes by this number, so it must never repeat.
+      const version = Number(tenant.pragma('schema_version', { simple: true })) + 1;
+      past.unsafeMode(true).exec(`PRAGMA schema_version = ${version | 0}; COMMIT`);
+      // Closing would not report a checkpoint that failed.
+      past.pragma('wal_checkpoint(TRUNCATE)');
+    } finally {
+      past.close();
+    }
+    return {
+      now: usedPages((pgno, into) => this.#current.read(pgno, into)),
+      past: this.#reading(usedPages),
+    };
+  }
+
+  /** For each page, an upper bound of the bytes that `redo` needs for it, or 0 if it is the same as the tenant's. */
+  compare(pages: readonly number[]): number[] {
+    const { frames, previous } = threadScratch();
+    const ranges = new DeltaRanges();
+    return this.#reading(read =>
+      pages.map(pgno => {
+        read(pgno, frames.bytes);
+        if (!this.#readBase(pgno)) return this.#pageBytes + 2 * varintBytesMax;
+        ranges.find(frames, 0, previous, 0, this.#pageBytes >> 2);
+        // The gap and the length of a range take one byte each, and more only from 128 bytes on.
+        const longNumbers = Math.min(4 * ranges.count, this.#pageBytes / 128);
+        return ranges.count === 0 ? 0 : ranges.bytes + 2 * ranges.count + longNumbers + 2 * varintBytesMax;
+      }),
+    );
+  }
+
+  /** The redo body that gives the tenant these pages of the file. */
+  redo({ pages, databasePages, transactions }: PastPages): Uint8Array<ArrayBuffer>[] {
+    const { encoder, frames, previous } = threadScratch();
+    encoder.begin(this.#pageBytes);
+    this.#reading(read => {
+      for (const pgno of pages) {
+        read(pgno, frames.bytes);
+        if (this.#readBase(pgno)) encoder.changedPage(pgno, frames, 0, previous, 0);
+        else encoder.wholePage(pgno, frames, 0);
+      }
+    });
+    return encoder.finish(transactions, databasePages);
+  }
+
+  #readBase(pgno: number): boolean {
+    return pgno <= this.#current.databasePages && this.#current.read(pgno, threadScratch().previous.bytes);
+  }
+
+  #reading<Result>(work: (read: ReadPage) => Result): Result {
+    const fd = this.#checked(() => fs.openSync(this.#path, 'r'));
+    const size = this.#pageBytes;
+    try {
+      return work((pgno, into) =>
+        this.#checked(() => {
+          if (fs.readSync(fd, into, 0, size, (pgno - 1) * size) < size) throw new Error('it is truncated');
+        }),
+      );
+    } finally {
+      fs.closeSync(fd);
+    }
+  }
+
+  /** A failure of the temporary file must not stop the server. */
+  #checked<Result>(call: () => Result): Result {
+    try {
+      return call();
+    } catch (error) {
+      throw new ObError('OBS_REWIND_FILE', { path: this.#path, why: (error as Error).message }, error);
+    }
+  }
+}
+
+type ReadPage = (pgno: number, into: Uint8Array) => void;
+
+/** By page number, 1 for a page whose content matters. SQLite never reads a leaf of the freelist. */
+function usedPages(read: ReadPage): Uint8Array {
+  const page = threadScratch().previous.bytes;
+  read(1, page);
+  const used = new Uint8Array(page.readUInt32BE(28) + 1).fill(1);
+  for (let trunk = page.readUInt32BE(32), left = page.readUInt32BE(36); trunk !== 0 && left > 0; ) {
+    read(trunk, page);
+    const leaves = page.readUInt32BE(4);
+    for (let leaf = 0; leaf < leaves; leaf++) used[page.readUInt32BE(8 + 4 * leaf)] = 0;
+    left -= leaves + 1;
+    trunk = page.readUInt32BE(0);
+  }
+  return used;
+}
+
+function copyTable(from: Connection, to: Connection, table: string): void {
+  const definition = definitionOf(from, table);
+  to.exec(`DROP TABLE IF EXISTS ${table}`);
+  if (definition === undefined) return;
+  to.exec(definition);
+  for (const row of rowsOf(from, table))
+    to.prepare(`INSERT INTO ${table} VALUES (${row.map(() => '?').join()})`).run(row);
+}
+
+/** An id that was handed out may be known outside the database, so AUTO_INCREMENT must not generate it again. */
+function keepCounters(from: Connection, to: Connection): void {
+  if ([from, to].some(database => definitionOf(database, 'sqlite_sequence') === undefined)) return;
+  const raise = to.prepare('UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ?');
+  const add = to.prepare(
+    "INSERT INTO sqlite_sequence SELECT name, ? FROM sqlite_schema WHERE name = ? AND sql LIKE '%AUTOINCREMENT%'",
+  );
+  for (const [table, last] of rowsOf(from, 'sqlite_sequence'))
+    if (raise.run(last, table).changes === 0) add.run(last, table);
+}
