@@ -1,25 +1,14 @@
 /**
  * npm's `prepare` step: compiles `dist` whenever npm turns this directory into a package (`npm pack`, `npm publish`, an install from
- * a git URL). It is also the `prepack` and `postpack` step. Runs on the user's Node, which may be 20.
+ * a git URL). Runs on the user's Node, which may be 20.
  */
 import { execSync } from 'node:child_process';
-import {
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 const {
   npm_command: command,
-  npm_lifecycle_event: event,
   npm_config_local_prefix: project,
   npm_config_global_prefix: prefix = '',
 } = process.env;
@@ -27,25 +16,7 @@ const {
 // Installing this directory's own dependencies needs no build: a checkout runs its sources. For a git URL npm does that in a
 // temporary clone, then runs this script again to pack the clone.
 if ((command === 'ci' || command === 'install') && project === process.cwd()) undoGlobalLink();
-else if (event === 'prepack' || event === 'postpack') renameScript('prepared', 'prepare');
-else {
-  await build();
-  if (command === 'pack' && process.env['npm_config_ignore_scripts'] !== 'true')
-    renameScript('prepare', 'prepared');
-}
-
-/**
- * A tarball is already built, and npm never runs its `prepare`. npm 11 still warns of it as an install script, so a tarball gets a
- * package.json without one. `postpack` puts the name back, and so does the `prepack` after an interrupted `npm pack`.
- * @param {string} from
- * @param {string} to
- */
-function renameScript(from, to) {
-  const text = readFileSync('package.json', 'utf8');
-  if (!text.includes(`"${from}":`)) return;
-  writeFileSync('package.json.new', text.replace(`"${from}":`, `"${to}":`));
-  renameSync('package.json.new', 'package.json');
-}
+else await build();
 
 async function build() {
   // Missing after a global install in the clone (see below). Standard output is kept free for `npm pack --json`.
