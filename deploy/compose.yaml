@@ -1,4 +1,4 @@
-# Two sites, a proxy for both, and MinIO as their archive, on one machine. See docs/deployment.md.
+# Two sites, a proxy for both, and MinIO as their archive, on one machine. See docs/operate/deployment.md.
 #   export SYS_PASSWORD=... MINIO_PASSWORD=...
 #   docker compose -f deploy/compose.yaml up --build --detach
 name: obstandby

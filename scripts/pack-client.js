@@ -40,7 +40,7 @@ try {
   };
   writeFileSync(join(stage, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
   cpSync('LICENSE', join(stage, 'LICENSE'));
-  cpSync('docs/client.md', join(stage, 'README.md'));
+  cpSync('docs/applications/clients.md', join(stage, 'README.md'));
   const destination = resolve(process.argv[2] ?? '.');
   execFileSync('npm', ['pack', stage, '--loglevel=warn', '--pack-destination', destination], {
     stdio: 'inherit',

@@ -1,4 +1,4 @@
-# Alerts for obstandby. See docs/metrics.md. After a change, run: promtool test rules *.test.yml
+# Alerts for obstandby. See docs/operate/monitoring.md. After a change, run: promtool test rules *.test.yml
 groups:
   - name: obstandby-servers
     rules:
@@ -7,6 +7,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-down
           summary: "{{ $labels.instance }} cannot be scraped"
           description: "Check the process, the network and the token."
 
@@ -17,6 +18,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-down
           summary: "{{ $labels.instance }} runs but does not serve"
           description: "A server is waiting for obstandby cluster bootstrap or add-server. A proxy has no worker; read its log."
 
@@ -25,6 +27,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-slow-or-full
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           description: "Below 1 GiB log is recycled early, and then writes fail. Free some space or enlarge the disk."
 
@@ -33,6 +36,7 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-slow-or-full
           summary: "The disk of {{ $labels.instance }} will be full within 4 hours"
           description: "Look for a standby or an archive that lags, because the log is kept for it."
 
@@ -41,6 +45,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-slow-or-full
           summary: "Commits on {{ $labels.instance }} are slow"
           description: "The 99th percentile is {{ $value | humanizeDuration }}. Check fsync latency, the network between servers, and long transactions."
 
@@ -49,6 +54,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-slow-or-full
           summary: "The disk of {{ $labels.instance }} is slow"
           description: "The 99th percentile of log writes is {{ $value | humanizeDuration }}. Run obstandby doctor on that machine."
 
@@ -57,6 +63,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-primary-refuses-writes
           summary: "Clients of {{ $labels.instance }} get errors of kind {{ $labels.kind }}"
           description: "Run obstandby status, and read the logs of the server and the clients."
 
@@ -65,6 +72,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-slow-or-full
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its client connections"
           description: "Find their source with SHOW PROCESSLIST in the sys tenant."
 
@@ -73,6 +81,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#the-archive-fails
           summary: "Archive requests of {{ $labels.instance }} fail"
           description: "Run obstandby doctor on that machine."
 
@@ -83,6 +92,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-down
           summary: "{{ $labels.tenant }} at {{ $labels.site }} has no leader"
           description: "Run obstandby cluster status, and start the servers that are down."
 
@@ -91,6 +101,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-primary-refuses-writes
           summary: "The primary {{ $labels.tenant }} at {{ $labels.site }} refuses writes"
           description: "Run obstandby status {{ $labels.tenant }} at that site for the next step."
 
@@ -99,6 +110,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#two-primaries
           summary: "{{ $labels.tenant }} accepts writes at more than one site"
           description: "Stop the clients of the old primary, then run obstandby status at both sites."
 
@@ -107,6 +119,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-down
           summary: "A replica of {{ $labels.tenant }} at {{ $labels.site }} failed to open on {{ $labels.instance }}"
           description: "Run obstandby status {{ $labels.tenant }} at that site for the next step."
 
@@ -114,6 +127,7 @@ groups:
         expr: obstandby_replica_damaged == 1 or delta(obstandby_replica_damages_found[1h]) > 0
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-damaged-replica
           summary: "A damaged page was found in {{ $labels.tenant }} at {{ $labels.site }} on {{ $labels.instance }}"
           description: "Run obstandby status to see whether it was repaired, and check the disk."
 
@@ -121,6 +135,7 @@ groups:
         expr: sum by (site, tenant) (changes(obstandby_replica_leads[15m])) > 6
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-slow-or-full
           summary: "The leader of {{ $labels.tenant }} at {{ $labels.site }} keeps changing"
           description: "Check the network between the servers, their disks and their CPU load."
 
@@ -129,6 +144,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#runbooks
           summary: "{{ $labels.tenant }} at {{ $labels.site }} needs an operator"
           description: "Run obstandby status {{ $labels.tenant }} at that site for the next step."
 
@@ -137,6 +153,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-standby-does-not-follow
           summary: "{{ $labels.tenant }} at {{ $labels.site }} has no copy within 30 s of the primary"
           description: "Its standby and its archive lag or do not exist. Run obstandby status {{ $labels.tenant }} at both sites."
 
@@ -145,6 +162,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-standby-does-not-follow
           summary: "The standby {{ $labels.tenant }} at {{ $labels.site }} does not follow its source"
           description: "Run obstandby status {{ $labels.tenant }} at that site for the next step."
 
@@ -157,6 +175,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-server-is-slow-or-full
           summary: "The standby {{ $labels.tenant }} at {{ $labels.site }} replays {{ $value | humanizeDuration }} behind its log"
           description: "Its reads are stale, and a failover will take longer. Check its CPU and disk."
 
@@ -165,6 +184,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#the-archive-fails
           summary: "The archive of {{ $labels.tenant }} at {{ $labels.site }} needs an operator"
           description: "Run obstandby status {{ $labels.tenant }} at that site for the next step."
 
@@ -175,6 +195,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-site-has-no-lease
           summary: "{{ $labels.instance }} at {{ $labels.site }} has no lease, so its primaries acknowledge nothing"
           description: "The site is cut off from the observer and the other site, or was replaced. Run obstandby status at both sites."
 
@@ -182,6 +203,7 @@ groups:
         expr: time() - (max by (site) (obstandby_auto_failover_last_timestamp_seconds) > 0) < 3600
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#with-automatic-failover
           summary: "{{ $labels.site }} reports an automatic failover {{ $value | humanizeDuration }} ago"
           description: "Run obstandby status at both sites. Reinstate the old primaries, and set the protection modes again."
 
@@ -190,6 +212,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#with-automatic-failover
           summary: "{{ $labels.site }} reports that no automatic failover could happen"
           description: "Run obstandby status at that site for the cause and the next step."
 
@@ -198,6 +221,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#with-automatic-failover
           summary: "{{ $labels.site }} cannot renew its lease with the observer"
           description: "Start the observer, or check the network. If the other site is lost too, the primaries stop."
 
@@ -208,6 +232,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-job-fails
           summary: "{{ $value }} background jobs failed at {{ $labels.site }}"
           description: "Run obstandby jobs list at that site."
 
@@ -216,6 +241,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-job-fails
           summary: "{{ $value }} background jobs are overdue at {{ $labels.site }}"
           description: "Run obstandby jobs list at that site."
 
@@ -230,5 +256,6 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
+          runbook: docs/emergencies/runbooks.md#a-job-fails
           summary: "{{ $labels.tenant }} has no base backup from the last 8 days"
           description: "Run obstandby backup {{ $labels.tenant }}, and check its schedule with obstandby jobs list."

@@ -1,4 +1,4 @@
-# Scrapes obstandby. See docs/metrics.md.
+# Scrapes obstandby. See docs/operate/monitoring.md.
 #
 # Use one job for each site, because a token is valid in one cluster, and list every server of the site: each reports only its own
 # replicas. The alerts and the Grafana dashboard need the `site` label and job names that start with "obstandby".

@@ -1,4 +1,4 @@
-/** V8 settings that a server overrides. They must affect only speed, and each needs a measured gain in `docs/optimising.md`. */
+/** V8 settings that a server overrides. They must affect only speed, and each needs a measured gain in `docs/internals/optimising.md`. */
 import { setFlagsFromString } from 'node:v8';
 
 export function tuneRuntime(): void {

@@ -1,6 +1,6 @@
 /**
  * Upgrades a standby, a cluster, an observer and a proxy from the previous release, one process at a time, as
- * `docs/upgrading.md` describes. Clients write throughout, and automatic failover stays enabled.
+ * `docs/operate/upgrading.md` describes. Clients write throughout, and automatic failover stays enabled.
  */
 import { afterAll, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };

@@ -1,4 +1,4 @@
-/** The layer table: what each folder of `src` may import. docs/architecture.md shows it, and `layers.test.ts` enforces it. */
+/** The layer table: what each folder of `src` may import. docs/internals/architecture.md shows it, and `layers.test.ts` enforces it. */
 
 export interface Layer {
   readonly imports: readonly string[];

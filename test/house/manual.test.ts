@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
+import { parse } from 'yaml';
 import { roleSteps } from '../../src/role/steps.ts';
 import { layers } from './layers.ts';
 import { filesBelow, readSource } from './source-tree.ts';
@@ -36,6 +37,21 @@ test('relative links and their anchors resolve', () => {
   expect(broken).toEqual([]);
 });
 
+test('each alert links to a runbook', () => {
+  const rules = parse(readSource('config/prometheus/alerts.yml')).groups.flatMap(group => group.rules);
+  expect(rules.filter(rule => !rule.annotations.runbook?.includes('runbooks.md#'))).toEqual([]);
+});
+
+/** Messages and configuration files of releases name these pages. */
+const releasedPages = ['client', 'cluster-operations', 'deployment', 'metrics', 'proxy', 'sql-compatibility'];
+
+test('the pages that code and configuration name exist, and so do those that a release named', () => {
+  const files = [...filesBelow('src'), ...filesBelow('config', '.yml'), ...filesBelow('config', '.service')];
+  const named = files.flatMap(path => captures(readSource(path), /\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g));
+  const links = [...named, ...releasedPages.map(name => `docs/${name}.md`)];
+  expect(links.filter(link => !resolves('README.md', link))).toEqual([]);
+});
+
 test('the source and test paths that pages name exist', () => {
   const missing = pages.flatMap(page =>
     captures(proseOf(page), /`((?:src|test)\/[\w./-]+)`/g)
@@ -46,11 +62,13 @@ test('the source and test paths that pages name exist', () => {
 });
 
 test('the architecture page has a row for each layer', () => {
-  expect(captures(readSource('docs/architecture.md'), /^\| `(\w+)` \|/gm)).toEqual(Object.keys(layers));
+  expect(captures(readSource('docs/internals/architecture.md'), /^\| `(\w+)` \|/gm)).toEqual(
+    Object.keys(layers),
+  );
 });
 
 test('the architecture page lists each invariant that src cites or a simulator checks', () => {
-  const index = readSource('docs/architecture.md').split('\n## Invariants\n')[1] ?? '';
+  const index = readSource('docs/internals/architecture.md').split('\n## Invariants\n')[1] ?? '';
   const listed = new Set(captures(index, /^\| ([A-Z]\d+) \|/gm));
   const cited = filesBelow('src').flatMap(path =>
     captures(readSource(path), /\b([ACDEGHKLMNPQW][1-9]\d?)\b/g),

@@ -101,7 +101,7 @@ const keySections = (program: Program, keys: readonly ConfigKey[]): string[] => 
 
 export const configurationReference = (): string =>
   page('Configuration reference', 'src/server', [
-    'A server reads one YAML file and its environment; [Configuration](../configuration.md) has the rules. `obstandby server --sample` prints\n' +
+    'A server reads one YAML file and its environment; [Configuration](../operate/deployment.md#configuration) has the rules. `obstandby server --sample` prints\n' +
       'a complete file, and `--check` validates yours. A reloadable key takes effect when the file changes; any other key needs a restart.',
     '## Server',
     ...keySections('server', configKeys()),

@@ -134,7 +134,7 @@ test.runIf(has('kustomize'))(
     expect(service.spec.selector).toEqual(metadata.labels);
     expect(budget.spec).toEqual({ maxUnavailable: 1, selector: { matchLabels: metadata.labels } });
 
-    const manual = readFileSync(join(root, 'docs/deployment.md'), 'utf8');
+    const manual = readFileSync(join(root, 'docs/operate/deployment.md'), 'utf8');
     const [, namespace, bootstrap] = /^kubectl -n (\w+) exec obstandby-0 -- (.*)$/m.exec(manual);
     const names = Array.from({ length: set.spec.replicas }, (_, index) => `${set.metadata.name}-${index}`);
     const hostOf = name => `${name}.${service.metadata.name}.${namespace}.svc`;

@@ -64,7 +64,7 @@ describe.skipIf(!isPresent('the examples of the manual', ['bash']))('the manual'
   test('the tour writes to one address, without retries, through a leader kill, a switchover and a failover', {
     tags: 'shard1',
   }, async () => {
-    const { ports, failures, outputOf } = await run('docs/getting-started.md');
+    const { ports, failures, outputOf } = await run('docs/start/getting-started.md');
     // A status command exits with 4 while work is in progress. The only other failure is the strong read at a follower.
     expect(failures.filter(line => !/^4 obstandby (cluster )?status /.test(line))).toEqual([
       `1 obstandby sql orders --address 127.0.0.1:${ports.get('2281')} -e "SELECT * FROM t"`,

@@ -12,12 +12,9 @@ import { query, startTwoSites, tenant } from '../support/two-sites.ts';
 const read = (path: string) => readFileSync(path, 'utf8');
 const rules = parse(read('config/prometheus/alerts.yml')).groups.flatMap(group => group.rules);
 const rowsOf = (pattern: RegExp) =>
-  [...read('docs/metrics.md').matchAll(pattern)].map(match => match.slice(1).join(' '));
+  [...read('docs/reference/metrics.md').matchAll(pattern)].map(match => match.slice(1).join(' '));
 
-test('each alert has a row in the manual, and a test case in which it fires', () => {
-  expect(rowsOf(/^\| `(Obstandby\w+)` \|.* (\w+) \|$/gm)).toEqual(
-    rules.map(({ alert, labels }) => `${alert} ${labels.severity}`),
-  );
+test('each alert has a test case in which it fires', () => {
   const cases = read('config/prometheus/alerts.test.yml');
   expect(rules.filter(({ alert }) => !cases.includes(`"${alert}"`))).toEqual([]);
 });

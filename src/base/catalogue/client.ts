@@ -4,7 +4,7 @@ import type { CatalogueRow } from '../error-kind.ts';
 export const clientErrors = {
   OBS_CLIENT_ARGUMENT: {
     message: 'invalid argument: {what}',
-    hint: 'Correct the call. docs/client.md describes the options.',
+    hint: 'Correct the call. docs/applications/clients.md describes the options.',
   },
   OBS_CLIENT_NO_ROUTE: {
     kind: 'unavailable',

@@ -81,7 +81,7 @@ export const sqlValueErrors = {
   },
   OBS_SQL_DIFFERS: {
     message: 'Unlike in MySQL, {what}',
-    hint: 'See "Differences from MySQL" in docs/sql-compatibility.md.',
+    hint: 'See "Differences from MySQL" in docs/reference/mysql.md.',
     mysql: { number: 1235, sqlState: '42000' },
   },
   OBS_SQL_SUBQUERY_ROWS: {

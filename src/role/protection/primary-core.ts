@@ -3,7 +3,7 @@
  * transition to store next. Pure. It acts only on the stored record, so the next leader finds whatever this one did.
  *
  * A lease is the promise to acknowledge nothing that its holder lacks. Must never release an unconfirmed reply while a
- * lease may be outstanding (P1), or in maximum protection (P2). docs/protection.md has the argument.
+ * lease may be outstanding (P1), or in maximum protection (P2). docs/internals/architecture.md has the argument.
  *
  * With automatic failover it also makes a promise that does not expire. Must never drop that before its waiver is stored (X2).
  */

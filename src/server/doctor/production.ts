@@ -1,4 +1,4 @@
-/** Grades the production checklist of docs/deployment.md for `obstandby doctor --production`. Pure. */
+/** Grades the production checklist of docs/operate/deployment.md for `obstandby doctor --production`. Pure. */
 import { isSiteStopped, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
 import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster-types.ts';

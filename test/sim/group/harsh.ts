@@ -139,7 +139,7 @@ export class HarshFaults {
   /**
    * The write of a group went to the sector of `at`, and its own place has the zeros from before. The page cache hid that until now:
    * what was acknowledged meanwhile was acknowledged in good faith. A group of which nothing on the disk says that it was durable
-   * is in its own place as well: zeros there cannot be told from a write that a crash prevented (docs/known-limitations.md).
+   * is in its own place as well: zeros there cannot be told from a write that a crash prevented (docs/start/guarantees.md).
    */
   #misdirect(node: GroupNode, path: string, at: number): void {
     const { disk, platter } = node;

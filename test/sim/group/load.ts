@@ -162,7 +162,7 @@ export class Load {
       this.#world.counts.reads += 1;
       if (life.log.isQuiet && life.log.replicas().length > 0) this.#world.counts.quietReads += 1;
       this.#world.facts.reads.push({ node, key, value });
-      // The read may be stale; see docs/guarantees.md.
+      // The read may be stale; see docs/start/guarantees.md.
       if (node.hasSleptOnLease) return;
       const call: ClientCall = {
         kind: 'read',
