@@ -163,6 +163,8 @@ export interface FailoverOptions {
   readonly verify: boolean;
   /** set by a failover of many tenants, which probes their primary's site once */
   readonly silent?: SilentSite;
+  /** When that failover was decided. The lag and the protection verdict are judged as of then. */
+  readonly decidedAt?: WallMicros;
   /** set by the root service, once the lease of the primary's site is revoked */
   readonly automatic?: AutomaticOrder;
 }

@@ -4,7 +4,7 @@
  */
 
 import { ObError } from '../base/errors.ts';
-import { roleEpoch, type Scn, scnUnlimited } from '../base/scalars.ts';
+import { roleEpoch, type Scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
 import { blocksSwitchover, isArchiveFailure } from './archive-failure.ts';
 import { beginActivate, forceActivate, refuseReturnedPrimary, verifyActivation } from './failover.ts';
 import type { Reach } from './group/cut.ts';
@@ -49,6 +49,7 @@ type Command =
       readonly force: boolean;
       readonly overrides?: readonly FailoverOverride[];
       readonly automatic?: AutomaticOrder;
+      readonly decidedAt?: WallMicros;
       readonly verify: boolean;
     }
   | { readonly kind: 'resume' }

@@ -10,7 +10,7 @@
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
-import { type RoleEpoch, roleEpoch, wallMicros } from '../base/scalars.ts';
+import { type RoleEpoch, roleEpoch, type WallMicros, wallMicros } from '../base/scalars.ts';
 import { isLeaderless } from '../base/silence.ts';
 import { blocksFailover, isArchiveFailure } from './archive-failure.ts';
 import { inspectArchive, surveyArchives, takeArchivedLog } from './archived-log.ts';
@@ -52,6 +52,8 @@ export interface ActivateOrder {
   readonly overrides?: readonly FailoverOverride[];
   /** The primary's lease is revoked, so it is not probed. Comes with the overrides `primary` and `archive`. */
   readonly automatic?: AutomaticOrder;
+  /** When the failover of the whole site was decided. The loss is judged as of then. */
+  readonly decidedAt?: WallMicros;
   readonly group?: string;
 }
 
@@ -156,18 +158,20 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   yield* call('local', 'stopPulling');
   if (!skips(order, 'primary')) yield* refuseUnknownPrimary(context, survey.readable);
   const observed = yield* call('local', 'observe');
-  const local = { ...observed, contact: withArchived(context, observed.contact, archived.end) };
+  const contact = withArchived(context, observed.contact, archived.end);
+  const { local, now } = asOfDecision({ ...observed, contact }, order.decidedAt, context.now());
   const { group } = row;
   const judged = group === undefined ? local : asIfApplied(local);
   // The failover's own wait for signs of life does not count against the operator's limit.
-  const maxLagMs = order.maxLagMs === null ? null : order.maxLagMs + Math.ceil(waitedMs + watchedMs);
+  const ownMs = now < context.now() ? 0 : Math.ceil(waitedMs + watchedMs);
+  const maxLagMs = order.maxLagMs === null ? null : order.maxLagMs + ownMs;
   const { loss, protection } =
     order.automatic === undefined
-      ? judgeLoss(context, { ...order, maxLagMs }, judged, successor)
-      : judgeAutomatic(context.row(), order.automatic, judged, context.now());
+      ? judgeLoss(context.row(), { ...order, maxLagMs }, judged, successor, now)
+      : judgeAutomatic(context.row(), order.automatic, judged, now);
   const isFinal =
     (order.automatic !== undefined && protection !== undefined) || isSealedHere(context.row(), order, local);
-  const reach = group && reachOf(group, row.epoch, { local, protection, isFinal, now: context.now() });
+  const reach = group && reachOf(group, row.epoch, { local, protection, isFinal, now });
   const origin = order.automatic === undefined ? [] : [automaticNote];
   const detail = [...origin, loss, ...archived.notes, ...survey.notes, ...waits].join('; ');
   const address = found?.address ?? addresses[0] ?? null;
@@ -201,20 +205,44 @@ function* probe(context: RoleContext, order: ActivateOrder): Procedure<Probe> {
   return { found: null, addresses };
 }
 
+/**
+ * The time as of which the loss is judged, and the lease as it was then, so that a tenant's place in the queue
+ * changes neither its lag nor its verdict (Z6). A decision does not cover a primary that has been heard since.
+ */
+function asOfDecision(
+  local: LocalObservation,
+  decidedAt: WallMicros | undefined,
+  now: WallMicros,
+): { readonly local: LocalObservation; readonly now: WallMicros } {
+  if (
+    decidedAt === undefined ||
+    decidedAt > now ||
+    (local.contact.time ?? 0) > decidedAt + clockSkewMicrosMax
+  )
+    return { local, now };
+  const { lease = null } = local;
+  const queuedMs = (now - decidedAt) / 1_000;
+  return {
+    local: { ...local, lease: lease && { ...lease, ageMs: Math.max(0, lease.ageMs - queuedMs) } },
+    now: decidedAt,
+  };
+}
+
 function judgeLoss(
-  context: RoleContext,
+  row: RoleRow,
   order: ActivateOrder,
   local: LocalObservation,
   successor: SiteAddress | null,
+  now: WallMicros,
 ): ReturnType<typeof judgeAutomatic> {
-  const protection = judgeProtection(context.row(), local, context.now());
+  const protection = judgeProtection(row, local, now);
   if (successor !== null) {
     const loss = `everything that site ${successor.site} committed after it fenced this site will be discarded`;
     return { loss, protection };
   }
   const isCertified = protection?.verdict === 'certified' && local.applyProblem === null;
   return {
-    loss: isCertified ? 'no acknowledged commit is missing' : judgeLag(context, order, local),
+    loss: isCertified ? 'no acknowledged commit is missing' : judgeLag(order, local, now),
     protection,
   };
 }
@@ -232,7 +260,7 @@ function withArchived(context: RoleContext, contact: SourceContact, end: LogPosi
 const clockSkewMicrosMax = 1_000_000;
 
 /** Log that is not applied counts as lost, because the failover truncates after the applied log. */
-function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObservation): string {
+function judgeLag(order: ActivateOrder, local: LocalObservation, now: WallMicros): string {
   if (!skips(order, 'unapplied')) refuseUnapplied(local);
   const cutAway =
     local.end.lsn > local.appliedLsn
@@ -244,10 +272,10 @@ function judgeLag(context: RoleContext, order: ActivateOrder, local: LocalObserv
     return `the primary's log end is unknown: ${why}${cutAway}`;
   };
   if (end === null || time === null) return unknown('the primary never reported its log end to this standby');
-  if (time - context.now() > clockSkewMicrosMax)
+  if (time - now > clockSkewMicrosMax)
     return unknown('the local clock is earlier than the last contact with the primary');
   // The primary may have kept writing since the last contact. Its known but unapplied log adds to that.
-  const silentMs = Math.max(0, (context.now() - time) / 1000);
+  const silentMs = Math.max(0, (now - time) / 1000);
   const isBehind = Math.max(end.lsn, local.end.lsn) > local.appliedLsn;
   const knownScn = end.lsn >= local.end.lsn ? end.scn : local.end.scn;
   const currentScn = Math.max(local.replayableScn, local.currentScn ?? 0);

@@ -30,10 +30,12 @@ import type { TenantComponents } from './wiring/tenants.ts';
 type Parts = Pick<
   TenantComponents,
   'host' | 'registry' | 'replicas' | 'control' | 'box' | 'local' | 'columnstores'
->;
+> &
+  Partial<Pick<TenantComponents, 'site'>>;
 
 export function sqlDirectory(parts: Parts): TenantDirectory {
   const { host, registry, replicas, columnstores } = parts;
+  const demand = parts.site?.demand;
   const accesses = new WeakMap<object, TenantAccess>();
   const accessOf = (
     key: object,
@@ -50,7 +52,8 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       get engine() {
         return replica.engine;
       },
-      admit: () => replica.admit(),
+      // During a failover of the site, a statement at a standby waits for its promotion.
+      admit: () => replica.admit()?.then(() => demand?.wait(access.name)?.then(() => replica.admit())),
       inheritedWholeDoubles() {
         const { topology } = parts.control.node;
         return topology === null ? null : inheritedRule(topology);
@@ -89,6 +92,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       registry.want(name, 'client');
       const userTenant = registry.find(name);
       if (userTenant !== undefined) {
+        demand?.ask(name);
         return accessOf(
           userTenant,
           userTenant.record.id,

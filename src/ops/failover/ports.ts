@@ -6,6 +6,7 @@ import type { Random } from '../../platform/random.ts';
 import type { SiteSightings } from '../../replica/site-sightings.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { GroupControl } from '../group/group-control.ts';
+import type { PromotionQueue } from '../site/promotion-queue.ts';
 import type { Pairing } from '../site/site-store.ts';
 import type { FailoverStore } from './failover-store.ts';
 import type { ObserverLink, ObserverRoute } from './observer-link.ts';
@@ -21,6 +22,7 @@ export interface FailoverPorts {
   readonly store: FailoverStore;
   readonly operations: ServerOperations;
   readonly changeGroup: GroupControl['change'];
+  readonly promotions: Pick<PromotionQueue, 'run'>;
   /** Whether this leadership of the sys tenant is inside its lease. */
   readonly leads: () => boolean;
   readonly pairings: () => readonly Pairing[];

@@ -25,8 +25,9 @@ function forEach(
   rows: readonly RoleRow[],
   parallel: number,
   action: (row: RoleRow) => Promise<unknown>,
+  queue: FailoverPorts['promotions'] = { run: runBatch },
 ): Promise<TenantOutcome[]> {
-  return runBatch(
+  return queue.run(
     rows.map(row => ({ name: row.tenant, row })),
     ({ row }) => action(row).then(() => ({ state: 'done' as const, detail: '' })),
     { parallel, now: () => clock.now() },
@@ -83,7 +84,7 @@ export async function promoteTenants(
       automatic,
     });
   };
-  return forEach(ports, due, promotionsParallel, async row => {
+  const promoteOne = async (row: RoleRow): Promise<void> => {
     const { tenant, operation, group } = row;
     if (group !== undefined) {
       const outcome = groups.get(group.name) ?? promoteGroup(group.name);
@@ -92,7 +93,8 @@ export async function promoteTenants(
       if (error !== undefined) throw reviveError(error);
     } else if (operation?.kind === 'undo-activate') await operations.resume(tenant);
     else await operations.activateStandby(tenant, { ...guards, verify: false, automatic: orderFor(row) });
-  });
+  };
+  return forEach(ports, due, promotionsParallel, promoteOne, ports.promotions);
 }
 
 /** The promoted tenants that the other site may still take for its own. They are woken, so that they notify it. */

@@ -64,13 +64,14 @@ export function withGroups(
       return { steps: outcome.steps, newEpoch: (await operations.tenant(name)).roleEpoch };
     },
     activateStandby: async (name, options) => {
-      const { verify: planOnly, maxLagMs, force, overrides = [], silent } = options;
+      const { verify: planOnly, maxLagMs, force, overrides = [], silent, decidedAt } = options;
       const outcome = await change(name, 'failover', {
         planOnly,
         maxLagMs,
         force,
         overrides,
         ...(silent && { silent }),
+        ...(decidedAt && { decidedAt }),
       });
       if (outcome === null) return operations.activateStandby(name, options);
       const { unfencedArchive, damage } = await operations.tenant(name);

@@ -53,7 +53,8 @@ export interface GroupControlOptions {
 }
 
 /** `silent`: see `FailoverOptions`. */
-export type GroupRequest = GroupRoleChange & Pick<GroupOrder, 'automatic'> & { readonly silent?: SilentSite };
+export type GroupRequest = GroupRoleChange &
+  Pick<GroupOrder, 'automatic' | 'decidedAt'> & { readonly silent?: SilentSite };
 
 const silent: Progress = () => {};
 

@@ -36,3 +36,9 @@ export const admittedProxiesMax = 4_096;
 export const rotationsMax = 1_000;
 /** The interval at which a server refreshes its copy of the TLS keys and pins. */
 export const keyPollMs = 5_000;
+/** How often a site's failover polls each server for the tenants in demand, and how long a server relies on a poll. */
+export const demandPollMs = 50;
+export const demandValidMs = 3_000;
+/** The tenants in one response to that poll, and the promotions that may run ahead of their turn. */
+export const demandNamesMax = 2_000;
+export const demandedParallel = 16;

@@ -9,10 +9,12 @@ import type { BatchReport, RoleChangeOutcome, SiteInfo, SiteRoleChange } from '.
 import { type ActionResult, runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import type { WallMicros } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { awakeStatus } from '../../api/awake-status.ts';
 import { type ChangeGroup, type RoleOperations, withGroups } from '../group/batch-operations.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
+import type { PromotionQueue } from './promotion-queue.ts';
 import type { BatchJournal, SiteStore } from './site-store.ts';
 
 export interface RoleBatchOptions {
@@ -21,8 +23,12 @@ export interface RoleBatchOptions {
   /** Whether nothing responds at the addresses of the tenant's source. */
   readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
   readonly changeGroup: ChangeGroup;
+  readonly promotions: Pick<PromotionQueue, 'run'>;
   readonly clock: Clock;
 }
+
+/** A command, and the time as of which its failovers are judged. */
+type Order = SiteRoleChange & { readonly decidedAt: WallMicros };
 
 type Result = ActionResult & Pick<RoleChangeOutcome, 'certificate'>;
 
@@ -60,7 +66,12 @@ export class RoleBatch {
   }
 
   /** Throws OBS_SITE_BUSY, OBS_SITE_NO_MATCH. */
-  async run(request: SiteRoleChange, progress: Progress): Promise<RoleChangeOutcome[]> {
+  async run(
+    command: SiteRoleChange,
+    progress: Progress,
+    decidedAt: WallMicros = this.#options.clock.wall(),
+  ): Promise<RoleChangeOutcome[]> {
+    const request = { ...command, decidedAt };
     // A plan changes nothing, so it neither waits for a role change nor blocks one.
     if (request.planOnly) return new RoleBatch(this.#options).#run(request, progress);
     if (this.#running !== null) throw new ObError('OBS_SITE_BUSY', { kind: this.#running });
@@ -73,8 +84,8 @@ export class RoleBatch {
     }
   }
 
-  async #run(request: SiteRoleChange, progress: Progress): Promise<RoleChangeOutcome[]> {
-    const { store, operations, clock } = this.#options;
+  async #run(request: Order, progress: Progress): Promise<RoleChangeOutcome[]> {
+    const { store, operations, promotions, clock } = this.#options;
     const { kind, pattern, parallel, planOnly } = request;
     const all = await operations.tenants();
     const tenants = selectTenants(all, pattern);
@@ -86,11 +97,13 @@ export class RoleBatch {
         .map(info => (info.roleEpoch === 0 ? { ...info, ...stored.get(info.tenantId) } : info))
         .filter(info => whyNotPromoted(info) === null)
         .map(({ name, incarnation, roleEpoch: epoch }) => ({ name, incarnation, epoch }));
-      const begun = { request, startTime: clock.wall(), tenants: entries };
+      const begun = { request, startTime: request.decidedAt, tenants: entries };
       if (entries.length > 0) await store.update(() => ({ journal: begun }));
     }
     const { journal } = store.state;
-    const outcomes = await runBatch(tenants, info => this.#change(info, request, journal), {
+    const isFailover = !planOnly && (kind === 'resume' ? journal?.request.kind : kind) === 'failover';
+    const queue = isFailover ? promotions : { run: runBatch };
+    const outcomes = await queue.run(tenants, info => this.#change(info, request, journal), {
       parallel,
       // The tenants in use do not wait for thousands of idle ones, whose logs stand still.
       priority: ({ log }) => log.endScn,
@@ -118,7 +131,7 @@ export class RoleBatch {
     return outcomes;
   }
 
-  async #change(listed: TenantInfo, request: SiteRoleChange, journal: BatchJournal | null): Promise<Result> {
+  async #change(listed: TenantInfo, request: Order, journal: BatchJournal | null): Promise<Result> {
     const { kind, planOnly } = request;
     const { operations } = this.#options;
     const isPromotion = kind === 'switchover' || kind === 'failover';
@@ -131,7 +144,7 @@ export class RoleBatch {
     );
     const owed =
       journal !== null && entry !== undefined && info.roleEpoch <= entry.epoch
-        ? this.#resumed(journal)
+        ? this.#resumed(journal, request.decidedAt)
         : null;
     if (planOnly) {
       if (info.switchoverStatus !== 'NORMAL')
@@ -157,17 +170,18 @@ export class RoleBatch {
   }
 
   /** An override states what the operator knew at the time. The primary may be back at any moment, so it is always probed. */
-  #resumed({ request, startTime }: BatchJournal): SiteRoleChange {
-    const ageMs = Math.abs(this.#options.clock.wall() - startTime) / 1_000;
-    if (ageMs > overridesValidMs) return { ...request, force: false, overrides: [] };
+  #resumed(journal: BatchJournal, now: WallMicros): Order {
+    const request = { ...journal.request, decidedAt: journal.startTime };
+    const ageMs = Math.abs(now - journal.startTime) / 1_000;
+    if (ageMs > overridesValidMs) return { ...request, force: false, overrides: [], decidedAt: now };
     if (request.force)
       return { ...request, force: false, overrides: ['archive', 'unapplied'], maxLagMs: null };
     return { ...request, overrides: request.overrides.filter(guard => guard !== 'primary') };
   }
 
-  async #promote(info: TenantInfo, request: SiteRoleChange): Promise<Result> {
+  async #promote(info: TenantInfo, request: Order): Promise<Result> {
     const operations = this.#roles;
-    const { kind, planOnly, maxLagMs, force, overrides } = request;
+    const { kind, planOnly, maxLagMs, force, overrides, decidedAt } = request;
     const why = whyNotPromoted(info);
     if (why !== null) return skipped(why);
     const silent = await this.#silentSource(info);
@@ -179,7 +193,7 @@ export class RoleBatch {
       const { steps, newEpoch } = await operations.switchover(info.name, { planOnly });
       return planOnly ? planOf(steps) : resultFor(info, steps, `primary here, epoch ${newEpoch}`);
     }
-    const options = { maxLagMs, force, overrides, verify: planOnly, ...(silent === null ? {} : { silent }) };
+    const options = { maxLagMs, force, overrides, decidedAt, verify: planOnly, ...(silent && { silent }) };
     const { steps, certificate, unfencedArchive, damage } = await operations.activateStandby(
       info.name,
       options,

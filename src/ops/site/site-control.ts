@@ -52,6 +52,7 @@ export interface SitePorts extends InvitationPorts {
   readonly checkArchive: (location: string) => Promise<void>;
   readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
   readonly changeGroup: RoleBatchOptions['changeGroup'];
+  readonly promotions: RoleBatchOptions['promotions'];
   /** Ends the replication connections of this user on every server that responds. */
   readonly disconnect: (user: string) => Promise<void>;
   /** Tells the servers where the paired sites are. */
@@ -123,8 +124,8 @@ export class SiteControl extends Invitations implements SiteOperations {
   constructor(options: SiteControlOptions) {
     super(options);
     this.#options = options;
-    const { isSourceSilent, changeGroup } = options.ports;
-    this.#batch = new RoleBatch({ ...options, isSourceSilent, changeGroup });
+    const { isSourceSilent, changeGroup, promotions } = options.ports;
+    this.#batch = new RoleBatch({ ...options, isSourceSilent, changeGroup, promotions });
     this.#reconciler = new Reconciler({ ...options, list: pairing => this.#observe(pairing) });
     this.#reconciler.restart();
   }
@@ -135,6 +136,10 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   get unready(): readonly UnreadyTenant[] {
     return this.#reconciler.unready;
+  }
+
+  get promotions(): SitePorts['promotions'] {
+    return this.#options.ports.promotions;
   }
 
   get pairings(): readonly Pairing[] {

@@ -11,7 +11,7 @@ import { roleEpoch, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
-import type { SysSession } from '../../sys/sys-session.ts';
+import type { Statements, SysSession } from '../../sys/sys-session.ts';
 import { formerAddressesMax, pairingsMax } from './limits.ts';
 
 export interface Pairing {
@@ -128,10 +128,19 @@ export class SiteStore {
   readonly #box: SecretBox;
   readonly #turns = new SerialQueue();
   readonly #configuredArchive: string | null;
+  readonly #isUpgraded: () => boolean;
   #state = empty;
+  /** The journal as the encrypted row has it. If it lists no tenants, they are in `__obs_role_batch`. */
+  #storedJournal: BatchJournal | null = null;
 
   /** `configuredArchive` is the default archive while none is stored. It is never stored itself. */
-  constructor(session: SysSession, box: SecretBox, configuredArchive: string | null = null) {
+  constructor(
+    session: SysSession,
+    box: SecretBox,
+    configuredArchive: string | null = null,
+    isUpgraded: () => boolean = () => true,
+  ) {
+    this.#isUpgraded = isUpgraded;
     this.#configuredArchive = configuredArchive;
     this.#session = session;
     this.#box = box;
@@ -141,6 +150,15 @@ export class SiteStore {
     const [row] = await this.#session.query('SELECT sealed FROM __obs_site');
     if (row === undefined) return;
     this.#state = { ...empty, ...(decryptJson(this.#box, context, String(row['sealed'])) as SiteState) };
+    const { journal } = this.#state;
+    this.#storedJournal = journal;
+    if (journal?.tenants.length !== 0) return;
+    const tenants = (await this.#session.query('SELECT * FROM __obs_role_batch')).map(each => ({
+      name: String(each['name']),
+      incarnation: String(each['incarnation']),
+      epoch: Number(each['epoch']),
+    }));
+    this.#state = { ...this.#state, journal: { ...journal, tenants } };
   }
 
   get state(): SiteState {
@@ -170,11 +188,34 @@ export class SiteStore {
   update(change: (state: SiteState) => Partial<SiteState>): Promise<void> {
     return this.#turns.run(async () => {
       const next = { ...this.#state, ...change(this.#state) };
-      if (JSON.stringify(next) === JSON.stringify(this.#state)) return;
-      const sealed = encryptJson(this.#box, context, next);
-      await this.#session.run('INSERT OR REPLACE INTO __obs_site VALUES (1, ?)', sealed);
+      const settings = (state: SiteState): string => JSON.stringify({ ...state, journal: null });
+      if (next.journal !== this.#state.journal) await this.#writeWithJournal(next);
+      else if (settings(next) === settings(this.#state)) return;
+      else await this.#write(this.#session, { ...next, journal: this.#storedJournal });
       this.#state = next;
     });
+  }
+
+  /** Releases before 0.4.0 look for the journal's tenants in the encrypted row. */
+  async #writeWithJournal(state: SiteState): Promise<void> {
+    const journal = state.journal && this.#isUpgraded() ? { ...state.journal, tenants: [] } : state.journal;
+    await this.#session.transaction(async statements => {
+      await statements.run('DELETE FROM __obs_role_batch');
+      await statements.run(
+        `INSERT INTO __obs_role_batch
+         SELECT value ->> 'name', value ->> 'incarnation', value ->> 'epoch' FROM json_each(?)`,
+        JSON.stringify(state.journal?.tenants ?? []),
+      );
+      await this.#write(statements, { ...state, journal });
+    });
+    this.#storedJournal = journal;
+  }
+
+  async #write(statements: Statements, state: SiteState): Promise<void> {
+    await statements.run(
+      'INSERT OR REPLACE INTO __obs_site VALUES (1, ?)',
+      encryptJson(this.#box, context, state),
+    );
   }
 
   close(): Promise<void> {

@@ -8,6 +8,7 @@
  */
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
+import type { WallMicros } from '../../base/scalars.ts';
 import { scn } from '../../base/scalars.ts';
 import type { CommandResult, RoleCommand } from '../commands.ts';
 import type { Outcome } from '../core.ts';
@@ -31,6 +32,7 @@ export interface GroupOrder {
   readonly overrides: readonly FailoverOverride[];
   /** By incarnation. */
   readonly automatic?: Readonly<Record<string, AutomaticOrder>>;
+  readonly decidedAt?: WallMicros;
 }
 
 interface MemberCommand {
@@ -158,13 +160,19 @@ function settled(responses: readonly Response[]): GroupResult {
 }
 
 function commandOf(order: GroupOrder, row: RoleRow, isCheck: boolean): RoleCommand {
-  const { kind, operationId, maxLagMs, force, overrides } = order;
+  const { kind, operationId, maxLagMs, force, overrides, decidedAt } = order;
   if (kind === 'to-standby') return { kind: 'switchover-to-standby', operationId, verify: isCheck };
   if (kind === 'to-primary') return { kind: 'switchover-to-primary', verify: isCheck };
   if (kind === 'switchover')
     return { kind, operationId, planOnly: isCheck, catchesUp: isCheck && !order.planOnly };
   const automatic = order.automatic?.[row.incarnation];
-  const guards = { maxLagMs, force, overrides, ...(automatic && { automatic }) };
+  const guards = {
+    maxLagMs,
+    force,
+    overrides,
+    ...(automatic && { automatic }),
+    ...(decidedAt && { decidedAt }),
+  };
   return { kind: 'activate', operationId, ...guards, verify: isCheck };
 }
 

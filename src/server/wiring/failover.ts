@@ -80,6 +80,7 @@ export class FailoverComponents {
       store,
       operations,
       changeGroup: this.#options.changeGroup,
+      promotions: { run: (...batch) => site().promotions.run(...batch) },
       leads,
       record,
       pairings: () => site().pairings,

@@ -23,6 +23,8 @@ import { peerCommandMs } from '../../ops/failover/limits.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
 import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
 import { invitationCallMs, listingMax, movesMs, siteCallMs } from '../../ops/site/limits.ts';
+import { demandPoll, PromotionDemand } from '../../ops/site/promotion-demand.ts';
+import { PromotionQueue } from '../../ops/site/promotion-queue.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
@@ -79,11 +81,13 @@ const addressList = z.array(z.string().transform(netAddress));
 const movesBody = z.object({
   moves: z.array(z.object({ user: z.string(), current: addressList, former: addressList })),
 });
+const demandBody = z.object({ names: z.array(z.string()) });
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 
 export class SiteComponents {
   /** The TLS keys that invitations pin. */
   readonly keys: KeyExchange;
+  readonly demand: PromotionDemand;
   /** The composition root sets these before the peer port opens. */
   certificates: Pick<Certificates, 'sql' | 'http'> = { sql: null, http: null };
   readonly #options: SiteComponentsOptions;
@@ -96,6 +100,10 @@ export class SiteComponents {
     this.#options = options;
     this.#moves = new Periodic(host.clock, movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
+    this.demand = new PromotionDemand(host.clock);
+    calls.onRequest('site.demand', async body => ({
+      names: this.demand.answer(parseBody(demandPoll, body)),
+    }));
     calls.onRequest('site.pairedSites', async body => {
       const { name, hash, known } = this.#open(ofProxy, body);
       return this.#seal(await this.control().proxies.pairedSites(name, hash, known));
@@ -140,7 +148,12 @@ export class SiteComponents {
   /** Runs the site-wide operations here until the returned function is called. */
   async lead(engine: TenantEngine): Promise<() => Promise<void>> {
     const { host, box, operations } = this.#options;
-    const store = new SiteStore(new SysSession(engine), box, this.#options.config.archive.location);
+    const store = new SiteStore(
+      new SysSession(engine),
+      box,
+      this.#options.config.archive.location,
+      () => this.keys.olderServer() === undefined,
+    );
     await store.load().catch(async (error: unknown) => {
       await store.close();
       throw error;
@@ -224,11 +237,26 @@ export class SiteComponents {
     this.#moves.start();
   }
 
+  #servers(): NodeId[] {
+    const { host, node } = this.#options;
+    return node.topology?.servers.map(({ nodeId }) => nodeId) ?? [host.self];
+  }
+
+  #promotionQueue(): PromotionQueue {
+    const { host, calls } = this.#options;
+    return new PromotionQueue({
+      ...host,
+      servers: () => this.#servers(),
+      poll: async (server, poll) =>
+        parseBody(demandBody, await calls.request(server, 'site.demand', poll, { timeoutMs: rootCallMs }))
+          .names,
+    });
+  }
+
   async #tellServers(op: string, body: object): Promise<void> {
-    const { host, node, calls } = this.#options;
-    const servers: NodeId[] = node.topology?.servers.map(({ nodeId }) => nodeId) ?? [host.self];
+    const { calls } = this.#options;
     await Promise.allSettled(
-      servers.map(server => calls.request(server, op, body, { timeoutMs: rootCallMs })),
+      this.#servers().map(server => calls.request(server, op, body, { timeoutMs: rootCallMs })),
     );
   }
 
@@ -351,6 +379,7 @@ export class SiteComponents {
       record,
       autoFailover: this.#options.autoFailover,
       changeGroup: this.#options.changeGroup,
+      promotions: this.#promotionQueue(),
       tokens: this.#options.tokens,
       describeForProxy: () => this.#describeForProxy(),
       distributeKeys: state => this.keys.distribute(state),

@@ -1,0 +1,136 @@
+/** Two paired sites with several tenants and one archive, for scripts about role changes of a whole site. */
+import { join } from 'node:path';
+import type { OperationName } from '../../../src/api/operations.ts';
+import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site-types.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { must } from '../../../src/base/assert.ts';
+import { isObError, ObError } from '../../../src/base/errors.ts';
+import type { StatementResult } from '../../../src/tenant/engine.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { SimArchive } from './archive.ts';
+import { call } from './cli.ts';
+import { createTable, executeAt } from './clients.ts';
+import { Violation } from './history.ts';
+import type { Network } from './network.ts';
+import type { Site } from './server.ts';
+import { SimSites } from './sites.ts';
+
+export interface SiteRolesOptions {
+  readonly tenants: number;
+  readonly sizes?: readonly [number, number];
+  readonly seed?: number;
+  readonly trace?: ((line: string) => void) | undefined;
+}
+
+const waitMsMax = 120_000;
+
+export class SiteRoles extends SimSites {
+  declare readonly network: Network;
+  readonly archive = new SimArchive(join(this.directory, 'archive'));
+  readonly a = this.sites[0];
+  readonly b = this.sites[1];
+  readonly names: readonly string[];
+  readonly #script: (world: SiteRoles) => Promise<void>;
+  /** The acknowledged rows of each tenant. */
+  readonly #written = new Map<string, number[]>();
+  #lastId = 0;
+
+  constructor(options: SiteRolesOptions, script: (world: SiteRoles) => Promise<void>) {
+    super(options.sizes ?? [1, 1], new SimRandom(options.seed ?? 1), options.trace);
+    this.names = Array.from({ length: options.tenants }, (_, index) => `t${index}`);
+    this.#script = script;
+  }
+
+  protected override async play(): Promise<Record<string, number>> {
+    const { a, b, names } = this;
+    await this.startServers();
+    for (const site of this.sites) await this.call(site, 'archive-default', { dest: this.archive.location });
+    for (const name of names) {
+      await this.call(a, 'tenant-create', { name, rootPassword: 'secret' });
+      await this.#execute(a, name, createTable);
+      await this.mustWrite(a, name);
+    }
+    await this.call(b, 'standby-follow', await this.call<object>(a, 'standby-credential', { site: 'b' }));
+    await this.untilAll(a, 'are archived', ({ logMode }) => logMode === 'ARCHIVELOG');
+    await this.untilAll(b, 'follow', ({ standby }) => standby?.syncStatus === 'NORMAL');
+    await this.#script(this);
+    return {};
+  }
+
+  call<Result>(site: Site, name: OperationName, input: object = {}): Promise<Result> {
+    const serving = site.servers.find(each => each.serving !== null)?.serving;
+    return call(must(serving, 'a server that serves'), name, input) as Promise<Result>;
+  }
+
+  async changeRoles(site: Site, request: Partial<SiteRoleChange>): Promise<RoleChangeOutcome[]> {
+    this.tell(`${site.name}: ${JSON.stringify(request)}`);
+    const outcomes = await this.call<RoleChangeOutcome[]>(site, 'site-role-change', request);
+    this.tell(outcomes.map(({ tenant, state, detail }) => `${tenant} ${state}: ${detail}`).join('\n'));
+    return outcomes;
+  }
+
+  kill(site: Site): void {
+    this.tell(`${site.name} is killed`);
+    for (const server of site.servers) server.kill();
+  }
+
+  async start(site: Site): Promise<void> {
+    this.tell(`${site.name} starts`);
+    for (const server of site.servers) server.start();
+    await this.require(`${site.name} serves`, () => site.servers.every(({ serving }) => serving !== null));
+  }
+
+  async eventually(what: string, isMet: () => Promise<boolean>): Promise<void> {
+    const deadline = this.scheduler.now + waitMsMax;
+    while ((await unlessRefused(isMet())) !== true) {
+      if (this.scheduler.now > deadline) throw new Violation(`timed out waiting until ${what}`);
+      await this.scheduler.sleep(250);
+    }
+  }
+
+  untilAll(site: Site, what: string, isMet: (tenant: TenantInfo) => boolean): Promise<void> {
+    return this.eventually(`the tenants of ${site.name} ${what}`, async () => {
+      const tenants = await this.call<TenantInfo[]>(site, 'tenant-list');
+      return tenants.filter(each => each.name !== 'sys' && isMet(each)).length === this.names.length;
+    });
+  }
+
+  /** Resolves with whether the site acknowledged a commit. */
+  async write(site: Site, name: string): Promise<boolean> {
+    const id = ++this.#lastId;
+    if ((await this.#execute(site, name, `INSERT INTO list (id) VALUES (${id})`)) === null) return false;
+    this.tell(`${site.name} acknowledges row ${id} of ${name}`);
+    this.#written.set(name, [...(this.#written.get(name) ?? []), id]);
+    return true;
+  }
+
+  mustWrite(site: Site, name: string): Promise<void> {
+    return this.eventually(`${name} takes a write at ${site.name}`, () => this.write(site, name));
+  }
+
+  /** The acknowledged rows that the site does not show. */
+  async missing(site: Site, name: string): Promise<number[]> {
+    const result = await this.#execute(site, name, 'SELECT id FROM list');
+    const ids = result?.kind === 'rows' ? result.rows.map(([id]) => Number(id)) : [];
+    return (this.#written.get(name) ?? []).filter(id => !ids.includes(id));
+  }
+
+  /** Logs in at one server after another. Null if all of them refuse. */
+  async #execute(site: Site, name: string, sql: string): Promise<StatementResult | null> {
+    for (const { serving } of site.servers) {
+      if (serving === null) continue;
+      const run = async (): Promise<StatementResult> => {
+        await serving.sql.wake?.(name);
+        return executeAt(serving, name, sql);
+      };
+      const result = await unlessRefused(serving.process.serve(run(), lostConnection));
+      if (result !== null) return result;
+    }
+    return null;
+  }
+}
+
+const lostConnection = (): ObError => new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: 'a statement' });
+
+export const unlessRefused = <Result>(work: Promise<Result>): Promise<Result | null> =>
+  work.catch((error: unknown) => (isObError(error) ? null : Promise.reject(error)));
