@@ -269,8 +269,9 @@ export class Server {
       this.#surroundings.hasRoutes === true
         ? createConfigServer(parts, directory, cluster?.links ?? null, config)
         : null;
-    const peers =
-      routes === null ? peerDirectory(parts) : withRegistration(peerDirectory(parts), parts, routes);
+    const peers = parts.site.withPairedSites(
+      routes === null ? peerDirectory(parts) : withRegistration(peerDirectory(parts), parts, routes),
+    );
     const logServer: LogServer = new LogServer({
       ...platform,
       address: { host: name, port: config.peer.port },
