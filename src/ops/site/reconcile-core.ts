@@ -43,7 +43,7 @@ export function planOf({ state, local, remote }: Observation): Plan {
     return listed === undefined ? { tasks: [], findings: [] } : pairingPlan(pairing, listed, local);
   });
   return {
-    tasks: [...plans.flatMap(({ tasks }) => tasks), ...archiveTasks(state, local)],
+    tasks: [...plans.flatMap(({ tasks }) => tasks), ...archiveTasks({ state, local, remote })],
     findings: plans.flatMap(({ findings }) => findings),
   };
 }
@@ -130,8 +130,29 @@ const dropped = (name: string, { site }: Pairing): SiteFinding => ({
 export const hasDestination = (archive: TenantInfo['archive']): boolean =>
   archive !== null && archive.dest !== 'none';
 
-/** Only primaries archive. A site without a default continues its paired site's archive once it has taken a tenant over. */
-function archiveTasks(state: SiteState, local: readonly TenantInfo[]): Task[] {
+/**
+ * Returns which primaries continue a pairing's archive. A raised epoch alone does not show a takeover,
+ * because a restored copy has one too. A site that follows only an archive may be a rehearsal, so its own
+ * tenants stay out of that archive until it has taken over all the others.
+ */
+function heirsOf(pairing: Pairing, { local, remote }: Observation, primaries: TenantInfo[]): TenantInfo[] {
+  const matching = primaries.filter(({ name }) => matchesGlob(pairing.pattern, name));
+  const promoted = matching.filter(({ roleEpoch }) => roleEpoch > 1);
+  const listed = new Set(remote.get(pairing.site)?.map(({ incarnation }) => incarnation));
+  const taken = promoted.filter(({ incarnation }) => listed.has(incarnation));
+  const stillFollows = local.some(
+    info => info.role === 'STANDBY' && (listed.has(info.incarnation) || usesCredential(info, pairing)),
+  );
+  if (pairing.from === null) return taken.length > 0 && !stillFollows ? matching : taken;
+  // A lost site lists nothing.
+  return taken.length > 0 || promoted.some(({ archive }) => archive !== null || !stillFollows)
+    ? matching
+    : [];
+}
+
+/** Only primaries archive. A site without a default continues the archive of a site that it has taken over. */
+function archiveTasks(observation: Observation): Task[] {
+  const { state, local } = observation;
   const primaries = local.filter(
     ({ role, roleEpoch, status, switchoverStatus, writesRefused }) =>
       role === 'PRIMARY' &&
@@ -140,14 +161,14 @@ function archiveTasks(state: SiteState, local: readonly TenantInfo[]): Task[] {
       switchoverStatus === 'NORMAL' &&
       writesRefused === null,
   );
-  const inherited = state.pairings.filter(
-    ({ pattern, archive, reportedArchive }) =>
-      (archive ?? reportedArchive) !== null &&
-      primaries.some(({ name, roleEpoch }) => roleEpoch > 1 && matchesGlob(pattern, name)),
+  const inherited = new Map(
+    state.pairings.toReversed().flatMap(pairing => {
+      const dest = pairing.archive ?? pairing.reportedArchive;
+      return dest === null ? [] : heirsOf(pairing, observation, primaries).map(({ name }) => [name, dest]);
+    }),
   );
   return primaries.flatMap(({ name, incarnation, archive }) => {
-    const pairing = inherited.find(({ pattern }) => matchesGlob(pattern, name));
-    const dest = state.defaultArchive ?? pairing?.archive ?? pairing?.reportedArchive ?? null;
+    const dest = state.defaultArchive ?? inherited.get(name) ?? null;
     // A destination that an operator has set, or stopped, is left alone.
     const isOwed = !hasDestination(archive) || state.archiving.includes(incarnation);
     return dest !== null && isOwed ? [{ kind: 'archive' as const, name, incarnation, dest }] : [];

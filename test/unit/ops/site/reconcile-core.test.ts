@@ -95,6 +95,18 @@ test("the other site's archive continues after a role change, also while that si
   ]);
 });
 
+test("a site that only follows keeps its own primaries out of production's archive", () => {
+  const archiveOnly = { from: null, secret: null, archive: 'file:///x' };
+  const own = [primary('own'), primary('restored', { roleEpoch: 2 })];
+  const listed = [there('s', null), there('t', null)];
+  const taken = (name: string) => primary(name, { roleEpoch: 2, archive: { dest: 'none' } });
+  for (const pairing of [archiveOnly, { reportedArchive: 'file:///x' }])
+    for (const listing of [listed, null])
+      expect(plan([...own, standby('s'), standby('t')], listing, pairing)).toEqual([]);
+  expect(plan([...own, standby('s'), taken('t')], listed, archiveOnly)).toEqual(['archive t']);
+  expect(plan([...own, taken('s'), taken('t')], listed, archiveOnly)).toHaveLength(4);
+});
+
 test('the queue is bounded, and a failing task waits while others run', () => {
   const tasks = Array.from({ length: reconcileParallel + 1 }, (_, n) => ({
     kind: 'create-standby',
