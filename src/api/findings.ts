@@ -153,6 +153,12 @@ function tenantFinding(
   const unready = remote.find(({ kind }) => kind === 'stopped' || kind === 'refused');
   if (role === 'PRIMARY' && unready !== undefined)
     return found('warning', `its standby could not take over: ${unready.problem}`, seeTenant(unready));
+  if (role === 'PRIMARY' && info.protection?.pending !== undefined)
+    return found(
+      'advice',
+      `${info.protection.pending.mode} is not in force until its standby has caught up`,
+      `Run obstandby status ${name} at the standby's site to see what it needs.`,
+    );
   if (role === 'PRIMARY' && followers.length === 0 && archive?.state !== 'DOING')
     return found(
       'advice',

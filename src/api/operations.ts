@@ -22,7 +22,7 @@ import { groupOperations } from './group-types.ts';
 import { invitationOperations } from './invitation-operations.ts';
 import { type JobFilter, type JobPage, jobInputs } from './job-types.ts';
 import { parameterNames } from './parameters.ts';
-import { protectionModes, protectionTimeoutMs } from './protection-types.ts';
+import { protectionInput } from './protection-types.ts';
 import { failoverOverrides, siteInputs } from './site-types.ts';
 import type { Progress, SilentSite } from './tenant-types.ts';
 import { type TenantTokenInfo, tokenScopes } from './token-types.ts';
@@ -347,15 +347,28 @@ export const operations = {
     summary: 'Set the protection mode of a primary tenant.',
     input: z.strictObject({
       name,
-      mode: z.enum(protectionModes),
-      maxLagMs: z.int().min(10).max(86_400_000).optional(),
-      timeoutMs: z.int().min(protectionTimeoutMs.min).max(protectionTimeoutMs.max).optional(),
+      ...protectionInput,
       standby: z.string().min(1).max(64).optional(),
     }),
     changes: true,
     method: 'setProtection',
     parameters: ({ name, ...order }) => [name, order],
     route: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
+  }),
+  'tenant-protection-inherit': operation({
+    summary: "Make a primary tenant follow its pairing's protection policy again.",
+    input: z.strictObject({ name }),
+    changes: true,
+    method: 'inheritProtection',
+    parameters: ({ name }) => [name, null],
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
+  }),
+  'protection-policy': operation({
+    summary: 'Set the protection mode of all present and future tenants of a pairing.',
+    ...wholeBody(siteInputs.policy),
+    changes: true,
+    method: 'setProtectionPolicy',
+    route: { runsAt: 'root', arity: 1, repeatable: true },
   }),
   'tenant-checkpoint': operation({
     summary: 'Checkpoint the WAL of a tenant into its database file.',

@@ -1,5 +1,11 @@
-/** The arguments and the result of `tenant-protection`. */
-import type { DegradedInterval, ProtectionLevel, ProtectionMode } from '../role/protection/record.ts';
+/** The arguments and the result of the operations on protection modes. */
+import { z } from 'zod';
+import type {
+  DegradedInterval,
+  ProtectionLevel,
+  ProtectionMode,
+  ProtectionSetting,
+} from '../role/protection/record.ts';
 
 export const protectionModes = [
   'maximum-performance',
@@ -14,11 +20,13 @@ export interface ProtectionOrder {
   readonly maxLagMs?: number | undefined;
   /** default: unchanged */
   readonly timeoutMs?: number | undefined;
+  /** default: unchanged */
+  readonly provisionalReads?: boolean | undefined;
   /** the id of the standby's site; needed only if several qualify */
   readonly standby?: string | undefined;
 }
 
-export interface ProtectionInfo {
+export interface ProtectionInfo extends Pick<ProtectionSetting, 'pending' | 'origin' | 'provisionalReads'> {
   /** what was asked for */
   readonly mode: ProtectionMode;
   /** what is in force */
@@ -43,3 +51,11 @@ export const protectionName = (level: ProtectionLevel = 'maximum-performance'): 
   level.replaceAll('-', ' ').toUpperCase();
 
 export const protectionTimeoutMs = { min: 1_000, max: 1_200_000 } as const;
+
+/** The arguments that a tenant's mode and a pairing's policy have in common. */
+export const protectionInput = {
+  mode: z.enum(protectionModes),
+  maxLagMs: z.int().min(10).max(86_400_000).optional(),
+  timeoutMs: z.int().min(protectionTimeoutMs.min).max(protectionTimeoutMs.max).optional(),
+  provisionalReads: z.boolean().optional(),
+};

@@ -32,6 +32,7 @@ import type {
   RestoreTestOutcome,
 } from './job-types.ts';
 import type { ParameterName } from './parameters.ts';
+import type { Inheritance } from '../role/protection/policy.ts';
 import type { ProtectionInfo, ProtectionOrder } from './protection-types.ts';
 import type { AutoFailoverOperations } from './auto-failover-types.ts';
 import type { SiteOperations } from './site-types.ts';
@@ -138,6 +139,7 @@ export interface ServerOperations
   forgetFollower(name: string, site: string): Promise<void>;
   /** Resolves when the mode is in force, or after a bounded wait with the level that it has reached. */
   setProtection(name: string, order: ProtectionOrder): Promise<ProtectionInfo>;
+  inheritProtection(name: string, plan: Inheritance | null): Promise<ProtectionInfo>;
 
   /** `dest` is `LOCATION=<uri> [BINDING=Optional|Mandatory] [PIECE_SWITCH_INTERVAL=1d] [LAG_TARGET=1s]`, or empty. */
   setLogArchiveDest(name: string, dest: string): Promise<void>;

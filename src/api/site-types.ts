@@ -1,8 +1,10 @@
 /** Inputs and results of the operations on a whole site: pairing, the default archive, and role changes of many tenants. */
 import { z } from 'zod';
+import type { ProtectionPolicy } from '../role/protection/policy.ts';
 import type { FailoverOverride } from '../role/row.ts';
 import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import type { InvitationOperations } from './invitation-types.ts';
+import { protectionInput } from './protection-types.ts';
 import type { UnreadyTenant } from './readiness.ts';
 import { batchParallelDefault, batchParallelMax, type TenantOutcome } from './tenant-batch.ts';
 import type { LossCertificate, Progress, StepReport } from './tenant-types.ts';
@@ -34,11 +36,20 @@ export const siteInputs = {
     archive: uri.nullable().default(null),
   }),
   pairing: z.strictObject({ site: pairingName }),
+  policy: z.strictObject({ site: pairingName.optional(), ...protectionInput }),
   defaultArchive: z.strictObject({ dest: uri.nullable() }),
 };
 
 export type SiteRoleChange = z.output<typeof siteInputs.roleChange>;
 export type FollowRequest = z.output<typeof siteInputs.follow>;
+export type PolicyRequest = z.output<typeof siteInputs.policy>;
+
+export interface PolicyOutcome {
+  readonly site: string;
+  readonly protection: ProtectionPolicy;
+  /** The primaries of this site that keep a mode of their own. */
+  readonly exceptions: readonly string[];
+}
 
 export interface RoleChangeOutcome extends TenantOutcome {
   readonly certificate?: LossCertificate | null;
@@ -59,6 +70,7 @@ interface PairingInfo {
   readonly archive: string | null;
   /** After an invitation, the pin of the TLS key that this site requires of the other. */
   readonly pin?: string;
+  readonly protection?: ProtectionPolicy;
 }
 
 export interface SiteFinding {
@@ -95,6 +107,8 @@ export interface SiteOperations extends InvitationOperations {
   /** Ends a pairing at this site and revokes its credential here. No tenant is dropped. */
   unpair(options: { site: string }): Promise<void>;
   rotateKey(): Promise<{ readonly pin: string }>;
+  /** Resolves when the policy is stored; the tenants' modes then change in the background. */
+  setProtectionPolicy(request: PolicyRequest): Promise<PolicyOutcome>;
   setDefaultArchive(options: { dest: string | null }): Promise<void>;
   /** A tenant's failure is reported in its outcome, not thrown. */
   changeRoles(request: SiteRoleChange, progress?: Progress): Promise<readonly RoleChangeOutcome[]>;

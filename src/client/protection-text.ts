@@ -1,7 +1,14 @@
-/** A tenant's protection in one line, for the command line and the dashboard. */
+/** A tenant's protection or a pairing's policy in one line, for the command line and the dashboard. */
 import type { ProtectionInfo } from '../api/protection-types.ts';
 
-export function protectionText({ mode, level, maxLagMs }: ProtectionInfo): string {
-  const bound = maxLagMs === null ? '' : ` of ${maxLagMs} ms`;
-  return `${mode}${bound}${level === mode ? '' : ` (level: ${level})`}`;
+type Shown = Pick<ProtectionInfo, 'mode' | 'maxLagMs'> & Partial<ProtectionInfo>;
+
+export function protectionText({ mode, level = mode, maxLagMs, pending, provisionalReads }: Shown): string {
+  return [
+    mode,
+    maxLagMs === null ? '' : ` of ${maxLagMs} ms`,
+    level === mode ? '' : ` (level: ${level})`,
+    pending === undefined ? '' : `; ${protectionText(pending)} once the standby has caught up`,
+    provisionalReads === true ? ', with provisional reads' : '',
+  ].join('');
 }

@@ -279,6 +279,8 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations 
     this.#options.site().issueCredential(...all);
   readonly follow: SiteOperations['follow'] = (...all) => this.#options.site().follow(...all);
   readonly unpair: SiteOperations['unpair'] = (...all) => this.#options.site().unpair(...all);
+  readonly setProtectionPolicy: SiteOperations['setProtectionPolicy'] = (...all) =>
+    this.#options.site().setProtectionPolicy(...all);
   readonly setDefaultArchive: SiteOperations['setDefaultArchive'] = (...all) =>
     this.#options.site().setDefaultArchive(...all);
   readonly invite: SiteOperations['invite'] = request => this.#options.site().invite(request);

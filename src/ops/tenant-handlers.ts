@@ -59,7 +59,8 @@ import type { StoredArchiveDest } from '../sys/sys-store.ts';
 import { listTenantArchive, purgeTenantArchive, verifyTenantArchive } from './archive-maintenance.ts';
 import type { LocalOperations } from './router.ts';
 import { backUpTenant } from './tenant-backup.ts';
-import { setProtection, waitUntil } from './tenant-protection.ts';
+import type { Inheritance } from '../role/protection/policy.ts';
+import { inheritProtection, setProtection, waitUntil } from './tenant-protection.ts';
 
 type TokenTenant = Pick<UserTenant, 'engine'> & { readonly name: string };
 
@@ -215,6 +216,10 @@ export class TenantHandlers implements LocalOperations {
     if (!(await this.#host.store.forgetFollower(userTenant.record.id, site))) {
       throw new ObError('OBS_SERVER_NO_SUCH_FOLLOWER', { tenant: name, site });
     }
+  }
+
+  async inheritProtection(name: string, plan: Inheritance | null): Promise<ProtectionInfo> {
+    return inheritProtection(this.#registry.get(name).lead(), plan);
   }
 
   async setProtection(name: string, order: ProtectionOrder): Promise<ProtectionInfo> {

@@ -6,7 +6,16 @@ import { sleep } from '../platform/clock.ts';
 import type { TenantHost } from '../replica/host.ts';
 import type { TenantLeader } from '../replica/leader/tenant-leader.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
-import { isSameStandby, isSynchronous, protectionOf, type StandbyId } from '../role/protection/record.ts';
+import { type Inheritance, inherited } from '../role/protection/policy.ts';
+import {
+  isSameStandby,
+  isSynchronous,
+  type ProtectionGoal,
+  protectionOf,
+  settingOf,
+  type StandbyId,
+  strengthOf,
+} from '../role/protection/record.ts';
 import { holdsWrites } from '../role/row.ts';
 import { protectionEffectMs, protectionReportMs, protectionStartLagMs } from './limits.ts';
 
@@ -20,16 +29,14 @@ export async function setProtection(
   const { row } = role.view();
   const { tenant } = row;
   if (!holdsWrites(row)) throw new ObError('OBS_PROTECTION_NOT_PRIMARY', { tenant });
-  const { maxLagMs = null } = order;
-  const mode = order.mode === 'maximum-performance' && maxLagMs !== null ? 'bounded-rpo' : order.mode;
-  if ((mode === 'bounded-rpo') !== (maxLagMs !== null))
-    throw new ObError('OBS_PROTECTION_LAG_BOUND', { tenant });
+  const { mode, maxLagMs } = goalOf(order, tenant);
   const before = protectionOf(row);
   // Neither lowering the mode nor changing its limits needs the standby.
-  const isRaised = strength.indexOf(mode) > strength.indexOf(before.mode);
+  const isRaised = strengthOf({ mode }) > strengthOf(before);
   const choosesStandby = isRaised || order.standby !== undefined;
   const standby = choosesStandby ? await chooseStandby(host, userTenant, leader, order) : before.standby;
-  const setting = { mode, maxLagMs, timeoutMs: order.timeoutMs ?? before.timeoutMs, standby };
+  const { timeoutMs = before.timeoutMs, provisionalReads = before.provisionalReads } = order;
+  const setting = { mode, maxLagMs, timeoutMs, standby, provisionalReads, origin: 'tenant' } as const;
   await role.command({ kind: 'protection', change: { kind: 'set', setting } });
   await waitUntil(host, protectionEffectMs, () => {
     if (userTenant.leadership !== leader) return true;
@@ -41,7 +48,27 @@ export async function setProtection(
   return leader.protectionInfo();
 }
 
-const strength = ['maximum-performance', 'bounded-rpo', 'maximum-availability', 'maximum-protection'];
+export function goalOf({ mode: given, maxLagMs }: ProtectionOrder, tenant: string): ProtectionGoal {
+  const mode = given === 'maximum-performance' && maxLagMs !== undefined ? 'bounded-rpo' : given;
+  if ((mode === 'bounded-rpo') !== (maxLagMs !== undefined))
+    throw new ObError('OBS_PROTECTION_LAG_BOUND', { tenant });
+  return { mode, maxLagMs: maxLagMs ?? null };
+}
+
+/** Applies what the root service has planned. Without a plan, it ends the tenant's exception. */
+export async function inheritProtection(
+  leader: TenantLeader,
+  plan: Inheritance | null,
+): Promise<ProtectionInfo> {
+  const record = protectionOf(leader.role.view().row);
+  const setting = plan === null ? settingOf({ ...record, origin: 'policy' }) : inherited(record, plan);
+  if (setting !== null)
+    await leader.role.command({
+      kind: 'protection',
+      change: { kind: 'inherit', setting, version: record.version },
+    });
+  return leader.protectionInfo();
+}
 
 async function chooseStandby(
   host: TenantHost,

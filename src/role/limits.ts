@@ -33,6 +33,8 @@ export const archiveWatchPollMs = 500;
 export const lateFencePauses = 2;
 /** Default length of a synchronous standby's lease. */
 export const protectionTimeoutDefaultMs = 10_000;
+/** A pending mode is raised when its standby is at most this far behind. */
+export const armingLagMs = 1_000;
 /** A reply waits for the standby for two timeouts (one to degrade, one for the lease to expire) and this much longer. */
 export const standbyWaitSlackMs = 10_000;
 /** Longest delay of a commit whose standby is within its lag bound. */

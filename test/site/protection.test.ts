@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { ProtectionOrder } from '../../src/api/protection-types.ts';
 import { addressText } from '../../src/base/address.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
-import { setProtection } from '../../src/ops/tenant-protection.ts';
+import { inheritProtection, setProtection } from '../../src/ops/tenant-protection.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
 import {
   type NodesOptions,
@@ -89,7 +89,7 @@ test("an unfinished copy under the standby's name confirms no commit", async () 
   await write.reply;
 });
 
-test('the mode survives a switchover, and a failover certifies zero loss and resets it', async () => {
+test('the mode survives a switchover, and a failover certifies zero loss and leaves it pending', async () => {
   const { here, there } = await startSites();
   const mode = 'maximum-protection';
   await protect(here, { mode, timeoutMs: 120_000 });
@@ -107,7 +107,63 @@ test('the mode survives a switchover, and a failover certifies zero loss and res
   expect((await failOver(here)).certificate?.protection).toMatchObject({ mode, verdict: 'certified' });
   await run(standby, 'INSERT INTO t VALUES (2)');
   expect(await rows(standby, 'SELECT id FROM t')).toEqual([[1], [2]]);
+  expect(leaderOf(standby).protectionInfo()).toMatchObject({
+    mode: 'maximum-performance',
+    pending: { mode },
+    origin: 'tenant',
+  });
 });
+
+test("a policy's mode holds no commit before the standby follows, and is then raised at both sites", async () => {
+  const { here, there } = await startSites();
+  const [primary, standby] = [await here.writable(), await there.led()];
+  const policy = {
+    mode: 'maximum-protection',
+    maxLagMs: null,
+    timeoutMs: 5_000,
+    provisionalReads: true,
+  } as const;
+  await standby.userTenant.pull.stop();
+  await inheritProtection(leaderOf(primary), { policy, standby: { site: 'there', tenant: 'shop' } });
+  await run(primary, 'INSERT INTO t VALUES (1)');
+  await standby.userTenant.pull.start();
+  for (const node of [primary, standby])
+    await expect
+      .poll(() => leaderOf(node).protectionInfo())
+      .toMatchObject({ ...policy, level: policy.mode, origin: 'policy', pending: undefined });
+});
+
+test.for([false, true])(
+  'transactions wait for the standby at their end; provisional reads: %s',
+  async provisionalReads => {
+    const { here, there } = await startSites();
+    await protect(here, { mode: 'maximum-protection', timeoutMs: 30_000, provisionalReads });
+    const [primary, standby] = [await here.writable(), await there.led()];
+    await standby.userTenant.pull.stop();
+    const waiting: Promise<unknown>[] = [];
+    let answers = 0;
+    const waits = (reply: Promise<unknown>) => waiting.push(reply.finally(() => (answers += 1)));
+    const begin = async (...statements: string[]) => {
+      const session = primary.userTenant.engine.openSession({});
+      await session.begin('write');
+      for (const sql of statements) await session.execute({ sql, parameters: [], rowsMax: 10 });
+      return session;
+    };
+    waits((await begin('INSERT INTO t VALUES (1)')).commit());
+    waits((await begin('SAVEPOINT s', 'INSERT INTO t VALUES (2)', 'RELEASE s')).commit());
+    waits((await begin('DELETE FROM t')).rollback());
+    waits(rows(primary, 'SELECT id FROM t'));
+    const reading = begin('SELECT id FROM t');
+    waits(provisionalReads ? (await reading).commit() : reading);
+    const { protection } = leaderOf(primary);
+    const since = protection.waitedMs;
+    await expect.poll(() => protection.waitedMs).toBeGreaterThan(since + 200);
+    expect(answers).toBe(0);
+    await standby.userTenant.pull.start();
+    expect((await Promise.all(waiting))[3]).toEqual([[1], [2]]);
+    await (await reading).close();
+  },
+);
 
 test('the mode is lowered while the standby is away, and its failover names that condition', async () => {
   const { here, there } = await startSites();

@@ -16,6 +16,10 @@ export const protectionErrors = {
     message: 'tenant {tenant} has no standby that commits can wait for: {why}',
     hint: 'The standby must follow this site over the network, without a delay, and have caught up. Check it with obstandby status {tenant}.',
   },
+  OBS_PROTECTION_NO_PAIRING: {
+    message: 'a protection policy belongs to one pairing over the network, and {why}',
+    hint: 'Name the paired site with --standby SITE; obstandby status lists the pairings. To pair a site, run obstandby invite site NAME.',
+  },
   OBS_PROTECTION_CLUSTER_OUTDATED: {
     message: 'tenant {tenant} would be unprotected after a leader change: {why}',
     hint: 'Upgrade and start every server that has a replica of the tenant, then run the command again.',

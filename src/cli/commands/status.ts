@@ -130,8 +130,8 @@ const siteInfo = (api: ApiClient): Promise<SiteInfo | null> =>
 
 const siteLines = (site: SiteInfo | null, unprotected: readonly string[]): string[] => [
   ...(site?.pairings ?? []).map(
-    ({ site: name, from, pattern }) =>
-      `Paired with ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}`,
+    ({ site: name, from, pattern, protection }) =>
+      `Paired with ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}${protection ? `, in ${protectionText(protection)}` : ''}`,
   ),
   ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
   ...(site?.pending.length ? [`Being set up: ${site.pending.join(', ')}`] : []),

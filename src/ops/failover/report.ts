@@ -5,7 +5,7 @@ import { ObError } from '../../base/errors.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
 import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts';
 import type { Grantor, SiteCore } from '../../role/observer/site-core.ts';
-import { protectionOf } from '../../role/protection/record.ts';
+import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
 import { namesMax } from './limits.ts';
 
@@ -38,7 +38,7 @@ type Direction = Pick<Takeover, 'from' | 'to'>;
 /** What would let this standby be promoted. */
 function remedyOf(row: RoleRow, { from, to }: Direction): string {
   if (row.fenced !== null) return `Run obstandby reinstate ${row.tenant} at ${to}.`;
-  return protectionOf(row).mode === 'maximum-performance'
+  return !wantsStandby(protectionOf(row))
     ? `Run obstandby protection ${row.tenant} maximum-availability at ${from}.`
     : `See why with obstandby status ${row.tenant} at both sites.`;
 }

@@ -42,3 +42,5 @@ export const demandValidMs = 3_000;
 /** The tenants in one response to that poll, and the promotions that may run ahead of their turn. */
 export const demandNamesMax = 2_000;
 export const demandedParallel = 16;
+/** Tenants whose protection setting the policy changes at a time. Their changes share commits of the sys tenant. */
+export const policyParallel = 16;

@@ -10,6 +10,7 @@ import type { Logger } from '../../platform/logger.ts';
 import { reconcileMs, reconcileMsPerTenant } from './limits.ts';
 import {
   hasDestination,
+  type Observation,
   planOf,
   type RemoteTenant,
   type Task,
@@ -22,6 +23,7 @@ export interface ReconcilerOptions {
   readonly store: SiteStore;
   readonly operations: ServerOperations;
   readonly list: (pairing: Pairing) => Promise<readonly RemoteTenant[]>;
+  readonly onObserved?: (observation: Observation) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
@@ -103,6 +105,7 @@ export class Reconciler {
       this.#findings = [...failures, ...findings];
       this.unready = unreadyOf({ local, remote });
       this.#startTasks();
+      if (!this.#isStopped) await this.#options.onObserved?.({ state: store.state, local, remote });
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       if (!this.#isStopped)

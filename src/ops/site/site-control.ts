@@ -6,6 +6,8 @@ import { pinSchema } from '../../api/proxy-access.ts';
 import { obstacleKinds, obstacleOf, type UnreadyTenant, withReadiness } from '../../api/readiness.ts';
 import type {
   FollowRequest,
+  PolicyOutcome,
+  PolicyRequest,
   RoleChangeOutcome,
   SiteInfo,
   SiteOperations,
@@ -26,6 +28,7 @@ import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
 import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
+import { PolicyKeeper, sharedPolicy } from './protection-policy.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
@@ -86,6 +89,7 @@ const listingRequest = z.object({
   from: addresses.nullable(),
   pattern: z.string().max(128),
   after: z.string(),
+  protection: sharedPolicy.optional(),
 });
 /** A full page of tenants with obstacles must fit one message. */
 const problemLengthMax = 100;
@@ -101,6 +105,7 @@ const listing = z.object({
   archive: word.nullable(),
   /** Absent before release 0.4.0. */
   pin: pinSchema.optional(),
+  protection: sharedPolicy.optional(),
   tenants: z.array(
     z.object({
       name: tenantName,
@@ -115,6 +120,7 @@ type Listing = z.output<typeof listing>;
 export class SiteControl extends Invitations implements SiteOperations {
   readonly #options: SiteControlOptions;
   readonly #reconciler: Reconciler;
+  readonly #policies: PolicyKeeper;
   readonly #batch: RoleBatch;
   /** by user, while a paired site reads one page after another: collecting the tenants is the expensive part */
   readonly #listings = new Map<string, readonly RemoteTenant[]>();
@@ -126,12 +132,18 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#options = options;
     const { isSourceSilent, changeGroup, promotions } = options.ports;
     this.#batch = new RoleBatch({ ...options, isSourceSilent, changeGroup, promotions });
-    this.#reconciler = new Reconciler({ ...options, list: pairing => this.#observe(pairing) });
+    this.#policies = new PolicyKeeper(options);
+    this.#reconciler = new Reconciler({
+      ...options,
+      list: pairing => this.#observe(pairing),
+      onObserved: observation => this.#policies.apply(observation),
+    });
     this.#reconciler.restart();
   }
 
   stop(): void {
     this.#reconciler.stop();
+    this.#policies.stop();
   }
 
   get unready(): readonly UnreadyTenant[] {
@@ -178,8 +190,9 @@ export class SiteControl extends Invitations implements SiteOperations {
     const { pairings, defaultArchive } = this.#options.store.state;
     return {
       pin: this.#options.ports.pin,
-      pairings: pairings.map(({ site, from, pattern, archive, pin, secret }) => ({
+      pairings: pairings.map(({ site, from, pattern, archive, pin, secret, protection }) => ({
         site,
+        ...(protection && { protection }),
         ...(pin !== undefined && isPinned(secret) && { pin }),
         from,
         pattern,
@@ -187,7 +200,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       })),
       defaultArchive: withoutKeys(defaultArchive),
       pending: this.#reconciler.pending,
-      findings: this.#reconciler.findings,
+      findings: [...this.#reconciler.findings, ...this.#policies.findings],
       interrupted: await this.#batch.interrupted(),
       unready: this.unready,
       ...(autoFailover && { autoFailover: withReadiness(autoFailover, this.unready) }),
@@ -312,6 +325,12 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#reconciler.restart();
   }
 
+  async setProtectionPolicy(request: PolicyRequest): Promise<PolicyOutcome> {
+    const outcome = await this.#policies.set(request);
+    this.#reconciler.restart();
+    return outcome;
+  }
+
   changeRoles(request: SiteRoleChange, progress: Progress = () => {}): Promise<readonly RoleChangeOutcome[]> {
     return this.#batch.run(request, progress);
   }
@@ -330,7 +349,8 @@ export class SiteControl extends Invitations implements SiteOperations {
       throw new ObError('OBS_PEER_BAD_REQUEST', {
         what: 'the request for a list of tenants is malformed, or its credential was revoked',
       });
-    const { from, pattern, after } = request.data;
+    const { from, pattern, after, protection } = request.data;
+    if (await this.#policies.adopt(pairing.site, protection)) this.#reconciler.restart();
     if (!pairing.isFollower && from !== null && (from !== pairing.from || pattern !== pairing.pattern)) {
       await this.#amend(pairing, { ...movedTo(pairing, from), pattern });
       ports.publishMoves();
@@ -347,6 +367,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       id: this.#options.siteId,
       site: ports.name,
       pin: ports.pin,
+      protection: pairing.protection,
       archive: withoutKeys(store.state.defaultArchive),
       tenants,
     };
@@ -378,8 +399,10 @@ export class SiteControl extends Invitations implements SiteOperations {
         tenants,
         archive,
         pin = pairing.pin,
+        protection,
       } = await this.#list({ ...pairing, ...place }, ports.advertise());
-      await this.#amend(pairing, { ...place, reportedArchive: archive, pin });
+      await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
+      await this.#policies.adopt(pairing.site, protection);
       return tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
     };
     try {
@@ -394,7 +417,13 @@ export class SiteControl extends Invitations implements SiteOperations {
   }
 
   async #list(
-    { from, secret, pattern, archive }: Pick<Pairing, 'from' | 'secret' | 'pattern' | 'archive'>,
+    {
+      from,
+      secret,
+      pattern,
+      archive,
+      protection,
+    }: Pick<Pairing, 'from' | 'secret' | 'pattern' | 'archive' | 'protection'>,
     ownAddresses: string | null,
   ): Promise<Listing> {
     const { ports } = this.#options;
@@ -405,7 +434,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     }
     const tenants: RemoteTenant[] = [];
     for (;;) {
-      const request = { from: ownAddresses, pattern, after: tenants.at(-1)?.name ?? '' };
+      const request = { from: ownAddresses, pattern, protection, after: tenants.at(-1)?.name ?? '' };
       const page = listing.safeParse(await ports.requestListing(from, secret, request));
       if (!page.success || tenants.length >= listingMax)
         throw new ObError('OBS_PEER_PROTOCOL', {

@@ -9,6 +9,8 @@ import { splitAddresses } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { roleEpoch, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
+import type { ProtectionPolicy } from '../../role/protection/policy.ts';
+import { initialProtection, type ProtectionSetting } from '../../role/protection/record.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { Statements, SysSession } from '../../sys/sys-session.ts';
@@ -32,6 +34,9 @@ export interface Pairing {
   readonly isFollower: boolean;
   /** The pin that the other site last announced for its TLS key. */
   readonly pin?: string | undefined;
+  /** The other site's id, which it reports from release 0.4.0 on. */
+  readonly id?: string | undefined;
+  readonly protection?: (ProtectionPolicy & { readonly revision: number }) | undefined;
 }
 
 /** The pairing at the site that issues the credential, until the other site has used it. */
@@ -66,7 +71,11 @@ export function withPairing(pairings: readonly Pairing[], pairing: Pairing): Pai
   if (others.length >= pairingsMax)
     throw new ObError('OBS_SITE_PAIRING_INVALID', { why: `a site can have at most ${pairingsMax} pairings` });
   const before = pairings.find(({ secret }) => secret !== null && secret === pairing.secret);
-  return [...others, { ...pairing, ...(before && movedTo(before, pairing.from)) }];
+  const protection = pairings.find(each => !others.includes(each))?.protection;
+  return [
+    ...others,
+    { ...(protection && { protection }), ...pairing, ...(before && movedTo(before, pairing.from)) },
+  ];
 }
 
 export interface StoredInvitation extends Omit<InvitationInfo, 'state'> {
@@ -180,6 +189,20 @@ export class SiteStore {
           isProtected: (row['mode'] ?? 'maximum-performance') !== 'maximum-performance',
           ...(row['grp'] === null ? {} : { groupName: String(row['grp']) }),
         },
+      ]),
+    );
+  }
+
+  /** The protection settings of the primaries at rest, by tenant id. */
+  async primaryProtections(): Promise<ReadonlyMap<number, ProtectionSetting>> {
+    const rows = await this.#session.query(
+      `SELECT tenant_id, row -> '$.protection' AS protection FROM __obs_role
+       WHERE role = 'PRIMARY' AND switchover_status = 'NORMAL' AND row ->> '$.fenced' IS NULL`,
+    );
+    return new Map(
+      rows.map(({ tenant_id: id, protection }) => [
+        Number(id),
+        (JSON.parse(String(protection)) as ProtectionSetting | null) ?? initialProtection,
       ]),
     );
   }

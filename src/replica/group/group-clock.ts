@@ -141,6 +141,7 @@ class GroupFloor {
         };
         this.#pass(shown(), passed);
         ask({
+          skipsStandby: waiter.skipsStandby,
           release: refusal => (refusal === undefined ? passed() : waiter.release(refusal)),
           undone: error => waiter.undone(error),
         });

@@ -52,6 +52,7 @@ export class LeaseHold implements ReplyHold {
       return true;
     };
     protection.hold(lsn, {
+      skipsStandby: waiter.skipsStandby,
       release: refusal => {
         // That error advises lowering the mode, which needs the lease.
         if (refusal?.code === 'OBS_PROTECTION_STANDBY_TIMEOUT' && !lease.isHeld) refuse();

@@ -16,7 +16,10 @@ import {
   isSameStandby,
   isSynchronous,
   type ProtectionLevel,
+  type ProtectionRecord,
+  settingOf,
   type StandbyId,
+  wantsStandby,
 } from '../../role/protection/record.ts';
 import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
@@ -114,6 +117,7 @@ export class PrimaryProtection implements ReplyHold {
     const held = { lsn, scn: log.state().end.scn, since: host.clock.now(), waiter };
     if (this.#core.release(held, 0)) waiter.release();
     else if (this.#closed) waiter.release(this.#leaderLost());
+    else if (waiter.skipsStandby?.(this.#core.record.provisionalReads === true)) waiter.release();
     else {
       this.#held.push(held);
       if (this.#held.length > 1) return;
@@ -123,7 +127,7 @@ export class PrimaryProtection implements ReplyHold {
   }
 
   acked(standby: StandbyId, position: Position): void {
-    if (this.#closed || (this.isOpen && this.#core.record.mode === 'maximum-performance')) return;
+    if (this.#closed || (this.isOpen && !wantsStandby(this.#core.record))) return;
     this.#core.acked(standby, position, this.#options.host.clock.now());
     this.#release();
   }
@@ -140,10 +144,11 @@ export class PrimaryProtection implements ReplyHold {
     if (!parsed.success) throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'malformed protection poll' });
     if (this.#closed) throw new ObError('OBS_ROLE_STOPPED', { tenant: this.#row.tenant });
     const request = parsed.data;
-    const { host, releases } = this.#options;
+    const { host, log, releases } = this.#options;
     if (request.taken?.leader === this.#leader) this.#core.confirmed(standby, request.taken.serial);
-    const { mode, timeoutMs } = this.#core.record;
-    if (mode !== 'maximum-performance') releases.check().catch(host.onFatal);
+    if (wantsStandby(this.#core.record)) releases.check().catch(host.onFatal);
+    if (request.taken !== null && request.obstacle === null && releases.outdated === null)
+      this.#storeTransition(core => core.arming(standby, log.state().end));
     const key = `${standby.site}/${standby.tenant}`;
     this.#polls.get(key)?.answer();
     if (this.#polls.size >= followersMax) this.polls[0]?.answer();
@@ -153,9 +158,7 @@ export class PrimaryProtection implements ReplyHold {
         this.#polls.delete(key);
         resolve(this.#reply(standby, request));
       };
-      const asyncMs = mode === 'maximum-performance' ? protectionIdlePollMs : protectionPollMs;
-      const holdMs = isSynchronous(mode) ? Math.min(protectionRenewMs, timeoutMs / 8) : asyncMs;
-      const timer = host.clock.after(holdMs, answer);
+      const timer = host.clock.after(this.#pollMs(standby, request), answer);
       this.#polls.set(key, { standby, request, since: host.clock.now(), answer });
       this.#advance();
     });
@@ -171,11 +174,22 @@ export class PrimaryProtection implements ReplyHold {
     for (const { answer } of this.polls) answer();
   }
 
+  #pollMs(standby: StandbyId, { obstacle }: ProtectionRequest): number {
+    const { record } = this.#core;
+    if (isSynchronous(record.mode)) return Math.min(protectionRenewMs, record.timeoutMs / 8);
+    if (record.pending && obstacle === null && isSameStandby(standby, record.standby))
+      return protectionRenewMs;
+    return wantsStandby(record) ? protectionPollMs : protectionIdlePollMs;
+  }
+
   #advance(): void {
     if (this.#closed) return;
-    this.#core.terms = this.#options.host.siteLease?.terms ?? null;
+    const { host, log } = this.#options;
+    this.#core.terms = host.siteLease?.terms ?? null;
     this.#release();
-    this.#storeTransition();
+    this.#storeTransition(core =>
+      core.plan(log.state().end, this.waitedMs, host.clock.now(), host.clock.wall()),
+    );
     this.#waivePromise();
     for (const poll of this.polls) if (!this.isUpToDate(poll)) poll.answer();
     this.#scheduleTick();
@@ -228,11 +242,11 @@ export class PrimaryProtection implements ReplyHold {
     }
   }
 
-  #storeTransition(): void {
-    const { host, log, role } = this.#options;
+  #storeTransition(plan: (core: PrimaryCore) => ProtectionRecord | null): void {
+    const { host, role } = this.#options;
     if (this.#isStoring || !holdsWrites(this.#row)) return;
     const core = this.#core;
-    const record = core.plan(log.state().end, this.waitedMs, host.clock.now(), host.clock.wall());
+    const record = plan(core);
     if (record === null) return;
     this.#isStoring = true;
     // This is deferred, because the caller may be the role driver's own notification.
@@ -276,19 +290,18 @@ export class PrimaryProtection implements ReplyHold {
 
   #reply(standby: StandbyId, { obstacle }: ProtectionRequest): ProtectionReply {
     const { host, log, releases } = this.#options;
-    const { mode, maxLagMs, timeoutMs, standby: chosen } = this.#core.record;
+    const { standby: chosen, ...setting } = settingOf(this.#core.record);
     const mayGrant = !this.#closed && log.holdsLease() && obstacle === null && releases.outdated === null;
     return {
       ...this.#core.reply(standby, mayGrant, host.clock.now()),
       leader: this.#leader,
       state: this.#stateFor(standby),
-      mode,
+      ...setting,
       level: this.level,
-      maxLagMs,
-      timeoutMs,
       epoch: this.#row.epoch,
       ...(this.#row.group && { group: definitionOf(this.#row.group) }),
-      isChosen: holdsWrites(this.#row) && mode !== 'maximum-performance' && isSameStandby(standby, chosen),
+      isChosen:
+        holdsWrites(this.#row) && setting.mode !== 'maximum-performance' && isSameStandby(standby, chosen),
     };
   }
 

@@ -1,7 +1,7 @@
 /** A tenant's protection mode and level, as its leader reports them. */
 import type { ProtectionInfo } from '../../api/protection-types.ts';
 import type { RoleDriver } from '../../role/driver.ts';
-import { isDegraded, protectionOf } from '../../role/protection/record.ts';
+import { isDegraded, protectionOf, settingOf } from '../../role/protection/record.ts';
 import { holdsWrites } from '../../role/row.ts';
 import type { FollowerView } from '../../standby/network/peer-tenant.ts';
 import { protectionRenewMs } from '../limits.ts';
@@ -19,9 +19,9 @@ export interface ProtectionParts {
 export function protectionInfo(parts: ProtectionParts, followers: readonly FollowerView[]): ProtectionInfo {
   const { row } = parts.role.view();
   const record = protectionOf(row);
-  const { mode, maxLagMs, timeoutMs, degraded } = record;
+  const { mode, degraded } = record;
   const { level, waitedMs, polls } = parts.protection;
-  const info = { mode, level, maxLagMs, timeoutMs, degraded, waitedMs, standby: null, problem: null };
+  const info = { ...settingOf(record), level, degraded, waitedMs, standby: null, problem: null };
   if (mode === 'maximum-performance') return info;
   if (!holdsWrites(row)) {
     const { report } = parts.standbyProtection;

@@ -31,6 +31,9 @@ export const protectionReply = stamp.extend({
   level: z.enum([...modes, 'resynchronization', 'pre-maximum-performance']),
   maxLagMs: whole.min(1).nullable(),
   timeoutMs: whole.min(1),
+  pending: z.object({ mode: z.enum(modes), maxLagMs: whole.min(1).nullable() }).optional(),
+  origin: z.enum(['tenant', 'policy']).optional(),
+  provisionalReads: z.boolean().optional(),
   epoch: whole.transform(roleEpoch),
   /** Commits wait for this standby rather than another. */
   isChosen: z.boolean(),

@@ -10,7 +10,7 @@ import { scnUnlimited } from '../../base/scalars.ts';
 import { sleep, type Timer } from '../../platform/clock.ts';
 import type { RoleDriver } from '../../role/driver.ts';
 import { isSameGroup } from '../../role/group/membership.ts';
-import { copyOfReply, type ProtectionLevel, protectionOf } from '../../role/protection/record.ts';
+import { copyOfReply, type ProtectionLevel, protectionOf, settingOf } from '../../role/protection/record.ts';
 import type { HeldLease } from '../../role/protection/verdict.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { TenantHost } from '../host.ts';
@@ -137,8 +137,7 @@ export class StandbyProtection {
 
   /** After a switchover to this site, commits wait for the site that is the source now. */
   async #copy(role: RoleDriver, { peer }: PeerConnection, reply: ProtectionReply): Promise<void> {
-    const { mode, maxLagMs, timeoutMs } = reply;
-    const setting = { mode, maxLagMs, timeoutMs, standby: { site: peer.site, tenant: peer.tenant } };
+    const setting = settingOf({ ...reply, standby: { site: peer.site, tenant: peer.tenant } });
     const { end } = this.#options.log.state();
     const change = copyOfReply(role.view().row, setting, this.#lease, end.lsn, reply.promise);
     if (change !== null) await role.command({ kind: 'protection', change });

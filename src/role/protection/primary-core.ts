@@ -8,7 +8,7 @@
  * With automatic failover it also makes a promise that does not expire. Must never drop that before its waiver is stored (X2).
  */
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
-import { degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
+import { armingLagMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
 import type { PromiseTerms } from '../observer/server-lease.ts';
 import type { RoleRow } from '../row.ts';
 import {
@@ -19,6 +19,7 @@ import {
   isSameStandby,
   isSynchronous,
   type OfferedPromise,
+  pendingOf,
   type ProtectionLevel,
   type ProtectionRecord,
   protectionOf,
@@ -194,6 +195,19 @@ export class PrimaryCore {
   grantsTo(standby: StandbyId): boolean {
     const { version, standby: chosen } = this.#record;
     return this.#keepsLease && this.#ownVersion === version && isSameStandby(standby, chosen);
+  }
+
+  /** Returns the transition that raises the pending mode, if `standby`, which has just reported, has caught up (X6). */
+  arming(standby: StandbyId, end: Position): ProtectionRecord | null {
+    const record = this.#record;
+    const goal = pendingOf(record);
+    const { acked } = this.#progress;
+    if (goal === undefined || acked === null || !this.#isAtRest || !isSameStandby(standby, record.standby))
+      return null;
+    if (acked.lsn < end.lsn && end.scn - acked.scn > armingLagMs * 1_000) return null;
+    return isDegraded(record) || this.#isDegrading
+      ? null
+      : { ...record, ...goal, pending: undefined, epoch: this.#epoch, version: record.version + 1 };
   }
 
   /** The transition to store, if one is due. `waitedMs`: how long the oldest waiting reply has waited. */

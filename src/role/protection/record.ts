@@ -26,14 +26,23 @@ export interface StandbyId {
   readonly tenant: string;
 }
 
-export interface ProtectionSetting {
+export interface ProtectionGoal {
   readonly mode: ProtectionMode;
   /** Set for `bounded-rpo` only. */
   readonly maxLagMs: number | null;
+}
+
+export interface ProtectionSetting extends ProtectionGoal {
   /** The length of the standby's lease, and how long maximum availability waits before it degrades. */
   readonly timeoutMs: number;
   /** The standby that commits wait for. */
   readonly standby: StandbyId | null;
+  /** A stronger mode, which the primary's leader raises by itself once the standby has caught up. */
+  readonly pending?: ProtectionGoal | undefined;
+  /** `tenant` makes the setting an exception to the pairing's policy. Absent before release 0.4.0. */
+  readonly origin?: 'tenant' | 'policy' | undefined;
+  /** Reads of a transaction that holds the writer do not wait for the standby. */
+  readonly provisionalReads?: boolean | undefined;
 }
 
 export interface DegradedInterval {
@@ -78,7 +87,7 @@ export interface ProtectionRecord extends ProtectionSetting {
   readonly promise?: FailoverPromise;
 }
 
-const initial: ProtectionRecord = {
+export const initialProtection: ProtectionRecord = {
   version: 0,
   mode: 'maximum-performance',
   maxLagMs: null,
@@ -89,12 +98,45 @@ const initial: ProtectionRecord = {
 };
 
 /** A failover ends the mode, even one led by a server of release 0.1.0, which leaves the record as it is. */
-export function protectionOf({ protection = initial, opening }: RoleRow): ProtectionRecord {
+export function protectionOf({ protection = initialProtection, opening }: RoleRow): ProtectionRecord {
   const { mode, epoch = Number.POSITIVE_INFINITY } = protection;
   if (mode === 'maximum-performance' || opening?.kind !== 'activate' || opening.epoch <= epoch)
     return protection;
   const degraded = endDegrade(protection, opening.time);
   return { ...protection, mode: 'maximum-performance', maxLagMs: null, degraded };
+}
+
+export const strengthOf = ({ mode }: Pick<ProtectionGoal, 'mode'>): number =>
+  ['maximum-performance', 'bounded-rpo', 'maximum-availability', 'maximum-protection'].indexOf(mode);
+
+/** An earlier release may have raised the mode without clearing `pending`. */
+export const pendingOf = (setting: ProtectionSetting): ProtectionGoal | undefined =>
+  setting.pending && strengthOf(setting.pending) > strengthOf(setting) ? setting.pending : undefined;
+
+export const wantedOf = (setting: ProtectionSetting): ProtectionGoal =>
+  pendingOf(setting) ?? { mode: setting.mode, maxLagMs: setting.maxLagMs };
+
+/** Commits wait for a standby, or will once it has caught up. */
+export const wantsStandby = (setting: ProtectionSetting): boolean =>
+  setting.mode !== 'maximum-performance' || setting.pending !== undefined;
+
+/** Earlier releases had no policy, so an operator has set any mode that they stored. */
+export const originOf = (setting: ProtectionSetting): 'tenant' | 'policy' =>
+  setting.origin ?? (wantsStandby(setting) ? 'tenant' : 'policy');
+
+export const settingOf = (setting: ProtectionSetting): ProtectionSetting => ({
+  mode: setting.mode,
+  maxLagMs: setting.maxLagMs,
+  timeoutMs: setting.timeoutMs,
+  standby: setting.standby,
+  pending: pendingOf(setting),
+  origin: originOf(setting),
+  provisionalReads: setting.provisionalReads === true,
+});
+
+export function isSameSetting(a: ProtectionSetting, b: ProtectionSetting): boolean {
+  const text = (each: ProtectionSetting): string => JSON.stringify(settingOf({ ...each, standby: null }));
+  return text(a) === text(b) && (!wantsStandby(a) || isSameStandby(a.standby, b.standby));
 }
 
 export const isSynchronous = (mode: ProtectionLevel): boolean =>
@@ -126,19 +168,21 @@ const isFailingOver = ({ operation }: RoleRow): boolean =>
 /** The lease stays: only the primary's core knows when it has ended. */
 function withSetting(
   record: ProtectionRecord,
-  setting: Partial<ProtectionSetting>,
+  setting: ProtectionSetting,
   now: WallMicros,
 ): ProtectionRecord {
   const staysDegraded = setting.mode === 'maximum-availability';
   const degraded = staysDegraded ? record.degraded : endDegrade(record, now);
-  return { ...record, ...setting, degraded, version: record.version + 1 };
+  return { ...record, ...settingOf(setting), degraded, version: record.version + 1 };
 }
 
-/** After a failover there is no standby to wait for. */
-export const afterFailover = (row: RoleRow, now: WallMicros): Pick<RoleRow, 'protection'> =>
-  row.protection === undefined
-    ? {}
-    : { protection: withSetting(row.protection, { mode: 'maximum-performance', maxLagMs: null }, now) };
+/** After a failover there is no standby to wait for, so the mode is pending until the old primary follows. */
+export function afterFailover(row: RoleRow, now: WallMicros): Pick<RoleRow, 'protection'> {
+  if (row.protection === undefined) return {};
+  const record = protectionOf(row);
+  const lowered = { mode: 'maximum-performance', maxLagMs: null, pending: wantedOf(record) } as const;
+  return { protection: withSetting(record, { ...settingOf(record), ...lowered }, now) };
+}
 
 /** A failover may truncate log that this standby has confirmed, and then be rolled back. */
 export const beforeFailover = ({ protection }: RoleRow): Pick<RoleRow, 'protection'> =>
@@ -147,6 +191,8 @@ export const beforeFailover = ({ protection }: RoleRow): Pick<RoleRow, 'protecti
 export type ProtectionChange =
   /** An operator changes the setting at the primary. */
   | { readonly kind: 'set'; readonly setting: ProtectionSetting }
+  /** The policy changes the setting at the primary, unless the record has changed since `version`. */
+  | { readonly kind: 'inherit'; readonly setting: ProtectionSetting; readonly version: number }
   /** A standby copies its source's setting. */
   | {
       readonly kind: 'copy';
@@ -165,16 +211,13 @@ export function copyOfReply(
   endLsn: number,
   offered?: OfferedPromise,
 ): ProtectionChange | null {
-  const { mode, maxLagMs, timeoutMs, standby } = setting;
-  const hasAll = lease !== null && mode === 'maximum-protection' && endLsn >= lease.floorLsn;
+  const hasAll = lease !== null && setting.mode === 'maximum-protection' && endLsn >= lease.floorLsn;
   const synchronizedIn = hasAll && !isUnfinished(row) ? lease.epoch : null;
   const stored = protectionOf(row);
-  const isSame = stored.mode === mode && stored.maxLagMs === maxLagMs && stored.timeoutMs === timeoutMs;
-  const hasPartner = mode === 'maximum-performance' || isSameStandby(stored.standby, standby);
   const promise = offered === undefined ? undefined : accepted(row, offered, endLsn);
   const isCurrent =
     (stored.synchronizedIn ?? null) === synchronizedIn && isSamePromise(stored.promise, promise);
-  return isSame && hasPartner && stored.lease === null && isCurrent
+  return isSameSetting(stored, setting) && stored.lease === null && isCurrent
     ? null
     : { kind: 'copy', setting, synchronizedIn, ...(promise && { promise }) };
 }
@@ -201,14 +244,14 @@ export function* changeProtection(context: RoleContext, asked: ProtectionChange)
       if (holdsWrites(row)) throw rowChanged(row);
     } else if (!holdsWrites(row)) {
       throw new ObError('OBS_PROTECTION_NOT_PRIMARY', { tenant: row.tenant });
-    }
+    } else if (asked.kind === 'inherit' && asked.version !== protectionOf(row).version) throw rowChanged(row);
   };
   return yield* change(context, guard, row => {
     if (asked.kind === 'transition') return { ...row, protection: asked.record };
     const before = protectionOf(row);
     const now = context.now();
     const record = { ...withSetting(before, asked.setting, now), epoch: row.epoch };
-    if (asked.kind === 'set') return { ...row, protection: record };
+    if (asked.kind !== 'copy') return { ...row, protection: record };
     const synchronizedIn = isUnfinished(row) ? null : (asked.synchronizedIn ?? null);
     const promise = isFailingOver(row) ? undefined : asked.promise;
     const copy = {

@@ -13,9 +13,11 @@ export async function setSyncStandbyDest(
   const invalid = (why: string): ObError => new ObError('OBS_PROTECTION_DEST_INVALID', { why });
   const seen = await operations.tenant(tenant);
   const { followers, protection } = seen.dormant === undefined ? seen : await awakeStatus(operations, tenant);
-  const mode = protection?.mode ?? 'maximum-performance';
+  const wanted = protection?.pending ?? protection;
+  const mode = wanted?.mode ?? 'maximum-performance';
   if (dest.trim() === '') {
-    if (mode !== 'maximum-performance') throw invalid(`it cannot be cleared in ${mode}`);
+    if (protection && protection.mode !== 'maximum-performance')
+      throw invalid(`it cannot be cleared in ${mode}`);
     return;
   }
   const valueOf = (key: string): string | undefined =>
@@ -29,6 +31,6 @@ export async function setSyncStandbyDest(
   const { min, max } = protectionTimeoutMs;
   if (timeoutMs !== undefined && (timeoutMs < min || timeoutMs > max))
     throw invalid(`NET_TIMEOUT is not from ${min / 1_000}s to ${max / 1_000}s`);
-  const maxLagMs = protection?.maxLagMs ?? undefined;
+  const maxLagMs = wanted?.maxLagMs ?? undefined;
   await operations.setProtection(tenant, { mode, maxLagMs, timeoutMs, standby: standby.site });
 }

@@ -51,6 +51,8 @@ export interface CommitPipelineOptions {
 export interface ReplyWaiter {
   /** The reply acknowledges no write and may be stale, so it does not wait for a standby. */
   readonly mayBeOld?: boolean;
+  /** Asked before the reply would wait for a standby. If it returns true, the end of its transaction waits instead. */
+  readonly skipsStandby?: ((allowsReads: boolean) => boolean) | undefined;
   /** Called once the log has committed it. A `refusal` is sent to the client instead of the reply. */
   release(refusal?: ObError): void;
   undone(error: ObError): void;

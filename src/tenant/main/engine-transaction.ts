@@ -48,6 +48,8 @@ interface Writing {
   mayRefuseCommit: boolean;
   /** one of its statements may have deferred a foreign key, or added a deferred one */
   mayDeferKeys: boolean;
+  /** It has shown a result that rests on commits which the standby had not confirmed. */
+  isUnconfirmed?: boolean;
 }
 
 interface Optimistic {
@@ -269,8 +271,10 @@ export class EngineTransaction {
         const isCurrent = open.pipelined && claim !== undefined && host.outdated(claim) === undefined;
         const isEarly = (result: StatementResult | null) =>
           result === null || (isCurrent && host.pipeline.hasRoom && isProvisional(result));
-        if (settled.kind === 'answer' && isEarly(settled.value)) resolve(settled.value);
-        else pending.settle(settled);
+        if (settled.kind === 'answer' && isEarly(settled.value)) return resolve(settled.value);
+        if (open.kind === 'write' && !this.#internal)
+          pending.skipsStandby = allowsReads => skipsStandby(open, request.statement, settled, allowsReads);
+        pending.settle(settled);
       };
       host.channel.send('step', request, { settle, limit, holdsWriter: open.kind === 'write' });
     });
@@ -394,6 +398,13 @@ export class EngineTransaction {
     const rolledBack = this.#host.channel.ask('rollback', request);
     this.#ended(open);
     await rolledBack;
+    // Like a COMMIT, this confirms what the transaction has shown. The writer is already free.
+    if (open.isUnconfirmed === true && this.#closedBy === undefined)
+      await new Promise<void>((resolve, reject) => {
+        this.#cancelWait = reject;
+        const release = (refusal?: ObError) => (refusal === undefined ? resolve() : reject(refusal));
+        this.#host.pipeline.settle(0, { release, undone: reject });
+      });
   }
 
   /** Ends the transaction, and fails the client's next call. `rolledBack`: the worker has ended it already. */
@@ -447,6 +458,27 @@ export class EngineTransaction {
       const turn: WriterTurn = this.#host.writers.exclusive(waitMs, grant, reject);
     });
   }
+}
+
+const savepointWords: ReadonlySet<string> = new Set(['SAVEPOINT', 'RELEASE', 'ROLLBACK']);
+
+/**
+ * A transaction that waited for the standby while holding the writer would have each round trip to itself. Row counts
+ * therefore never wait for it, and rows and errors only if the tenant's protection setting says so.
+ */
+function skipsStandby(
+  open: Writing,
+  { sql }: Statement,
+  settled: Settled<StatementResult | null>,
+  allowsReads: boolean,
+): boolean {
+  const isAnswer = settled.kind === 'answer';
+  if (isAnswer && savepointWords.has(firstWord(sql))) return true;
+  const skips = isAnswer
+    ? allowsReads || (settled.value !== null && isProvisional(settled.value))
+    : allowsReads && !settled.transactionEnded;
+  open.isUnconfirmed ||= skips;
+  return skips;
 }
 
 /** Only these can add a foreign key. */

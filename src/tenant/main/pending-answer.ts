@@ -25,6 +25,7 @@ export class PendingAnswer<Name extends OperationName>
   implements Settler<WorkerOperations[Name]['answer']>, ReplyWaiter
 {
   readonly limit: StatementLimit | undefined;
+  skipsStandby: ReplyWaiter['skipsStandby'];
   readonly #host: AnswerHost;
   readonly #kind: Name;
   /** The term that must still be current, or undefined if the reply may be stale. */

@@ -367,3 +367,46 @@ export const manualMutants: readonly Mutant[] = [
     seed: 123,
   },
 ];
+
+/** The cores that have raised a pending mode. */
+const rearmed = new WeakSet<object>();
+
+export const rearmingMutants: readonly Mutant[] = [
+  {
+    mistake: 'a raised mode keeps the epoch from before the failover',
+    patches: [
+      wrap(
+        PrimaryCore.prototype,
+        it => it.arming,
+        function (real, standby, end) {
+          const next = real(standby, end);
+          return next && { ...next, epoch: this.record.epoch };
+        },
+      ),
+    ],
+    caughtBy: /^X6/,
+    seed: 1,
+  },
+  {
+    mistake: 'commits do not wait in a mode that was raised after a failover',
+    patches: [
+      wrap(
+        PrimaryCore.prototype,
+        it => it.arming,
+        function (real, standby, end) {
+          if (this.record.pending !== undefined) rearmed.add(this);
+          return real(standby, end);
+        },
+      ),
+      wrap(
+        PrimaryCore.prototype,
+        it => it.delayMs,
+        function (real, position) {
+          return rearmed.has(this) ? 0 : real(position);
+        },
+      ),
+    ],
+    caughtBy: /^X2: A/,
+    seed: 1,
+  },
+];

@@ -1,0 +1,173 @@
+/** Keeps the primaries of this site at the protection policies of its pairings. Their leaders raise the modes. */
+import { z } from 'zod';
+import type { ServerOperations } from '../../api/operations.ts';
+import { protectionInput } from '../../api/protection-types.ts';
+import type { PolicyOutcome, PolicyRequest, SiteFinding } from '../../api/site-types.ts';
+import { runBatch } from '../../api/tenant-batch.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import { ObError } from '../../base/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { protectionTimeoutDefaultMs } from '../../role/limits.ts';
+import { type Inheritance, inherited } from '../../role/protection/policy.ts';
+import { originOf, type ProtectionSetting, strengthOf } from '../../role/protection/record.ts';
+import { goalOf } from '../tenant-protection.ts';
+import { policyParallel } from './limits.ts';
+import type { Observation } from './reconcile-core.ts';
+import type { Pairing, SiteStore } from './site-store.ts';
+
+/** Both sites store the policy and send it with each listing. The higher revision wins. */
+export const sharedPolicy = z.object({
+  mode: protectionInput.mode,
+  maxLagMs: protectionInput.maxLagMs.unwrap().nullable(),
+  timeoutMs: protectionInput.timeoutMs.unwrap(),
+  provisionalReads: z.boolean(),
+  revision: z.int(),
+});
+type SharedPolicy = z.output<typeof sharedPolicy>;
+
+interface PolicyTask extends Inheritance {
+  readonly name: string;
+}
+
+/** Pure. `settings` has the primaries at rest, by tenant id. A policy is lowered even while the other site is away. */
+export function policyTasks(
+  { state, local, remote }: Observation,
+  settings: ReadonlyMap<number, ProtectionSetting>,
+): PolicyTask[] {
+  const sites = state.pairings
+    .filter(({ secret }) => secret !== null)
+    .map(({ site, id, protection }) => {
+      const standbys = remote.get(site)?.filter(({ role }) => role === 'STANDBY') ?? [];
+      return { id, protection, copies: Map.groupBy(standbys, ({ incarnation }) => incarnation) };
+    });
+  const planFor = (info: TenantInfo, stored: ProtectionSetting): Inheritance | undefined => {
+    const chosen = stored.standby;
+    const offers = sites.flatMap(({ id, protection, copies }) => {
+      const names = copies.get(info.incarnation)?.map(({ name }) => name) ?? [];
+      const kept = chosen?.site === id ? chosen?.tenant : undefined;
+      const tenant = [kept, info.name].find(name => name && names.includes(name)) ?? names[0] ?? kept;
+      return id === undefined || tenant === undefined ? [] : { standby: { site: id, tenant }, protection };
+    });
+    const rank = ({ standby, policy }: Required<Inheritance>): number =>
+      2 * strengthOf(policy) + Number(standby.site === chosen?.site);
+    const [strongest] = offers
+      .flatMap(({ standby, protection: policy }) => (policy === undefined ? [] : { standby, policy }))
+      .sort((one, other) => rank(other) - rank(one));
+    if (strongest !== undefined && originOf(stored) === 'policy') return strongest;
+    // A lost site may have been replaced by a new one, which has another id.
+    const isReplaced = sites.length === 1 && !info.followers.some(({ site }) => site === chosen?.site);
+    return isReplaced && offers[0] ? { standby: offers[0].standby } : undefined;
+  };
+  return local.flatMap(info => {
+    const stored = info.status === 'NORMAL' ? settings.get(info.tenantId) : undefined;
+    const plan = stored && planFor(info, stored);
+    return stored && plan && inherited(stored, plan) ? { name: info.name, ...plan } : [];
+  });
+}
+
+interface PolicyKeeperOptions {
+  readonly store: SiteStore;
+  readonly operations: ServerOperations;
+  readonly clock: Clock;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export class PolicyKeeper {
+  #failures: readonly SiteFinding[] = [];
+  #outdated: readonly SiteFinding[] = [];
+  readonly #options: PolicyKeeperOptions;
+  /** Each pass ends the one before, whose plan may be out of date. */
+  #pass = 0;
+  #running: Promise<unknown> = Promise.resolve();
+
+  constructor(options: PolicyKeeperOptions) {
+    this.#options = options;
+  }
+
+  get findings(): readonly SiteFinding[] {
+    return [...this.#outdated, ...this.#failures];
+  }
+
+  async set({ site, ...order }: PolicyRequest): Promise<PolicyOutcome> {
+    const { store, clock, operations } = this.#options;
+    const goal = goalOf(order, '--all');
+    const pairing = choosePairing(store.state.pairings, site);
+    const before = pairing.protection;
+    const protection = {
+      ...goal,
+      timeoutMs: order.timeoutMs ?? before?.timeoutMs ?? protectionTimeoutDefaultMs,
+      provisionalReads: order.provisionalReads ?? before?.provisionalReads ?? false,
+      revision: Math.max(clock.wall(), (before?.revision ?? 0) + 1),
+    };
+    const settings = await store.primaryProtections();
+    const exceptions = (await operations.tenants()).flatMap(({ tenantId, name }) => {
+      const stored = settings.get(tenantId);
+      return stored && originOf(stored) === 'tenant' ? name : [];
+    });
+    await this.adopt(pairing.site, protection);
+    return { site: pairing.site, protection, exceptions };
+  }
+
+  /** Stores the policy unless the pairing has a newer one, and returns whether it did. */
+  async adopt(site: string, protection: SharedPolicy | undefined): Promise<boolean> {
+    const { store } = this.#options;
+    const isOlder = (each: Pairing): boolean =>
+      each.site === site && (each.protection?.revision ?? 0) < (protection?.revision ?? 0);
+    if (!store.state.pairings.some(isOlder)) return false;
+    await store.update(({ pairings }) => ({
+      pairings: pairings.map(each => (isOlder(each) ? { ...each, protection } : each)),
+    }));
+    this.stop();
+    return true;
+  }
+
+  /** Ends the pass in progress. */
+  stop(): void {
+    this.#pass += 1;
+  }
+
+  /** Resolves once the changes are planned. They are made in the background, and the next call repeats those that fail. */
+  async apply(observation: Observation): Promise<void> {
+    const { store, operations, clock, onFatal } = this.#options;
+    const { state, local, remote } = observation;
+    this.#outdated = state.pairings
+      .filter(
+        ({ site, id, protection }) => protection && strengthOf(protection) > 0 && !id && remote.has(site),
+      )
+      .map(({ site }) => ({
+        subject: site,
+        problem: 'the protection policy is not in force, because that site runs an earlier release',
+        nextStep: 'Upgrade its servers, or set the mode of each tenant.',
+      }));
+    const pass = ++this.#pass;
+    const hasWork =
+      state.pairings.some(each => each.protection) || local.some(each => each.protection?.pending);
+    const tasks = hasWork ? policyTasks(observation, await store.primaryProtections()) : [];
+    const change = async ({ name, ...plan }: PolicyTask) => {
+      if (pass === this.#pass) await operations.inheritProtection(name, plan);
+      return { state: 'done' as const, detail: '' };
+    };
+    this.#running = this.#running
+      .then(async () => {
+        if (pass !== this.#pass) return;
+        const outcomes = await runBatch(tasks, change, { parallel: policyParallel, now: () => clock.now() });
+        this.#failures = outcomes.flatMap(({ tenant: subject, detail, error }) =>
+          error
+            ? { subject, problem: `the protection policy cannot be applied: ${detail}`, nextStep: error.hint }
+            : [],
+        );
+      })
+      .catch(onFatal);
+  }
+}
+
+function choosePairing(pairings: readonly Pairing[], site: string | undefined): Pairing {
+  const refusal = (why: string): ObError => new ObError('OBS_PROTECTION_NO_PAIRING', { why });
+  const matching = pairings.filter(
+    each => each.secret !== null && (site === undefined || site === each.site || site === each.id),
+  );
+  const [pairing] = matching;
+  if (pairing === undefined) throw refusal(`this site is not paired with ${site ?? 'another site'}`);
+  if (matching.length > 1) throw refusal(`there are several: ${matching.map(each => each.site).join(', ')}`);
+  return pairing;
+}

@@ -1,0 +1,42 @@
+/** What a pairing's protection policy asks of one primary tenant. Pure. Must never change the mode of an exception. */
+import {
+  isSameSetting,
+  originOf,
+  type ProtectionGoal,
+  type ProtectionSetting,
+  settingOf,
+  type StandbyId,
+  strengthOf,
+  wantsStandby,
+} from './record.ts';
+
+export interface ProtectionPolicy extends ProtectionGoal {
+  readonly timeoutMs: number;
+  readonly provisionalReads: boolean;
+}
+
+export interface Inheritance {
+  /** The tenant's standby at the paired site. */
+  readonly standby: StandbyId;
+  /** Without a policy, the standby only replaces the one that a pending mode waits for. */
+  readonly policy?: ProtectionPolicy;
+}
+
+/** Returns null if nothing changes. A stronger mode becomes pending, so that no commit waits for a standby that is behind. */
+export function inherited(
+  stored: ProtectionSetting,
+  { standby, policy }: Inheritance,
+): ProtectionSetting | null {
+  const changed = (change: Partial<ProtectionSetting>): ProtectionSetting | null => {
+    const setting = { ...settingOf(stored), ...change, standby };
+    return (wantsStandby(stored) || wantsStandby(setting)) && !isSameSetting(stored, setting)
+      ? setting
+      : null;
+  };
+  if (policy === undefined) return stored.mode === 'maximum-performance' ? changed({}) : null;
+  if (originOf(stored) === 'tenant') return null;
+  const { mode, maxLagMs, timeoutMs, provisionalReads } = policy;
+  const goal = { mode, maxLagMs };
+  const change = strengthOf(goal) > strengthOf(stored) ? { pending: goal } : { ...goal, pending: undefined };
+  return changed({ ...change, timeoutMs, provisionalReads });
+}
