@@ -87,6 +87,8 @@ export interface SiteInfo {
   readonly defaultArchive: string | null;
   /** tenants that are waiting for their standby or archive to be set up here */
   readonly pending: readonly string[];
+  /** The last report of each copy to this site that is in progress. Absent if there is none. */
+  readonly copies?: readonly (StepReport & { readonly tenant: string })[];
   readonly findings: readonly SiteFinding[];
   /** As of the last comparison with the paired sites. Absent before release 0.4.0. */
   readonly unready?: readonly UnreadyTenant[];

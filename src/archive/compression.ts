@@ -46,3 +46,9 @@ export async function decompress(
     throw corrupt(error instanceof Error ? error.message : 'decompression failed');
   }
 }
+
+/** Returns undefined if compression would not make the bytes smaller. */
+export async function compressIfSmaller(bytes: Uint8Array): Promise<Uint8Array | undefined> {
+  const compressed = isCompressible(bytes) ? await compress(bytes) : bytes;
+  return compressed.length < bytes.length ? compressed : undefined;
+}

@@ -4,6 +4,7 @@
  *
  * Decoding takes untrusted bytes: it returns a problem and never throws. Every list and string is bounded.
  */
+import { zstdDecompressSync } from 'node:zlib';
 import { z } from 'zod';
 import { assert } from '../base/assert.ts';
 import {
@@ -162,7 +163,10 @@ const describe = z.object({ id: requestId });
 const described = z.object({ id: whole.max(0xffff_ffff), peer: description });
 const control = z.object({ id: requestId, op: name, body: z.unknown() });
 const reply = z.object({ id: requestId, body: z.unknown() });
+/** The receiver takes compressed chunks. Absent before release 0.4.0. */
+const takesZstd = z.boolean().optional();
 const subscribe = z.object({
+  takesZstd,
   id: requestId,
   from: position,
   proposalHistory: eras,
@@ -196,12 +200,14 @@ const tunnel = z.object({ parts: z.array(z.tuple([streamId, z.string().nullable(
 const moved = z.object({ isMoved: z.boolean() });
 const empty = z.object({}).transform((): object => ({}));
 
-const snapshot = z.object({ id: requestId, creditBytes: whole.max(peerCreditBytesMax) });
+const snapshot = z.object({ id: requestId, creditBytes: whole.max(peerCreditBytesMax), takesZstd });
 const snapshotBegin = z.object({
   id: requestId,
   start: position,
   proposalHistory: eras,
   pageBytes: whole,
+  /** The file may grow during the copy. Absent before release 0.4.0. */
+  startPages: whole.optional(),
 });
 const snapshotEnd = z.object({ id: requestId, minimumLsn: whole.transform(lsn), fileBytes: whole });
 
@@ -246,6 +252,8 @@ type JsonMessages = {
 interface ChunkMessage {
   readonly kind: 'chunk';
   readonly chunk: LogChunk;
+  /** The bytes as a zstd frame, which is sent in their place. */
+  readonly zstd?: Uint8Array | undefined;
   readonly sourceEnd: LogPosition;
   readonly staleMicros: number;
 }
@@ -271,6 +279,7 @@ interface SnapshotPieceMessage {
   readonly kind: 'snapshot-piece';
   /** byte offset in the database file */
   readonly position: number;
+  readonly zstd?: Uint8Array | undefined;
   readonly bytes: Uint8Array;
 }
 
@@ -303,6 +312,8 @@ const heartbeatType = 23;
 const ackType = 24;
 const pieceType = 32;
 const creditType = 34;
+const zstdChunkType = 36;
+const zstdPieceType = 37;
 const carriedType = 40;
 
 const positionBytes = 20;
@@ -324,6 +335,8 @@ export function peerPayloadBytesMax(type: number): number | undefined {
       return carriedHeadBytes + peerChunkFrameBytesMax;
     case chunkType:
     case pieceType:
+    case zstdChunkType:
+    case zstdPieceType:
       return peerChunkFrameBytesMax;
     case heartbeatType:
       return heartbeatBytes;
@@ -355,6 +368,7 @@ export function encodePeerMessage(message: PeerMessage): { type: number; payload
       writePosition(view, positionBytes, message.chunk.end);
       writePosition(view, positionBytes * 2, message.sourceEnd);
       writeU64(view, positionBytes * 3, message.staleMicros);
+      if (message.zstd !== undefined) return { type: zstdChunkType, payload: [head, message.zstd] };
       return { type: chunkType, payload: [head, message.chunk.bytes] };
     }
     case 'heartbeat': {
@@ -378,6 +392,7 @@ export function encodePeerMessage(message: PeerMessage): { type: number; payload
     case 'snapshot-piece': {
       const head = new Uint8Array(pieceHeadBytes);
       writeU64(viewOf(head), 0, message.position);
+      if (message.zstd !== undefined) return { type: zstdPieceType, payload: [head, message.zstd] };
       return { type: pieceType, payload: [head, message.bytes] };
     }
     case 'credit': {
@@ -395,13 +410,21 @@ export function encodePeerMessage(message: PeerMessage): { type: number; payload
   }
 }
 
-/** The message in a frame's payload. Bytes of chunks and pieces are views of `payload`. */
-export function decodePeerMessage(type: number, payload: Uint8Array): PeerMessage | Problem {
+/** The message in a frame's payload. Bytes of chunks and pieces are views of `payload`, or expand to at most `bytesMax`. */
+export function decodePeerMessage(
+  type: number,
+  payload: Uint8Array,
+  bytesMax = Number.POSITIVE_INFINITY,
+): PeerMessage | Problem {
   switch (type) {
     case carriedType:
-      return decodeCarried(payload);
+      return decodeCarried(payload, bytesMax);
     case chunkType:
       return decodeChunk(payload);
+    case zstdChunkType:
+      return decodeZstd(chunkType, chunkHeadBytes, payload, bytesMax);
+    case zstdPieceType:
+      return decodeZstd(pieceType, pieceHeadBytes, payload, bytesMax);
     case heartbeatType:
       return decodeHeartbeat(payload);
     case ackType:
@@ -420,13 +443,30 @@ export function decodePeerMessage(type: number, payload: Uint8Array): PeerMessag
   }
 }
 
-function decodeCarried(payload: Uint8Array): CarriedMessage | Problem {
+function decodeCarried(payload: Uint8Array, bytesMax: number): CarriedMessage | Problem {
   if (payload.length < carriedHeadBytes) return problem('a link message without a header');
   const view = viewOf(payload);
   const [stream, type] = [view.getUint32(0, true), view.getUint8(4)];
   if (stream === 0 || type === carriedType) return problem('a link message with an invalid header');
-  const message = decodePeerMessage(type, payload.subarray(carriedHeadBytes));
+  const message = decodePeerMessage(type, payload.subarray(carriedHeadBytes), bytesMax);
   return message.kind === 'problem' ? message : { kind: 'carried', stream, message };
+}
+
+function decodeZstd(
+  type: number,
+  headBytes: number,
+  payload: Uint8Array,
+  bytesMax: number,
+): PeerMessage | Problem {
+  let bytes: Buffer;
+  try {
+    bytes = zstdDecompressSync(payload.subarray(headBytes), {
+      maxOutputLength: Math.min(bytesMax, peerChunkFrameBytesMax),
+    });
+  } catch {
+    return problem('a compressed chunk that is malformed or too large');
+  }
+  return decodePeerMessage(type, Buffer.concat([payload.subarray(0, headBytes), bytes]));
 }
 
 function decodeChunk(payload: Uint8Array): ChunkMessage | Problem {

@@ -37,6 +37,7 @@ export function SitePanel({ overview }: { overview: Overview }): JSX.Element | n
     ),
     ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
     ...(site?.pending.length ? [`Being set up: ${countText(site.pending.length, 'tenant')}`] : []),
+    ...(site?.copies ?? []).map(({ tenant, detail }) => `Copying ${tenant}: ${detail}`),
   ];
   if (kind === null && offered.length + lines.length === 0) return null;
   return (

@@ -274,7 +274,10 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations 
     return this.#options.scheduler().setPaused(selection, false);
   }
 
-  readonly site: SiteOperations['site'] = (...all) => this.#options.site().site(...all);
+  readonly site: SiteOperations['site'] = async () => {
+    const copies = [...this.#root.tenants.copies].map(([tenant, report]) => ({ ...report, tenant }));
+    return { ...(await this.#options.site().site()), ...(copies.length > 0 && { copies }) };
+  };
   readonly issueCredential: SiteOperations['issueCredential'] = (...all) =>
     this.#options.site().issueCredential(...all);
   readonly follow: SiteOperations['follow'] = (...all) => this.#options.site().follow(...all);

@@ -1,6 +1,6 @@
 /**
  * Creates the files of a new standby, from a network source or from an archive (the newest suitable base backup and the log
- * after it). The database file gets its final name only when it is complete; an interrupted creation starts over.
+ * after it). The database file gets its final name only when it is complete; after a restart, the creation starts over.
  */
 import { mkdirSync } from 'node:fs';
 import type { Progress } from '../api/tenant-types.ts';
@@ -10,6 +10,7 @@ import { ArchiveReader } from '../archive/restore-reader.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { bytesText } from '../base/quantities.ts';
 import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn, scnUnlimited } from '../base/scalars.ts';
 import type { BackupRecord } from '../codec/backup.ts';
 import { encodeCheckpointFile } from '../codec/checkpoint-record.ts';
@@ -22,6 +23,9 @@ import { type Membership, membershipOf } from '../role/group/membership.ts';
 import type { EpochStart } from '../role/row.ts';
 import { StandbyArchiveSource } from '../standby/archive-source.ts';
 import { type CopiedCheckpoint, createStandby } from '../standby/create-standby.ts';
+import type { CopyProgress } from '../standby/file-copy.ts';
+import { copyResumeMs } from '../standby/limits.ts';
+import type { PeerConnection } from '../standby/network/peer-connection.ts';
 import { pullProblem, statusOf } from '../standby/pull-problem.ts';
 import { StandbyPuller } from '../standby/puller.ts';
 import type { PeerRoute } from '../sys/peer-route.ts';
@@ -71,63 +75,70 @@ export async function createFromNetwork(
   base?: { readonly path: string; readonly incarnation: string },
 ): Promise<CreatedFiles & { readonly transferredBytes: number }> {
   const paths = makeDirectories(host, tenant);
-  const link = new PeerLink({ host, localTenant: tenant.name, incarnation: base?.incarnation ?? null });
-  const connection = await link.connect(route, roleEpoch(0));
-  try {
-    const { peer } = connection;
-    const { group } = peer;
-    if (group !== undefined) mustFitGroup(host, tenant.name, peer.tenant, group.name);
-    const told = decodeControlReply(await connection.control('describe', {}));
-    const started = host.clock.now();
-    let log: LogStream | null = null;
-    const created = await createStandby({
-      connection,
-      sources: { network: link.source(route), archive: null },
-      disk: host.disk,
-      databasePath: paths.databaseFile,
-      basePath: base?.path,
-      writeCheckpoint: checkpoint => writeCheckpoint(host, paths, checkpoint),
-      openLog: async initial => {
-        log = await openUserLog(host, { ...tenant, incarnation: peer.incarnation }, initial);
-        return log;
-      },
-      pullTimeoutMs: standbyPullMs,
-      signal,
-      clock: host.clock,
-      random: host.random,
-      logger: host.logger.child({ tenant: tenant.name }),
-      onProgress: ({ fileBytes }) =>
-        progress({
-          step: 'copy the database',
-          site: '',
-          state: 'running',
-          detail: `${fileBytes} bytes`,
-          ms: host.clock.now() - started,
-        }),
-      onFatal: host.onFatal,
-    }).catch(async (error: unknown) => {
-      await log?.close();
+  const started = host.clock.now();
+  const tell = (state: 'running' | 'done', detail: string): void =>
+    progress({ step: 'copy the database', site: '', state, detail, ms: host.clock.now() - started });
+  let incarnation = base?.incarnation ?? null;
+  const link = (): PeerLink => new PeerLink({ host, localTenant: tenant.name, incarnation });
+  let openings: readonly EpochStart[] = [];
+  let log: LogStream | null = null;
+  const connect = async (): Promise<PeerConnection> => {
+    const connection = await link().connect(route, roleEpoch(0));
+    try {
+      const { peer } = connection;
+      incarnation = peer.incarnation;
+      if (peer.group !== undefined) mustFitGroup(host, tenant.name, peer.tenant, peer.group.name);
+      const told = decodeControlReply(await connection.control('describe', {}));
+      openings = told.kind === 'description' ? told.description.openings : [];
+      return connection;
+    } catch (error) {
+      connection.close();
       throw error;
-    });
-    progress({
-      step: 'copy the database',
-      site: '',
-      state: 'done',
-      detail: `${created.fileBytes} bytes`,
-      ms: host.clock.now() - started,
-    });
-    return {
-      incarnation: peer.incarnation,
-      pageBytes: peer.pageBytes,
-      epoch: peer.roleEpoch,
-      openings: told.kind === 'description' ? told.description.openings : [],
-      log: must<LogStream>(log, 'log of the new standby'),
-      ...(group && { group: membershipOf(group, created.log.state().end.scn, host.clock.wall()) }),
-      transferredBytes: created.transferredBytes,
-    };
-  } finally {
-    connection.close();
-  }
+    }
+  };
+  const created = await createStandby({
+    connect,
+    resumeMs: base === undefined ? copyResumeMs.creation : copyResumeMs.rewind,
+    sources: { network: link().source(route), archive: null },
+    disk: host.disk,
+    databasePath: paths.databaseFile,
+    basePath: base?.path,
+    writeCheckpoint: checkpoint => writeCheckpoint(host, paths, checkpoint),
+    openLog: async (initial, source) => {
+      log = await openUserLog(host, { ...tenant, incarnation: source.incarnation }, initial);
+      return log;
+    },
+    pullTimeoutMs: standbyPullMs,
+    signal,
+    clock: host.clock,
+    random: host.random,
+    logger: host.logger.child({ tenant: tenant.name }),
+    onProgress: copied => tell('running', progressText(copied)),
+    onFatal: host.onFatal,
+  }).catch(async (error: unknown) => {
+    await log?.close();
+    throw error;
+  });
+  tell('done', `${created.fileBytes} bytes`);
+  const { source } = created;
+  return {
+    incarnation: source.incarnation,
+    pageBytes: source.pageBytes,
+    epoch: source.roleEpoch,
+    openings,
+    log: must<LogStream>(log, 'log of the new standby'),
+    ...(source.group && {
+      group: membershipOf(source.group, created.log.state().end.scn, host.clock.wall()),
+    }),
+    transferredBytes: created.transferredBytes,
+  };
+}
+
+function progressText({ fileBytes, expectedBytes, interruption }: CopyProgress): string {
+  const total = Math.max(1, fileBytes, expectedBytes ?? 0);
+  const share =
+    expectedBytes === null ? '' : `, ${Math.floor((100 * fileBytes) / total)} % of ${bytesText(total)}`;
+  return `${fileBytes} bytes${share}${interruption ? `; waiting to resume: ${interruption.message}` : ''}`;
 }
 
 function mustFitGroup(host: TenantHost, name: string, tenant: string, group: string): void {

@@ -2,21 +2,15 @@
  * Creates the files of a new standby: takes a hot copy of the source's database file, starts an empty log at the copy's
  * start position, and pulls log until the copy can be made consistent. The engine then opens as it does after a crash.
  *
- * Creation is not resumable: the file gets its final name only when complete, and an interrupted creation starts over. The
- * source retains the required log until the first pull.
+ * The file gets its final name only when complete. The source retains the required log until the first pull.
  */
 import { constants, copyFile } from 'node:fs/promises';
-import { ObError } from '../base/errors.ts';
 import type { LogPosition, LogRawWriter, LogReader, LogTailReader, ProposalEra } from '../base/log-access.ts';
 import { type Lsn, roleEpoch, scnUnlimited } from '../base/scalars.ts';
 import type { PeerDescription } from '../codec/peer-message.ts';
-import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
-import type { Logger } from '../platform/logger.ts';
 import type { Random } from '../platform/random.ts';
-import type { PeerConnection } from './network/peer-connection.ts';
-import { offerPages } from './network/snapshot-delta.ts';
-import type { SnapshotDownload } from './network/snapshot-download.ts';
+import { copyDatabase, type FileCopyOptions } from './file-copy.ts';
 import { type PullSources, StandbyPuller } from './puller.ts';
 
 /** The checkpoint that goes with the copied file: the copy holds everything before `lsn`. */
@@ -38,9 +32,7 @@ interface InitialLog {
 
 type StandbyLog = LogRawWriter & LogReader & LogTailReader;
 
-export interface CreateStandbyOptions {
-  /** An authenticated connection to the source. It stays open. */
-  readonly connection: PeerConnection;
+export interface CreateStandbyOptions extends FileCopyOptions {
   readonly sources: PullSources;
   readonly disk: Disk;
   /** The path of the SQLite file to create. Its directory must exist. */
@@ -50,15 +42,10 @@ export interface CreateStandbyOptions {
   /** Makes the record durable beside the database file. */
   readonly writeCheckpoint: (checkpoint: CopiedCheckpoint) => Promise<void>;
   /** Creates the log stream in RAW_WRITE mode. The caller owns it. */
-  readonly openLog: (initial: InitialLog) => Promise<StandbyLog>;
+  readonly openLog: (initial: InitialLog, source: PeerDescription) => Promise<StandbyLog>;
   /** The time limit for pulling the log up to the copy's end. */
   readonly pullTimeoutMs: number;
-  /** Aborting makes the creation fail soon. */
-  readonly signal: AbortSignal;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly onProgress: (progress: { readonly fileBytes: number }) => void;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -75,48 +62,13 @@ export interface CreatedStandby {
 
 /** Throws what the connection, the disk or the log throw, and OBS_STANDBY_SNAPSHOT_BROKEN. */
 export async function createStandby(options: CreateStandbyOptions): Promise<CreatedStandby> {
-  const { connection, signal } = options;
-  const end = (): void => connection.close();
-  signal.addEventListener('abort', end);
-  try {
-    signal.throwIfAborted();
-    return await copy(options);
-  } finally {
-    signal.removeEventListener('abort', end);
-  }
-}
-
-async function copy(options: CreateStandbyOptions): Promise<CreatedStandby> {
-  const { connection, disk, databasePath, basePath } = options;
-  const source = connection.peer;
+  const { disk, databasePath, basePath } = options;
   const partPath = `${databasePath}.part`;
   await disk.remove(partPath);
   if (basePath !== undefined) await copyFile(basePath, partPath, constants.COPYFILE_FICLONE);
   const file = await disk.open(partPath, { create: true });
-  let copiedBytes = 0;
-  let transferredBytes = 0;
-  let download: SnapshotDownload;
-  try {
-    if (basePath !== undefined) transferredBytes += await offerPages(connection, file);
-    download = await connection.snapshot();
-    for (let piece = await download.next(); piece !== undefined; piece = await download.next()) {
-      if (piece.bytes.length > 0) await file.write(piece.position, piece.bytes);
-      transferredBytes += piece.bytes.length;
-      copiedBytes = Math.max(copiedBytes, piece.position + piece.bytes.length);
-      options.onProgress({ fileBytes: copiedBytes });
-    }
-    const { fileBytes } = download.finish();
-    if (copiedBytes !== fileBytes || fileBytes % download.pageBytes !== 0) {
-      throw new ObError('OBS_STANDBY_SNAPSHOT_BROKEN', {
-        source: `${source.tenant} of ${source.site}`,
-        what: `received ${copiedBytes} of ${fileBytes} bytes`,
-      });
-    }
-    if (basePath !== undefined) await file.truncate(fileBytes);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  const copied = await copyDatabase(file, options).finally(() => file.close());
+  const { source, download } = copied;
   const { minimumLsn, fileBytes } = download.finish();
   await options.writeCheckpoint({
     ...download.start,
@@ -125,16 +77,19 @@ async function copy(options: CreateStandbyOptions): Promise<CreatedStandby> {
     incarnation: source.incarnation,
   });
   await disk.rename(partPath, databasePath);
-  const log = await options.openLog({
-    position: download.start,
-    checkpointLsn: minimumLsn,
-    proposalHistory: download.proposalHistory,
-    blockBytes: source.blockBytes,
-  });
+  const log = await options.openLog(
+    {
+      position: download.start,
+      checkpointLsn: minimumLsn,
+      proposalHistory: download.proposalHistory,
+      blockBytes: source.blockBytes,
+    },
+    source,
+  );
   // A copy that replaces a base file is compared with it, so it must not be older than the source was at the login.
   const sourceEnd = basePath === undefined ? minimumLsn : (source.log?.end.lsn ?? minimumLsn);
   await pullUpTo(sourceEnd > minimumLsn ? sourceEnd : minimumLsn, log, options);
-  transferredBytes += log.state().end.lsn - download.start.lsn;
+  const transferredBytes = copied.transferredBytes + log.state().end.lsn - download.start.lsn;
   return { source, log, start: download.start, minimumLsn, fileBytes, transferredBytes };
 }
 

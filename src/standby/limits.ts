@@ -20,6 +20,12 @@ export const deltaPagesMax = 8_388_608;
 export const deltaBatchPages = 32_768;
 /** How long a snapshot transfer may stall, on either side. Limited because the transfer holds log at the source. */
 export const peerSnapshotStillMs = 120_000;
+/** Log is compressed while the standby lacks this much, and so is a chunk of a snapshot of at least that size. */
+export const compressedBacklogBytesMin = 2_097_152;
+export const compressedPieceBytesMin = 262_144;
+/** An interrupted copy tries to resume at this interval, for so long without progress. A rewind keeps its tenant busy meanwhile. */
+export const copyRetryMs = 1_000;
+export const copyResumeMs = { creation: 900_000, rewind: 30_000 } as const;
 /** An idle connection is closed after this long. */
 export const peerIdleMs = 300_000;
 /** Log bytes a source may send ahead of what the standby has made durable. */

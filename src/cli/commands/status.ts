@@ -135,6 +135,7 @@ const siteLines = (site: SiteInfo | null, unprotected: readonly string[]): strin
   ),
   ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
   ...(site?.pending.length ? [`Being set up: ${site.pending.join(', ')}`] : []),
+  ...(site?.copies ?? []).map(({ tenant, step, detail }) => `Copying ${tenant} (${step}): ${detail}`),
   ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),
 ];
 

@@ -40,6 +40,8 @@ import { sysTenant } from './root-state.ts';
 import type { RootJob } from './root-store.ts';
 
 export class RootTenants {
+  /** The last report of each copy in progress, by tenant name. */
+  readonly copies = new Map<string, Parameters<Progress>[0]>();
   readonly #context: RootContext;
   readonly #arbitration: RootArbitration;
   /** The tenants that this leader is currently creating or removing. */
@@ -145,9 +147,16 @@ export class RootTenants {
       const [replica] = await options.store.addStream(stream, [{ node: first.node, type: 'F' }]);
       await rootState.refreshTenant(record.id);
       const body = { record, replicaId: replica?.replicaId ?? 0, sealed: options.seal(request) };
-      const onProgress = (report: unknown): void => progress(report as Parameters<Progress>[0]);
-      const call = { timeoutMs: routedVerbMs, onProgress };
-      return parseBody(copyResultSchema, await options.calls.request(first.node, 'tenant.copy', body, call));
+      const onProgress = (sent: unknown): void => {
+        const report = sent as Parameters<Progress>[0];
+        this.copies.set(name, report);
+        progress(report);
+      };
+      const copying = options.calls.request(first.node, 'tenant.copy', body, {
+        timeoutMs: routedVerbMs,
+        onProgress,
+      });
+      return parseBody(copyResultSchema, await copying.finally(() => this.copies.delete(name)));
     });
   }
 

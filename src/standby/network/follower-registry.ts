@@ -31,6 +31,7 @@ interface Follower {
   hold: LogHold | null;
   heldFrom: Lsn;
   release: Timer | null;
+  endSnapshot?: (() => void) | undefined;
 }
 
 export class FollowerRegistry {
@@ -65,17 +66,28 @@ export class FollowerRegistry {
   }
 
   /** Retains log from `from` for a standby that is being created, until it subscribes or times out. */
-  holdForSnapshot(peer: PeerIdentity, log: LogReader, from: Lsn): LogHold {
+  holdForSnapshot(peer: PeerIdentity, log: LogReader, from: Lsn, endSnapshot?: () => void): LogHold {
     const follower = this.#enter(peer);
     this.#keep(follower, log, from);
+    follower.endSnapshot = endSnapshot;
+    const { hold } = follower;
     follower.release = this.#clock.after(snapshotHoldMs, () => this.#drop(follower));
     return {
       advance: to => {
-        follower.hold?.advance(to);
+        if (follower.hold !== hold) return;
+        hold?.advance(to);
         follower.heldFrom = to;
       },
-      release: () => this.#drop(follower),
+      release: () => {
+        if (follower.endSnapshot === endSnapshot) follower.endSnapshot = undefined;
+        if (follower.hold === hold) this.#drop(follower);
+      },
     };
+  }
+
+  /** A standby that asks for a snapshot has given up its previous one, although that connection may still seem open. */
+  endSnapshot(peer: PeerIdentity): void {
+    this.#followers.get(keyOf(peer))?.endSnapshot?.();
   }
 
   /** `session` subscribes from `from`. */

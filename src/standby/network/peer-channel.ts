@@ -143,7 +143,7 @@ export class PeerChannel {
   }
 
   #came(type: number, payload: Uint8Array): void {
-    const message = decodePeerMessage(type, payload);
+    const message = decodePeerMessage(type, payload, this.frameBytesMax);
     if (message.kind === 'problem') {
       this.#broken(message.what);
       return;

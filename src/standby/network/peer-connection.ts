@@ -128,7 +128,15 @@ export class PeerConnection {
     this.#stream = stream;
     try {
       const answer = await this.#ask(
-        { kind: 'subscribe', id, from, proposalHistory: [...proposalHistory], creditBytes, canQuiesce: true },
+        {
+          kind: 'subscribe',
+          id,
+          from,
+          proposalHistory: [...proposalHistory],
+          creditBytes,
+          canQuiesce: true,
+          takesZstd: true,
+        },
         'subscribe',
         peerRequestTimeoutMs,
       );
@@ -160,12 +168,13 @@ export class PeerConnection {
     );
     this.#snapshot = { id, download };
     const answer = await this.#ask(
-      { kind: 'snapshot', id, creditBytes },
+      { kind: 'snapshot', id, creditBytes, takesZstd: true },
       'the snapshot request',
       peerRequestTimeoutMs,
     );
     if (answer.kind !== 'snapshot-begin') throw this.#unexpected(answer);
     download.begin(answer);
+    this.#watchSnapshot(this.channel.receivedBytes, 0);
     return download;
   }
 
@@ -205,6 +214,7 @@ export class PeerConnection {
         return;
       case 'snapshot-end':
         this.#snapshot?.download.end(message);
+        this.#snapshot = null;
         return;
       default:
         this.channel.close(
@@ -299,6 +309,19 @@ export class PeerConnection {
         return;
       }
       this.#giveUp('the log subscription', peerSilenceMs);
+    });
+  }
+
+  /** A snapshot has no heartbeats. A request tells a slow source, which answers it, from a dead link. */
+  #watchSnapshot(heardBytes: number, silentMs: number): void {
+    const tickMs = peerSilenceMs / 4;
+    this.#clock.after(tickMs, () => {
+      if (this.#closed !== null || this.#snapshot === null) return;
+      const bytes = this.channel.receivedBytes;
+      if (bytes !== heardBytes) return this.#watchSnapshot(bytes, 0);
+      if (silentMs >= peerSilenceMs) return this.#giveUp('the request for more snapshot data', silentMs);
+      if (silentMs === 0) this.channel.send({ kind: 'describe', id: this.#takeId() });
+      this.#watchSnapshot(bytes, silentMs + tickMs);
     });
   }
 

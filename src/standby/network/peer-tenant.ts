@@ -31,6 +31,7 @@ export interface SnapshotSource {
   readonly startLsn: Lsn;
   readonly startScn: Scn;
   readonly startChecksum: number;
+  readonly startPages?: number;
   readonly pageBytes: number;
   next(): Promise<{ readonly position: number; readonly bytes: Uint8Array } | undefined>;
   finish(): { readonly minimumLsn: Lsn; readonly fileBytes: number };

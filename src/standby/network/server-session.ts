@@ -224,6 +224,7 @@ export class ServerSession implements FollowerSession {
       clock,
       from: message.from,
       creditBytes: message.creditBytes,
+      takesZstd: message.takesZstd,
       state: () => tenant.state(),
       refusal: () => tenant.refusal(peer),
       quiet: tenant.quiet && { source: tenant.quiet, describe: this.#options.describe },
@@ -264,6 +265,7 @@ export class ServerSession implements FollowerSession {
     const { tenant, peer, channel, followers, logger } = this.#options;
     const log = this.#beginStream();
     try {
+      followers.endSnapshot(peer);
       const leave = this.#options.enterSnapshot();
       try {
         this.#snapshot = new SnapshotSender(channel, message, this.#options.clock);

@@ -53,6 +53,11 @@ export class SnapshotDownload {
     return must(this.#begin, 'a snapshot that has begun').pageBytes;
   }
 
+  /** The size of the file when the copy began, or null if the source does not report it. */
+  get expectedBytes(): number | null {
+    return this.#begin?.startPages === undefined ? null : this.#begin.startPages * this.pageBytes;
+  }
+
   /** Returns the next chunk, or undefined at the end. Calls must not overlap. Throws if the connection ended. */
   async next(): Promise<SnapshotPiece | undefined> {
     for (;;) {

@@ -2,12 +2,14 @@
  * Sends a hot copy of a tenant's database file to a new standby, within the credit that the standby grants. The log from the
  * snapshot's start is held from before the copy begins until the standby's first pull. A standby that stalls loses the hold.
  */
+import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';
 import { peerCreditBytesMax } from '../../base/limits.ts';
 import type { LogReader } from '../../base/log-access.ts';
 import { scn } from '../../base/scalars.ts';
+import type { PeerMessageOf } from '../../codec/peer-message.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { peerChunkBytes, peerSnapshotStillMs } from '../limits.ts';
+import { compressedPieceBytesMin, peerChunkBytes, peerSnapshotStillMs } from '../limits.ts';
 import type { FollowerRegistry } from './follower-registry.ts';
 import type { PeerIdentity, PeerTenant, SnapshotSource } from './peer-tenant.ts';
 import type { SessionChannel } from './session-channel.ts';
@@ -16,6 +18,7 @@ import type { KnownPages } from './snapshot-delta.ts';
 export class SnapshotSender {
   readonly #channel: SessionChannel;
   readonly #id: number;
+  readonly #takesZstd: boolean;
   readonly #clock: Clock;
   #creditBytes: number;
   #wake: (() => void) | null = null;
@@ -23,11 +26,12 @@ export class SnapshotSender {
 
   constructor(
     channel: SessionChannel,
-    { id, creditBytes }: { readonly id: number; readonly creditBytes: number },
+    { id, creditBytes, takesZstd = false }: PeerMessageOf<'snapshot'>,
     clock: Clock,
   ) {
     this.#channel = channel;
     this.#id = id;
+    this.#takesZstd = takesZstd;
     this.#clock = clock;
     this.#creditBytes = creditBytes;
   }
@@ -50,9 +54,10 @@ export class SnapshotSender {
     followers: FollowerRegistry,
     known: KnownPages,
   ): Promise<void> {
-    const hold = followers.holdForSnapshot(peer, log, log.state().beginLsn);
+    const hold = followers.holdForSnapshot(peer, log, log.state().beginLsn, () =>
+      this.#disconnect('the standby has asked for another snapshot'),
+    );
     let source: SnapshotSource | undefined;
-    let done = false;
     try {
       source = await tenant.openSnapshot();
       hold.advance(source.startLsn);
@@ -62,29 +67,31 @@ export class SnapshotSender {
         start: { lsn: source.startLsn, scn: scn(source.startScn), checksum: source.startChecksum },
         proposalHistory: [...log.state().proposalHistory],
         pageBytes: source.pageBytes,
+        startPages: source.startPages,
       });
       while (await this.#mayGoOn()) {
         const piece = await source.next();
+        if (this.#closed) return;
         if (piece === undefined) {
+          // The first hold may have expired during a long copy.
+          followers.holdForSnapshot(peer, log, source.startLsn);
           const { minimumLsn, fileBytes } = source.finish();
           this.#channel.send({ kind: 'snapshot-end', id: this.#id, minimumLsn, fileBytes });
-          done = true;
           return;
         }
         for (const { position, bytes } of known.missing(piece, source.pageBytes)) {
           this.#creditBytes -= bytes.length;
           // An empty chunk is sent too, because it reports progress.
           for (let offset = 0; offset === 0 || offset < bytes.length; offset += peerChunkBytes) {
-            this.#channel.send({
-              kind: 'snapshot-piece',
-              position: position + offset,
-              bytes: bytes.subarray(offset, offset + peerChunkBytes),
-            });
+            const part = bytes.subarray(offset, offset + peerChunkBytes);
+            const compresses = this.#takesZstd && part.length >= compressedPieceBytesMin;
+            const zstd = compresses ? await compressIfSmaller(part) : undefined;
+            this.#channel.send({ kind: 'snapshot-piece', position: position + offset, bytes: part, zstd });
           }
         }
       }
     } finally {
-      if (!done) hold.release();
+      hold.release();
       await source?.close();
     }
   }
@@ -92,7 +99,9 @@ export class SnapshotSender {
   /** Waits for credit; false when the connection is gone. */
   async #mayGoOn(): Promise<boolean> {
     while (!this.#closed && this.#channel.open && this.#creditBytes <= 0) {
-      const still = this.#clock.after(peerSnapshotStillMs, () => this.#endStill());
+      const still = this.#clock.after(peerSnapshotStillMs, () =>
+        this.#disconnect(`the standby read no snapshot data for ${peerSnapshotStillMs / 1_000} s`),
+      );
       await new Promise<void>(resolve => {
         this.#wake = resolve;
       });
@@ -102,9 +111,8 @@ export class SnapshotSender {
     return !this.#closed && this.#channel.open;
   }
 
-  /** Disconnects a stalled standby, which may have lost its machine or disk, to release the log retained for it. */
-  #endStill(): void {
-    const why = `the standby read no snapshot data for ${peerSnapshotStillMs / 1_000} s`;
+  /** This releases the snapshot's slot, and the log retained for it. */
+  #disconnect(why: string): void {
     this.#channel.close(new ObError('OBS_PEER_CLOSED', { address: this.#channel.remoteAddress, why }));
   }
 }

@@ -4,11 +4,12 @@
  *
  * Newly committed log is written to the socket inside the commit listener, before any client reply that waits for it. A
  * process that dies right after a reply has therefore most likely handed the bytes to the kernel. Only committed bytes
- * are ever sent (D1).
+ * are ever sent (D1). Log for a standby that is far behind is compressed first, on the thread pool.
  *
  * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats replace its
  * heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8).
  */
+import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';
 import { peerCreditBytesMax } from '../../base/limits.ts';
 import type { LogChunk, LogPosition, LogReader, LogTailReader } from '../../base/log-access.ts';
@@ -16,7 +17,12 @@ import type { Lsn, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import type { PeerDescription } from '../../codec/peer-message.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { type ClosedEnd, closedBefore, withClosed } from '../closed-scn.ts';
-import { peerChunkBytes, peerHeartbeatMs, stalledHeartbeatsMax } from '../limits.ts';
+import {
+  compressedBacklogBytesMin,
+  peerChunkBytes,
+  peerHeartbeatMs,
+  stalledHeartbeatsMax,
+} from '../limits.ts';
 import { BeatBuilder, isIdle, type QuietPromise, type QuietSource } from '../quiet-rule.ts';
 import type { PeerTenantState } from './peer-tenant.ts';
 import type { QuietSubscription, ServedLink } from './served-link.ts';
@@ -28,6 +34,7 @@ export interface SubscriptionOptions {
   readonly clock: Clock;
   readonly from: LogPosition;
   readonly creditBytes: number;
+  readonly takesZstd?: boolean | undefined;
   readonly state: () => Pick<PeerTenantState, 'roleEpoch' | 'staleMicros' | 'closedScn'>;
   /** Checked before each send, so that a site that a failover has superseded stops at once. */
   readonly refusal: () => ObError | null;
@@ -151,8 +158,10 @@ export class Subscription implements QuietSubscription {
         return;
       }
       const chunk = log.readRecent(this.#next, Math.min(peerChunkBytes, this.#creditBytes));
-      if (chunk === undefined) {
-        void this.#readFromDisk();
+      const compresses =
+        this.#options.takesZstd === true && end.lsn - this.#acked >= compressedBacklogBytesMin;
+      if (chunk === undefined || compresses) {
+        void this.#sendLater(chunk, compresses);
         return;
       }
       if (chunk.bytes.length === 0) return;
@@ -160,16 +169,18 @@ export class Subscription implements QuietSubscription {
     }
   }
 
-  async #readFromDisk(): Promise<void> {
+  async #sendLater(recent: LogChunk | undefined, compresses: boolean): Promise<void> {
     this.#reading = true;
     try {
-      const chunk = await this.#options.log.read(this.#next, Math.min(peerChunkBytes, this.#creditBytes));
+      const chunk =
+        recent ?? (await this.#options.log.read(this.#next, Math.min(peerChunkBytes, this.#creditBytes)));
+      const zstd = compresses ? await compressIfSmaller(chunk.bytes) : undefined;
       this.#reading = false;
       if (this.#closed) return;
       const refused = this.#options.refusal();
       if (refused !== null) throw refused;
       if (chunk.bytes.length > 0) {
-        this.#send(chunk);
+        this.#send(chunk, zstd);
         this.#pump();
       }
     } catch (error) {
@@ -178,7 +189,7 @@ export class Subscription implements QuietSubscription {
     }
   }
 
-  #send(chunk: LogChunk): void {
+  #send(chunk: LogChunk, zstd?: Uint8Array): void {
     const { log, channel, state } = this.#options;
     const { roleEpoch, staleMicros, closedScn } = state();
     // Chunks carry no epoch and a busy tenant skips heartbeats, so a new epoch is sent before the log written under it.
@@ -190,7 +201,13 @@ export class Subscription implements QuietSubscription {
       this.#isStalled = false;
       this.#scheduleHeartbeat();
     }
-    channel.send({ kind: 'chunk', chunk, sourceEnd: withClosed(log.state().end, closedScn), staleMicros });
+    channel.send({
+      kind: 'chunk',
+      chunk,
+      zstd,
+      sourceEnd: withClosed(log.state().end, closedScn),
+      staleMicros,
+    });
     const closed = closedBefore(chunk);
     if (closed > chunk.start.scn) this.#options.onClosed?.({ lsn: chunk.start.lsn, scn: closed });
   }

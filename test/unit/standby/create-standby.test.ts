@@ -75,12 +75,13 @@ async function create(
   address: { host: string; port: number },
   directory: string,
   clock: Clock = nodeClock,
+  resumeMs = 0,
 ): Promise<{ created: CreatedStandby; checkpoints: CopiedCheckpoint[]; progress: number[] }> {
   const checkpoints: CopiedCheckpoint[] = [];
   const progress: number[] = [];
-  const connection = await connect(address, { incarnation: null, clock });
   const created = await createStandby({
-    connection,
+    connect: () => connect(address, { incarnation: null, clock }),
+    resumeMs,
     sources: { network: networkTo(address), archive: null },
     disk: nodeDisk,
     databasePath: join(directory, 'tenant.db'),
