@@ -1,8 +1,7 @@
 /** The proxy's state summed over its workers, and the HTTP endpoints that show it. */
-import { createHash, timingSafeEqual } from 'node:crypto';
-import { createServer, type Server } from 'node:http';
-import { Counter, Gauge, Registry } from 'prom-client';
+import type { Server } from 'node:http';
 import { newCounters, type ProxyCounters } from '../../proxy/settings.ts';
+import { type MetricFamily, monitoringServer } from '../witness/http.ts';
 import type { WorkerReport } from './messages.ts';
 
 export interface ProxyState {
@@ -56,53 +55,48 @@ export function sumReports(
   };
 }
 
-function proxyMetrics(state: ProxyState): Promise<string> {
-  const registry = new Registry();
-  const options = (name: string, help: string, labelNames: string[] = []) => ({
-    name: `obstandby_proxy_${name}`,
+function proxyMetrics(state: ProxyState): MetricFamily[] {
+  const one = (name: string, help: string, value: number): MetricFamily => ({
+    name,
     help,
-    labelNames,
-    registers: [registry],
+    samples: [[value]],
   });
-  for (const name of counterNames) {
-    const snakeCase = name.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`);
-    new Counter(options(`${snakeCase}_total`, counterHelp[name])).inc(state.counters[name]);
-  }
-  new Counter(options('worker_restarts_total', 'workers that died or hung and were replaced')).inc(
-    state.restarts,
-  );
-  new Gauge(options('workers', 'workers that are ready')).set(state.workers);
-  new Gauge(options('sessions', 'clients that are logged in')).set(state.sessions);
-  new Gauge(options('held', 'statements and logins that are waiting for a leader')).set(state.held);
-  const up = new Gauge(options('config_server_up', '1 if the config server responds', ['url']));
-  for (const { url, isUp } of state.configServers) up.set({ url }, Number(isUp));
-  const blocked = new Gauge(
-    options('blocklisted', '1 for a server on the blocklist', ['cluster', 'server', 'tenant', 'reason']),
-  );
-  for (const { cluster, address: server, tenant, reason } of state.blocklist)
-    blocked.set({ cluster, server, tenant: tenant ?? '', reason }, 1);
-  const split = new Gauge(options('two_primaries', '1 while two sites claim to be primary', ['tenant']));
-  for (const tenant of state.twoPrimaries) split.set({ tenant }, 1);
-  return registry.metrics();
+  const snakeCase = (name: string): string => name.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`);
+  return [
+    ...counterNames.map(name => one(`${snakeCase(name)}_total`, counterHelp[name], state.counters[name])),
+    one('worker_restarts_total', 'workers that died or hung and were replaced', state.restarts),
+    one('workers', 'workers that are ready', state.workers),
+    one('sessions', 'clients that are logged in', state.sessions),
+    one('held', 'statements and logins that are waiting for a leader', state.held),
+    {
+      name: 'config_server_up',
+      help: '1 if the config server responds',
+      samples: state.configServers.map(({ url, isUp }) => [Number(isUp), { url }]),
+    },
+    {
+      name: 'blocklisted',
+      help: '1 for a server on the blocklist',
+      samples: state.blocklist.map(({ cluster, address: server, tenant, reason }) => [
+        1,
+        { cluster, server, tenant: tenant ?? '', reason },
+      ]),
+    },
+    {
+      name: 'two_primaries',
+      help: '1 while two sites claim to be primary',
+      samples: state.twoPrimaries.map(tenant => [1, { tenant }]),
+    },
+  ];
 }
 
-/** /health is public, and fails while no worker is ready. /metrics requires the token, if there is one. */
 export function createProxyHttp(token: string | null, state: () => ProxyState): Server {
-  const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
-  return createServer(({ url, headers }, response) => {
-    const json = (status: number, body: object): void =>
-      void response
-        .writeHead(status, { 'content-type': 'application/json' })
-        .end(`${JSON.stringify(body)}\n`);
-    if (url === '/health') {
+  return monitoringServer({
+    token,
+    prefix: 'obstandby_proxy_',
+    health: () => {
       const { workers } = state();
-      return json(workers > 0 ? 200 : 503, { ok: workers > 0, workers });
-    }
-    if (url !== '/metrics') return json(404, { error: 'unknown path; use /health or /metrics' });
-    if (token !== null && !timingSafeEqual(digest(headers.authorization ?? ''), digest(`Bearer ${token}`)))
-      return json(401, { error: 'the bearer token is missing or wrong' });
-    void proxyMetrics(state()).then(text =>
-      response.writeHead(200, { 'content-type': 'text/plain; version=0.0.4' }).end(text),
-    );
+      return { ok: workers > 0, workers };
+    },
+    metrics: () => proxyMetrics(state()),
   });
 }

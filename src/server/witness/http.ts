@@ -1,4 +1,4 @@
-/** The monitoring endpoints of a witness. /health is public; /status (JSON) and /metrics (Prometheus) require the bearer token. */
+/** The monitoring endpoints of a proxy, an arbiter or an observer. /health is public; /status (JSON) and /metrics (Prometheus) require the bearer token. */
 import { timingSafeEqual } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -11,24 +11,29 @@ export interface MetricFamily {
 }
 
 export interface Monitoring {
-  readonly token: string;
+  /** Null lets anyone read. */
+  readonly token: string | null;
   readonly prefix: string;
-  readonly status: () => object;
+  readonly health: () => { readonly ok: boolean };
+  readonly status?: () => object;
   readonly metrics: () => readonly MetricFamily[];
 }
 
-export function monitoringServer({ token, prefix, status, metrics }: Monitoring): Server {
+export function monitoringServer({ token, prefix, health, status, metrics }: Monitoring): Server {
   return createServer((request, response) => {
     const send = (code: number, text: string, type = 'application/json'): void => {
       response.writeHead(code, { 'content-type': type }).end(`${text}\n`);
     };
-    if (request.method !== 'GET') return send(405, '{"error":"only GET"}');
-    if (request.url === '/health') return send(200, '{"ok":true,"state":"SERVING"}');
-    if (!hasBearer(request, token)) return send(401, '{"error":"the bearer token is missing"}');
-    if (request.url === '/status') return send(200, JSON.stringify(status()));
+    if (request.url === '/health') {
+      const state = health();
+      return send(state.ok ? 200 : 503, JSON.stringify(state));
+    }
+    if (token !== null && !hasBearer(request, token))
+      return send(401, '{"error":"the bearer token is missing or wrong"}');
+    if (request.url === '/status' && status !== undefined) return send(200, JSON.stringify(status()));
     if (request.url === '/metrics')
       return send(200, metricsText(prefix, metrics()), 'text/plain; version=0.0.4');
-    send(404, '{"error":"unknown path; use /health, /status or /metrics"}');
+    send(404, '{"error":"unknown path; use /health or /metrics"}');
   });
 }
 
@@ -65,6 +70,9 @@ const metricsText = (prefix: string, families: readonly MetricFamily[]): string 
     .flatMap(({ name, help, samples }) => [
       `# HELP ${prefix}${name} ${help}`,
       `# TYPE ${prefix}${name} ${name.endsWith('_total') ? 'counter' : 'gauge'}`,
-      ...samples.map(([value, labels]) => `${prefix}${name}${labelsText(labels)} ${value}`),
+      // A series may appear only once.
+      ...[...new Map(samples.map(([value, labels]) => [labelsText(labels), value]))].map(
+        ([labels, value]) => `${prefix}${name}${labels} ${value}`,
+      ),
     ])
     .join('\n');

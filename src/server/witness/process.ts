@@ -84,6 +84,7 @@ export async function startWitness<Announced extends object>(
     const monitoring = monitoringServer({
       token: await readOrCreateSecret(join(dataDirectory, 'http.token')),
       prefix: `obstandby_${program}_`,
+      health: () => ({ ok: true, state: 'SERVING' }),
       status: () => ({ ...service.status(), uptimeSeconds: uptimeSeconds() }),
       metrics: () => [
         { name: 'uptime_seconds', help: `time since the ${program} started`, samples: [[uptimeSeconds()]] },
