@@ -3,18 +3,20 @@ import type { ChildProcess } from 'node:child_process';
 import { abortable } from '../base/abortable.ts';
 import { ObError, reviveError } from '../base/errors.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import { startProcess } from '../platform/process.ts';
+import type { Runner } from '../platform/job-pool.ts';
+import { PendingRequests } from '../platform/pending-requests.ts';
+import { processRunner, startProcess } from '../platform/process.ts';
 import { silenceMs } from './limits.ts';
 import type { StoreOperations, StoreResponse } from './messages.ts';
 
 export class StoreProcess {
   readonly #child: ChildProcess;
+  readonly #runner: Runner<object>;
   readonly #clock: Clock;
-  readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
+  readonly #waiting = new PendingRequests<unknown>();
   readonly #exited = Promise.withResolvers<void>();
   #failure: ObError | null = null;
   #silence: Timer | undefined;
-  #lastId = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -23,15 +25,12 @@ export class StoreProcess {
     } catch (error) {
       throw new ObError('OBS_COLUMNSTORE_FAILED', { why: String(error) }, error);
     }
-    this.#child.on('message', (response: StoreResponse) => this.#receive(response));
-    this.#child.on('exit', (code, signal) => {
-      this.#fail(`its process exited with ${signal ?? code}`);
-      this.#exited.resolve();
-    });
-    this.#child.on('error', error => {
-      void this.kill(error.message);
-      // A process that could not be started reports no exit.
-      if (this.#child.pid === undefined) this.#exited.resolve();
+    this.#runner = processRunner<StoreResponse>(this.#child, {
+      onReply: response => this.#receive(response),
+      onExit: why => {
+        this.#fail(why);
+        this.#exited.resolve();
+      },
     });
     this.#expectMessage();
   }
@@ -51,27 +50,22 @@ export class StoreProcess {
     body: StoreOperations[Kind]['request'],
     signal?: AbortSignal,
   ): Promise<StoreOperations[Kind]['response']> {
-    // One that started without file descriptors has no channel.
-    if (!this.#child.connected) void this.kill('its process is not connected');
     if (this.#failure !== null) throw this.#failure;
-    const id = ++this.#lastId;
-    const response = Promise.withResolvers<unknown>();
-    this.#waiting.set(id, response);
-    this.#child.send({ kind, id, body });
+    const id = this.#waiting.nextId();
+    const response = this.#waiting.add(id);
+    this.#runner.send({ kind, id, body });
     try {
-      const value = await (signal === undefined ? response.promise : abortable(response.promise, signal));
+      const value = await (signal === undefined ? response : abortable(response, signal));
       return value as StoreOperations[Kind]['response'];
     } finally {
-      if (this.#waiting.delete(id) && this.#child.connected) this.#child.send({ kind: 'cancel', id });
+      if (this.#waiting.take(id) !== undefined) this.#runner.send({ kind: 'cancel', id });
     }
   }
 
   /** Resolves when the process has closed its files. DuckDB recovers its own from its WAL. */
   kill(why: string): Promise<void> {
     this.#fail(why);
-    // Otherwise a server that is stopping could run out of work before the exit is reported.
-    this.#child.ref();
-    this.#child.kill('SIGKILL');
+    this.#runner.kill();
     return this.#exited.promise;
   }
 
@@ -79,8 +73,7 @@ export class StoreProcess {
     if (this.#failure !== null) return;
     this.#expectMessage();
     if (response.kind === 'alive') return;
-    const waiting = this.#waiting.get(response.id);
-    this.#waiting.delete(response.id);
+    const waiting = this.#waiting.take(response.id);
     if (response.kind === 'response') waiting?.resolve(response.value);
     else waiting?.reject(reviveError(response.error));
   }
@@ -93,7 +86,6 @@ export class StoreProcess {
   #fail(why: string): void {
     this.#failure ??= new ObError('OBS_COLUMNSTORE_FAILED', { why });
     this.#silence?.cancel();
-    for (const { reject } of this.#waiting.values()) reject(this.#failure);
-    this.#waiting.clear();
+    this.#waiting.rejectAll(() => this.#failure);
   }
 }

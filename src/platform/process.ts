@@ -2,15 +2,16 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
+import type { Runner, RunnerEvents } from './job-pool.ts';
 import { standardError } from './standard-error.ts';
 import { moduleBeside, startThread } from './thread.ts';
 
-/** All they learn of the environment: they run what users ask, and the rest may hold passwords and keys of stores. */
+/** Children run users' queries, so they get no other variables, which may hold secrets. */
 const variablesPassedOn = ['LD_LIBRARY_PATH', 'SQLITE_TMPDIR', 'TMPDIR', 'TZ'];
 
 /**
- * `module`: './worker-process', without its extension; `beside`: the caller's `import.meta.url`. The module must end when its
- * channel is cut ('disconnect'): whoever started it may be killed without a word. Messages are structured clones.
+ * `module`: './worker-process', without its extension; `beside`: the caller's `import.meta.url`. The module must exit on
+ * 'disconnect', because its parent may be killed. Messages are structured clones.
  */
 export function startProcess(module: string, beside: string, more: NodeJS.ProcessEnv = {}): ChildProcess {
   const variables = Object.entries(process.env).filter(([name]) => variablesPassedOn.includes(name));
@@ -18,20 +19,37 @@ export function startProcess(module: string, beside: string, more: NodeJS.Proces
     env: { ...Object.fromEntries(variables), ...more },
     serialization: 'advanced',
     execArgv: [],
-    // Not this process's own standard error: whoever inherits it makes it blocking again, for both.
+    // A child that inherited standard error would make it blocking for both processes.
     stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
   });
   child.stderr?.on('data', (text: Uint8Array) => standardError.write(text));
-  // This process does not stay for them.
   child.unref();
   child.channel?.unref();
   if (child.stderr instanceof Socket) child.stderr.unref();
   return child;
 }
 
+/** Supervises a child that replies with messages. */
+export function processRunner<Reply>(
+  child: ChildProcess,
+  { onReply, onExit }: RunnerEvents<Reply>,
+): Runner<object> {
+  const kill = (): void => {
+    // Otherwise a server that is stopping could run out of work before the exit is reported.
+    child.ref();
+    if (child.pid !== undefined) child.kill('SIGKILL');
+  };
+  child.on('message', reply => onReply(reply as Reply));
+  child.on('exit', (code, signal) => onExit(`its process exited with ${signal ?? code}`));
+  // A process that could not be started reports no exit.
+  child.on('error', error => (child.pid === undefined ? onExit(error.message) : kill()));
+  // One that started without file descriptors has no channel.
+  return { send: order => (child.connected ? void child.send(order) : kill()), kill };
+}
+
 /**
- * All that such a module does whose work cannot be interrupted, like a statement of SQLite: a thread does the work, named as
- * for `startThread`. The process only passes on what is asked and answered, and ends at once when whoever started it is gone.
+ * The body of a child whose work cannot be interrupted, such as a SQLite statement. A thread does the work, so
+ * that the child can exit at once when its parent is gone.
  */
 export function workInThread(module: string, beside: string): void {
   const thread = startThread(module, beside);
@@ -43,6 +61,6 @@ export function workInThread(module: string, beside: string): void {
   // Not `exit`: it would wait for the thread, which may be in the middle of a statement.
   const end = (): void => void process.kill(process.pid, 'SIGKILL');
   process.on('disconnect', end);
-  // It may have been cut before anybody listened.
+  // The parent may have gone before the listener was added.
   if (!process.connected) end();
 }

@@ -7,7 +7,7 @@ import { isFatal, ObError } from '../base/errors.ts';
 import { nodeJsonBytesMax } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { isOpName, type NodeBatch, type NodeMessage, type NodeMessageOf } from '../codec/node-message.ts';
-import type { Timer } from '../platform/clock.ts';
+import { PendingRequests } from '../platform/pending-requests.ts';
 import { nodeRequestMsDefault, nodeRequestsMax } from './limits.ts';
 import type { NodeChannel } from './node-channel.ts';
 import type { NodePeer, NodePorts } from './node-ports.ts';
@@ -68,10 +68,7 @@ export class HandlerTable<Handler> {
 
 interface Waiting {
   readonly op: string;
-  readonly resolve: (body: unknown) => void;
-  readonly reject: (error: ObError) => void;
   readonly onProgress: ((body: unknown) => void) | undefined;
-  readonly timer: Timer;
 }
 
 export class Requests {
@@ -79,8 +76,7 @@ export class Requests {
   readonly #channel: NodeChannel;
   readonly #peer: NodePeer;
   readonly #handlers: HandlerTable<RequestHandler>;
-  readonly #waiting = new Map<number, Waiting>();
-  #lastId = 0;
+  readonly #waiting = new PendingRequests<unknown, Waiting>();
   #answering = 0;
 
   constructor(
@@ -95,41 +91,24 @@ export class Requests {
     this.#handlers = handlers;
   }
 
-  ask(op: string, body: unknown, options: RequestOptions): Promise<unknown> {
+  async ask(op: string, body: unknown, options: RequestOptions): Promise<unknown> {
     const { timeoutMs = nodeRequestMsDefault, onProgress } = options;
     assert(isOpName(op), `'${op}' is the name of a request`);
-    const { node } = this.#peer;
-    return new Promise((resolve, reject) => {
-      if (!this.#channel.open) {
-        reject(
-          new ObError('OBS_NODE_UNREACHABLE', {
-            node,
-            address: this.#peer.address,
-            why: 'the connection was closed',
-          }),
-        );
-        return;
-      }
-      if (this.#waiting.size >= nodeRequestsMax) {
-        reject(
-          new ObError('OBS_NODE_BUSY', {
-            what: `the number of requests to node ${node}`,
-            limit: nodeRequestsMax,
-          }),
-        );
-        return;
-      }
-      const id = this.#takeId();
-      if (this.#channel.send({ kind: 'request', id, op, body }) === undefined) {
-        reject(tooLarge(`the body of '${op}'`));
-        return;
-      }
-      const timer = this.#ports.clock.after(timeoutMs, () => {
-        this.#waiting.delete(id);
-        reject(new ObError('OBS_NODE_TIMEOUT', { node, op, timeoutMs }));
+    const { node, address } = this.#peer;
+    if (!this.#channel.open)
+      throw new ObError('OBS_NODE_UNREACHABLE', { node, address, why: 'the connection was closed' });
+    if (this.#waiting.size >= nodeRequestsMax)
+      throw new ObError('OBS_NODE_BUSY', {
+        what: `the number of requests to node ${node}`,
+        limit: nodeRequestsMax,
       });
-      this.#waiting.set(id, { op, resolve, reject, onProgress, timer });
-    });
+    const id = this.#waiting.nextId();
+    if (this.#channel.send({ kind: 'request', id, op, body }) === undefined)
+      throw tooLarge(`the body of '${op}'`);
+    const timer = this.#ports.clock.after(timeoutMs, () =>
+      this.#waiting.take(id)?.reject(new ObError('OBS_NODE_TIMEOUT', { node, op, timeoutMs })),
+    );
+    return await this.#waiting.add(id, { op, onProgress }, timer);
   }
 
   /** Takes what concerns requests; false for another message. */
@@ -139,13 +118,13 @@ export class Requests {
         void this.#answer(message);
         return true;
       case 'progress':
-        this.#waiting.get(message.id)?.onProgress?.(message.body);
+        this.#waiting.contextOf(message.id)?.onProgress?.(message.body);
         return true;
       case 'reply':
-        this.#finish(message.id)?.resolve(message.body);
+        this.#waiting.take(message.id)?.resolve(message.body);
         return true;
       case 'failure':
-        this.#finish(message.id)?.reject(errorOfNode(message.error, this.#peer.node));
+        this.#waiting.take(message.id)?.reject(errorOfNode(message.error, this.#peer.node));
         return true;
       default:
         return false;
@@ -155,24 +134,9 @@ export class Requests {
   /** The channel ended. */
   closed(error: ObError): void {
     const { node } = this.#peer;
-    for (const [id, { op }] of this.#waiting) {
-      this.#finish(id)?.reject(new ObError('OBS_NODE_LOST', { node, op, why: error.message }, error));
-    }
-  }
-
-  #takeId(): number {
-    do {
-      this.#lastId = this.#lastId >= 0xffff_ffff ? 1 : this.#lastId + 1;
-    } while (this.#waiting.has(this.#lastId));
-    return this.#lastId;
-  }
-
-  /** Removes and returns the waiter. A response without one arrived after its timeout. */
-  #finish(id: number): Waiting | undefined {
-    const waiting = this.#waiting.get(id);
-    this.#waiting.delete(id);
-    waiting?.timer.cancel();
-    return waiting;
+    this.#waiting.rejectAll(
+      ({ op }) => new ObError('OBS_NODE_LOST', { node, op, why: error.message }, error),
+    );
   }
 
   async #answer({ id, op, body }: NodeMessageOf<'request'>): Promise<void> {

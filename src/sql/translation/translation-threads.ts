@@ -3,10 +3,10 @@
  * end when idle. A tenant uses one thread at a time, and tenants take turns, so one bulk load cannot delay the large statements
  * of the others. Each tenant's queue is bounded.
  */
-import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
-import { must } from '../../base/assert.ts';
+import { MessageChannel } from 'node:worker_threads';
 import { ObError, reviveError } from '../../base/errors.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { JobPool, type Runner, type RunnerEvents } from '../../platform/job-pool.ts';
 import { startThread } from '../../platform/thread.ts';
 import { translationIdleMs, translationsWaitingMax, translationThreadsMax } from '../limits.ts';
 import type { SessionDialect } from '../native/tenant-dialect.ts';
@@ -22,119 +22,76 @@ import {
 interface Job {
   readonly order: TranslationOrder;
   readonly context: DialectContext;
-  readonly resolve: (value: never) => void;
-  readonly reject: (error: unknown) => void;
 }
 
-interface Thread {
-  readonly worker: Worker;
-  readonly lookups: MessagePort;
-  readonly signal: Int32Array;
-  job: Job | undefined;
-  idleTimer: Timer | undefined;
-}
+type Reply = Exclude<ThreadMessage, { kind: 'lookup' }>;
 
 export class TranslationThreads {
-  readonly #clock: Clock;
-  readonly #threads = new Set<Thread>();
-  /** by tenant, in the order of their turns; no queue is empty */
-  readonly #waiting = new Map<string, Job[]>();
+  readonly #pool: JobPool<Job, Reply>;
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    this.#pool = new JobPool({
+      clock,
+      runnersMax: translationThreadsMax,
+      runnersPerOwnerMax: 1,
+      idleMs: translationIdleMs,
+      start: startTranslator,
+      lost: why => new ObError('OBS_SQL_READ_LOST', { why }),
+    });
   }
 
   /** Rejects with what the dialect throws, and with OBS_TENANT_OVERLOADED. */
-  run<Name extends keyof TranslationResults>(
+  async run<Name extends keyof TranslationResults>(
     job: Name,
     dialect: SessionDialect,
     text: string,
     context: DialectContext,
   ): Promise<TranslationResults[Name]> {
-    return new Promise((resolve, reject) => {
-      const { tenant } = context;
-      const queue = this.#waiting.get(tenant) ?? [];
-      if (queue.length >= translationsWaitingMax) {
-        const what = 'large statements waiting to be parsed';
-        throw new ObError('OBS_TENANT_OVERLOADED', { tenant, count: queue.length, what });
-      }
-      queue.push({ order: { job, dialect, text, session: sessionOf(context) }, context, resolve, reject });
-      this.#waiting.set(tenant, queue);
-      this.#assign();
-    });
+    const { tenant } = context;
+    const count = this.#pool.count(tenant);
+    if (count >= translationsWaitingMax)
+      throw new ObError('OBS_TENANT_OVERLOADED', {
+        tenant,
+        count,
+        what: 'large statements waiting to be parsed',
+      });
+    const order = { job, dialect, text, session: sessionOf(context) };
+    const reply = await this.#pool.run(tenant, { order, context }).answer;
+    if (reply.kind === 'result') return reply.value as TranslationResults[Name];
+    throw reply.kind === 'refused' ? reviveError(reply.error) : reply.error;
   }
 
   close(): void {
-    const error = new ObError('OBS_SQL_SERVER_SHUTDOWN');
-    for (const job of [...this.#waiting.values()].flat()) job.reject(error);
-    this.#waiting.clear();
-    for (const thread of this.#threads) this.#end(thread, error);
-  }
-
-  #assign(): void {
-    for (const [tenant, queue] of this.#waiting) {
-      const threads = [...this.#threads];
-      if (threads.some(({ job }) => job?.context.tenant === tenant)) continue;
-      const free = threads.find(({ job }) => job === undefined);
-      if (free === undefined && threads.length >= translationThreadsMax) return;
-      const job = must(queue.shift(), 'a waiting job');
-      // The tenant goes to the end of the line.
-      this.#waiting.delete(tenant);
-      if (queue.length > 0) this.#waiting.set(tenant, queue);
-      try {
-        const thread = free ?? this.#start();
-        thread.idleTimer?.cancel();
-        thread.job = job;
-        thread.worker.ref();
-        thread.worker.postMessage(job.order);
-      } catch (error) {
-        job.reject(lost(error));
-      }
-    }
-  }
-
-  #start(): Thread {
-    const { port1, port2 } = new MessageChannel();
-    const signal = new Int32Array(new SharedArrayBuffer(4));
-    const workerData: ThreadData = { lookups: port2, signal };
-    const worker = startThread('./thread', import.meta.url, { workerData, transferList: [port2] });
-    const thread: Thread = { worker, lookups: port1, signal, job: undefined, idleTimer: undefined };
-    this.#threads.add(thread);
-    worker.on('message', (message: ThreadMessage) => this.#receive(thread, message));
-    // Typically its heap is exhausted, which on the main thread would have ended the process.
-    worker.on('error', error => {
-      this.#end(thread, lost(error));
-      this.#assign();
-    });
-    return thread;
-  }
-
-  #receive(thread: Thread, message: ThreadMessage): void {
-    const { job } = thread;
-    if (job === undefined) return;
-    if (message.kind === 'lookup') {
-      thread.lookups.postMessage(job.context[message.method](message.name));
-      Atomics.store(thread.signal, 0, 1);
-      Atomics.notify(thread.signal, 0);
-      return;
-    }
-    if (message.kind === 'result') job.resolve(message.value as never);
-    else job.reject(message.kind === 'refused' ? reviveError(message.error) : message.error);
-    thread.job = undefined;
-    thread.worker.unref();
-    thread.idleTimer = this.#clock.after(translationIdleMs, () => this.#end(thread));
-    this.#assign();
-  }
-
-  #end(thread: Thread, reason?: ObError): void {
-    this.#threads.delete(thread);
-    thread.idleTimer?.cancel();
-    thread.job?.reject(reason);
-    thread.job = undefined;
-    thread.lookups.close();
-    void thread.worker.terminate();
+    void this.#pool.close(new ObError('OBS_SQL_SERVER_SHUTDOWN'));
   }
 }
 
-const lost = (cause: unknown): ObError =>
-  new ObError('OBS_SQL_READ_LOST', { why: cause instanceof Error ? cause.message : String(cause) }, cause);
+function startTranslator({ onReply, onExit }: RunnerEvents<Reply>): Runner<Job> {
+  const { port1: lookups, port2 } = new MessageChannel();
+  const signal = new Int32Array(new SharedArrayBuffer(4));
+  const workerData: ThreadData = { lookups: port2, signal };
+  const worker = startThread('./thread', import.meta.url, { workerData, transferList: [port2] });
+  let context: DialectContext | undefined;
+  worker.on('message', (message: ThreadMessage) => {
+    if (message.kind === 'lookup') {
+      lookups.postMessage(context?.[message.method](message.name));
+      Atomics.store(signal, 0, 1);
+      Atomics.notify(signal, 0);
+    } else {
+      context = undefined;
+      worker.unref();
+      onReply(message);
+    }
+  });
+  // Typically its heap is exhausted, which on the main thread would have ended the process.
+  worker.on('error', error => onExit(String(error)));
+  worker.on('exit', code => onExit(`its thread exited with ${code}`));
+  return {
+    send: job => {
+      context = job.context;
+      worker.ref();
+      worker.postMessage(job.order);
+    },
+    kill: () => void worker.terminate(),
+  };
+}

@@ -3,13 +3,13 @@
  * view process. That process starts with the first query and exits when idle. SQLite cannot be interrupted, so a process
  * that does not respond in time is killed and replaced.
  */
-import type { ChildProcess } from 'node:child_process';
 import type { LossCertificate, TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import { ObError, reviveError } from '../../base/errors.ts';
 import { type TenantId, tenantId } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
-import { startProcess } from '../../platform/process.ts';
+import { JobPool } from '../../platform/job-pool.ts';
+import { processRunner, startProcess } from '../../platform/process.ts';
 import { viewIdleMs, viewQueriesWaitingMax } from '../limits.ts';
 import type { RowsAnswer, ViewContext } from '../plan.ts';
 import { viewTables } from './view-definitions.ts';
@@ -25,24 +25,21 @@ export interface ViewEngineOptions {
   readonly server: () => ServerRow | null;
 }
 
-interface Waiting {
-  readonly request: ViewRequest;
-  readonly resolve: (answer: RowsAnswer) => void;
-  readonly reject: (error: unknown) => void;
-}
-
 export class ViewEngine {
   readonly #options: ViewEngineOptions;
-  #process: ChildProcess | null = null;
-  /** the first is running, the others wait */
-  #waiting: Waiting[] = [];
-  /** ends the process: of the query that runs, or for want of one */
-  #timer: Timer | null = null;
-  #nextId = 1;
+  readonly #pool: JobPool<ViewRequest, ViewReply>;
   #closed = false;
 
   constructor(options: ViewEngineOptions) {
     this.#options = options;
+    this.#pool = new JobPool({
+      clock: options.clock,
+      runnersMax: 1,
+      runnersPerOwnerMax: 1,
+      idleMs: viewIdleMs,
+      start: events => processRunner(startProcess('./view-process', import.meta.url), events),
+      lost: why => new ObError('OBS_SQL_VIEW_BUSY', {}, new Error(why)),
+    });
   }
 
   /** Throws what the query throws, OBS_SQL_VIEW_TIMEOUT, OBS_SQL_VIEW_BUSY. */
@@ -53,75 +50,25 @@ export class ViewEngine {
       name: table.name.toLowerCase(),
       rows: table.rows(inputFor(table, input, context)),
     }));
-    if (this.#closed || this.#waiting.length >= viewQueriesWaitingMax) throw new ObError('OBS_SQL_VIEW_BUSY');
-    const request = { id: this.#nextId++, sql, parameters, tables, rowsMax: context.rowsMax };
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ request, resolve, reject });
-      if (this.#waiting.length === 1) this.#start();
+    // All sessions share one queue, whose limit includes the running query.
+    if (this.#closed || this.#pool.count('all') + 1 >= viewQueriesWaitingMax)
+      throw new ObError('OBS_SQL_VIEW_BUSY');
+    const { clock, timeoutMs } = this.#options;
+    let timer: Timer | undefined;
+    const job = this.#pool.run('all', { sql, parameters, tables, rowsMax: context.rowsMax }, () => {
+      timer = clock.after(timeoutMs, () =>
+        job.cancel(new ObError('OBS_SQL_VIEW_TIMEOUT', { seconds: timeoutMs / 1000 })),
+      );
     });
+    const reply = await job.answer.finally(() => timer?.cancel());
+    if (reply.kind === 'error') throw reviveError(reply.error);
+    return reply;
   }
 
   /** Ends the process; queries that run are answered with OBS_SQL_VIEW_BUSY. */
   close(): void {
     this.#closed = true;
-    this.#end();
-    for (const { reject } of this.#waiting.splice(0)) reject(new ObError('OBS_SQL_VIEW_BUSY'));
-  }
-
-  #start(): void {
-    this.#timer?.cancel();
-    const { clock, timeoutMs } = this.#options;
-    const [running] = this.#waiting;
-    if (running === undefined) {
-      this.#timer = clock.after(viewIdleMs, () => this.#end());
-      return;
-    }
-    this.#timer = clock.after(timeoutMs, () =>
-      this.#fail(new ObError('OBS_SQL_VIEW_TIMEOUT', { seconds: timeoutMs / 1000 })),
-    );
-    try {
-      this.#process ??= this.#openProcess();
-      this.#process.send(running.request);
-    } catch (error) {
-      // No room for another process at this moment.
-      this.#fail(new ObError('OBS_SQL_VIEW_BUSY', {}, error));
-    }
-  }
-
-  #openProcess(): ChildProcess {
-    const opened = startProcess('./view-process', import.meta.url);
-    const onEnd = (error?: unknown): void => {
-      if (opened === this.#process) this.#fail(new ObError('OBS_SQL_VIEW_BUSY', {}, error));
-    };
-    opened.on('message', (reply: ViewReply) => {
-      if (opened === this.#process) this.#onReply(reply);
-    });
-    opened.on('error', onEnd);
-    opened.on('exit', () => onEnd());
-    return opened;
-  }
-
-  #onReply(reply: ViewReply): void {
-    const done = this.#waiting.shift();
-    if (done === undefined || done.request.id !== reply.id)
-      throw new ObError('OBS_BUG', { what: 'unexpected response from the view process' });
-    if (reply.kind === 'rows') done.resolve({ kind: 'rows', columns: reply.columns, rows: reply.rows });
-    else done.reject(reviveError(reply.error));
-    this.#start();
-  }
-
-  /** The query that runs has no answer; the next one gets a new process. */
-  #fail(error: ObError): void {
-    this.#end();
-    this.#waiting.shift()?.reject(error);
-    this.#start();
-  }
-
-  #end(): void {
-    this.#timer?.cancel();
-    const ended = this.#process;
-    this.#process = null;
-    ended?.kill('SIGKILL');
+    void this.#pool.close(new ObError('OBS_SQL_VIEW_BUSY'));
   }
 }
 

@@ -3,7 +3,6 @@ import type { Cell, Column } from '../../base/cell.ts';
 import type { ObError } from '../../base/errors.ts';
 
 export interface ViewRequest {
-  readonly id: number;
   /** one query in SQLite's dialect */
   readonly sql: string;
   readonly parameters: readonly Cell[];
@@ -14,9 +13,8 @@ export interface ViewRequest {
 
 export type ViewReply =
   | {
-      readonly id: number;
       readonly kind: 'rows';
       readonly columns: readonly Column[];
       readonly rows: readonly (readonly Cell[])[];
     }
-  | { readonly id: number; readonly kind: 'error'; readonly error: ReturnType<ObError['toJSON']> };
+  | { readonly kind: 'error'; readonly error: ReturnType<ObError['toJSON']> };

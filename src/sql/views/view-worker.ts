@@ -83,10 +83,10 @@ function answer(request: ViewRequest): ViewReply {
   database.exec('BEGIN');
   try {
     fill(request);
-    return { id: request.id, kind: 'rows', ...query(request) };
+    return { kind: 'rows', ...query(request) };
   } catch (error) {
     const known = statementError(error, request.sql);
-    if (known instanceof ObError) return { id: request.id, kind: 'error', error: known.toJSON() };
+    if (known instanceof ObError) return { kind: 'error', error: known.toJSON() };
     throw error;
   } finally {
     empty(request);
