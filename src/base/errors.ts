@@ -63,6 +63,13 @@ export const isFatal = (error: unknown): boolean =>
 export const isSurvivable = (error: unknown): error is ObError =>
   isObError(error) && error.kind !== 'disk' && error.kind !== 'bug';
 
+/** Turns a survivable failure into undefined, for work that a later run repeats. */
+export const unlessFailed = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
+  work.catch((error: unknown) => {
+    if (!isSurvivable(error)) throw error;
+    return undefined;
+  });
+
 /** Rebuilds an error that crossed a thread or a wire. Unknown codes (a newer peer) become `OBS_PEER_ERROR`. */
 export function reviveError(json: { code: string; message: string; details?: ErrorDetails }): ObError {
   if (Object.hasOwn(catalogue, json.code)) return new ObError(json.code as ErrorCode, json.details ?? {});

@@ -9,7 +9,8 @@ import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
 import { lsn, roleEpoch, scn, wallMicros } from '../base/scalars.ts';
 import { parseJson } from '../codec/json-bytes.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { Disk } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { SourceEnd } from '../standby/sync-status.ts';
@@ -43,11 +44,17 @@ export class SourceContacts {
   readonly #path: string;
   readonly #standbys = new Map<string, Unsaved>();
   #saved = new Map<string, SourceEnd>();
-  #timer: Timer | null = null;
+  readonly #saves: Periodic;
 
   constructor(host: ContactsHost) {
     this.#host = host;
     this.#path = `${host.dataDirectory}/source-contacts`;
+    this.#saves = new Periodic(
+      host.clock,
+      () => this.#pauseMs(),
+      () => this.#save(),
+      host.onFatal,
+    );
   }
 
   /** Before any tenant opens. A damaged file counts as empty. */
@@ -68,22 +75,15 @@ export class SourceContacts {
   /** Saves that standby's contact until the returned function is called. */
   track(key: string, unsaved: Unsaved): () => void {
     this.#standbys.set(key, unsaved);
-    this.#schedule();
+    this.#saves.start();
     return () => {
       if (this.#standbys.get(key) === unsaved) this.#standbys.delete(key);
     };
   }
 
-  #schedule(): void {
-    if (this.#timer !== null || this.#standbys.size === 0) return;
-    const { clock, onFatal } = this.#host;
-    const waitMs = Math.max(contactsSaveMs, this.#standbys.size * contactsSaveMsPerTenant);
-    this.#timer = clock.after(waitMs, () => {
-      this.#save().then(() => {
-        this.#timer = null;
-        this.#schedule();
-      }, onFatal);
-    });
+  #pauseMs(): number | null {
+    const { size } = this.#standbys;
+    return size === 0 ? null : Math.max(contactsSaveMs, size * contactsSaveMsPerTenant);
   }
 
   async #save(): Promise<void> {

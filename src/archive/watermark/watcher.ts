@@ -7,7 +7,8 @@
  */
 import { isSurvivable } from '../../base/errors.ts';
 import type { Scn } from '../../base/scalars.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { crowdedTenants, watermarkPollMs, watermarkRoundMs } from '../limits.ts';
 import { readWatermark } from './quiet-markers.ts';
@@ -33,16 +34,21 @@ export class WatermarkWatcher {
   readonly #options: WatermarkWatcherOptions;
   /** the longest without a check of its chain first */
   readonly #watches = new Set<WatermarkWatch>();
-  /** not null while a poll is due or running */
-  #timer: Timer | null = null;
+  readonly #polls: Periodic;
 
   constructor(options: WatermarkWatcherOptions) {
     this.#options = options;
+    this.#polls = new Periodic(
+      options.clock,
+      () => this.#pauseMs(),
+      () => this.#poll(),
+      options.onFatal,
+    );
   }
 
   add(watch: WatermarkWatch): void {
     this.#watches.add(watch);
-    if (this.#timer === null) this.#schedule();
+    this.#polls.start();
   }
 
   remove(watch: WatermarkWatch): void {
@@ -53,11 +59,9 @@ export class WatermarkWatcher {
     return this.#watches.size >= crowdedTenants;
   }
 
-  #schedule(): void {
-    const { clock, onFatal } = this.#options;
-    const poll = (): void => void this.#poll().then(() => this.#schedule(), onFatal);
-    const pollMs = this.#isCrowded ? watermarkRoundMs : watermarkPollMs;
-    this.#timer = this.#watches.size === 0 ? null : clock.after(pollMs, poll);
+  #pauseMs(): number | null {
+    if (this.#watches.size === 0) return null;
+    return this.#isCrowded ? watermarkRoundMs : watermarkPollMs;
   }
 
   async #poll(): Promise<void> {

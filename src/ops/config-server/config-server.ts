@@ -3,7 +3,7 @@
  * and placement come from the sys tenant, through the topology; leaders and roles come from the leaders themselves.
  */
 import type { NodeId } from '../../base/scalars.ts';
-import type { Timer } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import type { FleetService } from '../fleet/fleet-service.ts';
 import { ClusterRelay, type ClusterRelayOptions } from './cluster-relay.ts';
@@ -33,8 +33,7 @@ export class ConfigServer {
   readonly isProxyTokenRequired: boolean;
   readonly #relay: ClusterRelay;
   readonly #options: ConfigServerOptions;
-  readonly #timers = new Map<() => Promise<number>, Timer>();
-  #stopped = false;
+  readonly #samplers: Periodic[] = [];
 
   constructor(options: ConfigServerOptions) {
     const feed = new RouteFeed(options.clock, options.random.uuid());
@@ -69,17 +68,12 @@ export class ConfigServer {
   }
 
   stop(): void {
-    this.#stopped = true;
-    for (const timer of this.#timers.values()) timer.cancel();
-    for (const part of [this.publisher, this.#relay, this.links, this.feed]) part.stop();
+    for (const part of [...this.#samplers, this.publisher, this.#relay, this.links, this.feed]) part.stop();
   }
 
   /** `work` resolves with the pause before its next run. */
   #repeat(work: () => Promise<number>): void {
     const { clock, onFatal } = this.#options;
-    const again = (): void => this.#repeat(work);
-    work().then(pauseMs => {
-      if (!this.#stopped) this.#timers.set(work, clock.after(pauseMs, again));
-    }, onFatal);
+    this.#samplers.push(new Periodic(clock, null, work, onFatal).start({ runNow: true }));
   }
 }

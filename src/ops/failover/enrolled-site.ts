@@ -6,8 +6,9 @@
  */
 import type { SiteFinding } from '../../api/site-types.ts';
 import type { TenantOutcome } from '../../api/tenant-batch.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import { momentOf } from '../../replica/moment.ts';
 import { siteLeaseRenewMs } from '../../replica/limits.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
@@ -40,7 +41,6 @@ import {
   retryMs,
   retryMsMax,
 } from './limits.ts';
-import { Loop, unlessFailed } from './loop.ts';
 import type { ObserverLink } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { promoteTenants, reinstateTenants, summaryOf, termsOf, unfencedTenants } from './promotions.ts';
@@ -52,9 +52,9 @@ export class EnrolledSite {
   readonly peer: PeerLink;
   readonly #ports: FailoverPorts;
   readonly #observer: ObserverLink;
-  readonly #renewals: readonly Loop[];
-  readonly #work: Loop;
-  readonly #review: Loop;
+  readonly #renewals: readonly Periodic[];
+  readonly #work: Periodic;
+  readonly #review: Periodic;
   /** When a manual failover last reported itself. */
   #manualAt = Number.NEGATIVE_INFINITY;
   /** The version of the assurance in the last renewal that the observer answered. */
@@ -78,11 +78,11 @@ export class EnrolledSite {
     this.#observer = ports.connectObserver(routes.observer);
     this.#owesReinstatement = state.enrolment.reinstates && state.failedOverAt !== null;
     this.#renewals = (['observer', 'peer'] as const).map(
-      to => new Loop(clock, () => this.#renew(to), onFatal),
+      to => new Periodic(clock, null, () => this.#renew(to), onFatal),
     );
-    this.#work = new Loop(clock, () => this.#doWork(), onFatal);
+    this.#work = new Periodic(clock, null, () => this.#doWork(), onFatal);
     if (state.phase === 'off') this.#noted.set('phase', 'DISABLED');
-    this.#review = new Loop(clock, () => this.#keepAssurance(), onFatal);
+    this.#review = new Periodic(clock, null, () => this.#keepAssurance(), onFatal);
     this.#review.wake();
     this.#work.wake();
     this.#renewNow();

@@ -13,7 +13,7 @@ import {
   type Takeover,
 } from '../../api/auto-failover-types.ts';
 import { parseAddress } from '../../base/address.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
 import {
@@ -33,7 +33,6 @@ import { userOf } from '../site/credential.ts';
 import { EnrolledSite } from './enrolled-site.ts';
 import type { Routes } from './failover-store.ts';
 import { controlCallMs, peerCommandMs, reportCallMs, reportValidMs } from './limits.ts';
-import { unlessFailed } from './loop.ts';
 import type { ObserverLink, ObserverRoute } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
 import { incomingTakeover, infoOf, settingsOf, takeoverOf } from './report.ts';

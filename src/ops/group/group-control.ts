@@ -10,6 +10,7 @@ import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { isTenantName } from '../../base/tenant-name.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import type { CommandResult, RoleCommand } from '../../role/commands.ts';
 import type { Outcome } from '../../role/core.ts';
@@ -34,7 +35,6 @@ import { isUndecidedSwitchover } from '../../role/recovery.ts';
 import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import { stepReport } from '../../role/steps.ts';
 import type { GroupTable } from '../../sys/group-table.ts';
-import { Loop } from '../failover/loop.ts';
 import { certificateOf, groupInfo } from './group-info.ts';
 import { recoveryIdleMs, recoveryPauseMs, standbyPollMs, standbyWaitMs, storeAttemptsMax } from './limits.ts';
 
@@ -68,7 +68,7 @@ const refused = (what: string, group: string, why: string, next: string): ObErro
 
 export class GroupControl {
   readonly #options: GroupControlOptions;
-  readonly #recovery: Loop;
+  readonly #recovery: Periodic;
   readonly #running = new Set<GroupOrder>();
   /** Two creations of one name may have no row in common, so the transaction would not notice the other. */
   readonly #creations = new SerialQueue();
@@ -89,7 +89,7 @@ export class GroupControl {
 
   constructor(options: GroupControlOptions) {
     this.#options = options;
-    this.#recovery = new Loop(options.clock, () => this.#recover(), options.onFatal);
+    this.#recovery = new Periodic(options.clock, null, () => this.#recover(), options.onFatal);
     this.#recovery.wake();
   }
 

@@ -32,7 +32,7 @@ export class ViewEngine {
 
   constructor(options: ViewEngineOptions) {
     this.#options = options;
-    this.#pool = new JobPool({
+    this.#pool = new JobPool<ViewRequest, ViewReply>({
       clock: options.clock,
       runnersMax: 1,
       runnersPerOwnerMax: 1,

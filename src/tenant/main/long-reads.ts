@@ -39,7 +39,7 @@ export class LongReads {
 
   constructor(clock: Clock = nodeClock) {
     this.#clock = clock;
-    this.#pool = new JobPool({
+    this.#pool = new JobPool<LongReadOrder, LongReadAnswer>({
       clock,
       runnersMax: longReadProcessesMax,
       runnersPerOwnerMax: longReadProcessesPerTenantMax,

@@ -79,3 +79,28 @@ test('a rejection is reported and ends the repetition', async () => {
   expect(errors).toEqual([error]);
   expect(runs).toHaveLength(1);
 });
+
+test('wakes during a run lead to one more run, and none after a stop', async () => {
+  const { runs, periodic } = slowTask();
+  for (let count = 0; count < 3; count++) periodic.wake();
+  runs[0].resolve();
+  await settle();
+  expect(runs).toHaveLength(2);
+  periodic.wake();
+  periodic.stop();
+  runs[1].resolve();
+  await settle();
+  periodic.wake();
+  expect(runs).toHaveLength(2);
+});
+
+test('a task chooses its next pause, and null waits for a wake', () => {
+  const clock = new ManualClock();
+  const startMs = clock.now();
+  const times: number[] = [];
+  const pauses = [3, undefined, null, null];
+  const periodic = new Periodic(clock, 10, () => pauses[times.push(clock.now() - startMs) - 1]).start();
+  clock.advance(100);
+  periodic.wake();
+  expect(times).toEqual([10, 13, 23, 100]);
+});
