@@ -6,7 +6,13 @@
 import { ObError } from '../base/errors.ts';
 import { roleEpoch, type Scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
 import { blocksSwitchover, isArchiveFailure } from './archive-failure.ts';
-import { beginActivate, forceActivate, refuseReturnedPrimary, verifyActivation } from './failover.ts';
+import {
+  beginActivate,
+  forceActivate,
+  refuseReturnedPrimary,
+  underOrder,
+  verifyActivation,
+} from './failover.ts';
 import type { Reach } from './group/cut.ts';
 import { reviewGroup } from './group/left-member.ts';
 import { type GroupDefinition, GroupWait, joinGroup, refuseAlone } from './group/membership.ts';
@@ -16,7 +22,7 @@ import { skips } from './overrides.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { changeProtection, type ProtectionChange } from './protection/record.ts';
 import { beginRollback, stillSealed } from './rollback.ts';
-import { type FailoverOverride, isUnfinished, type RoleRow } from './row.ts';
+import { decidedOrder, type FailoverOverride, isUnfinished, type RoleRow } from './row.ts';
 import { type OperationKind, plannedSteps, roleSteps, type StepReport, stepReport } from './steps.ts';
 import {
   beginSwitchover,
@@ -219,9 +225,10 @@ function* switchover(
 function* activate(
   context: RoleContext,
   row: RoleRow,
-  command: Extract<RoleCommand, { kind: 'activate' }>,
+  given: Extract<RoleCommand, { kind: 'activate' }>,
 ): Procedure<CommandResult> {
-  if (command.verify) {
+  const command = underOrder(row, given);
+  if (given.verify) {
     const { detail, reach } = yield* verifyActivation(context, command);
     return { ...planned(row, 'activate', 'F1', detail), ...(reach && { reach }) };
   }
@@ -237,6 +244,13 @@ function* activate(
 
 function* rollback(context: RoleContext, row: RoleRow): Procedure<CommandResult> {
   const { lastOperation } = row;
+  const order = decidedOrder(row);
+  if (order !== undefined)
+    throw new ObError('OBS_ROLE_ROLLBACK_REFUSED', {
+      operation: order.id,
+      why: 'the failover of this site is decided',
+      nextStep: `Finish the promotion: obstandby failover ${row.tenant}`,
+    });
   if (row.operation === null && row.sealed === null) {
     try {
       const handed = yield* handLateClaimBack(context, row);

@@ -11,6 +11,7 @@ import type { RoleEpoch, WallMicros } from '../base/scalars.ts';
 import { type CommandResult, commandName, isSetting, type RoleCommand, runCommand } from './commands.ts';
 import { handleControl, needsLane } from './control-handlers.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
+import { finishDeferred, isOwed, meetOtherSite, openTakenLog } from './deferred-steps.ts';
 import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fence.ts';
 import { asksHeirFirst, type Notice, notifyOldPrimary, owesNotice } from './fence-notice.ts';
 import {
@@ -21,13 +22,13 @@ import {
   isReplacedMember,
 } from './group/left-member.ts';
 import { archiveToFence, fenceArchive } from './late-fence.ts';
-import { roleEffectsMax, roleProceduresMax } from './limits.ts';
+import { deferredPausesMax, roleEffectsMax, roleProceduresMax } from './limits.ts';
 import { lacksLineage, recoverLineage } from './lineage.ts';
 import { isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
 import { skips } from './overrides.ts';
 import type { Follower } from './ports.ts';
-import { findPrimary, followPrimary, reachPrimary, searches } from './primary-search.ts';
+import { findPrimary, followPrimary, pause, reachPrimary, searches } from './primary-search.ts';
 import {
   call,
   type EpochSign,
@@ -38,7 +39,14 @@ import {
 } from './procedure.ts';
 import { Recovery } from './recovery.ts';
 import { confirmEpoch, noWaiver, unconfirmed, type Waiver } from './restart-check.ts';
-import { type FailoverOverride, fenceOf, holdsWrites, isUnfinished, type RoleRow } from './row.ts';
+import {
+  decidedOrder,
+  type FailoverOverride,
+  fenceOf,
+  holdsWrites,
+  isUnfinished,
+  type RoleRow,
+} from './row.ts';
 import { SiblingNotices } from './sibling-notice.ts';
 import { roleSteps, type StepId, type StepReport } from './steps.ts';
 import { load } from './transition.ts';
@@ -122,6 +130,8 @@ export class RoleCore {
   #isSearchDeferred = false;
   /** The last epoch in which this replaced member found no other member primary at its site. */
   #groupClosedEpoch = 0;
+  /** Why the last attempt to finish a deferred role change failed. */
+  #deferredFailure: ObError | null = null;
   #lane: Running | null = null;
   /** The restarted site is still determining its role. */
   #booting = false;
@@ -243,6 +253,7 @@ export class RoleCore {
     const superseded = this.#superseded();
     if (superseded !== null) return superseded;
     const row = this.#row;
+    if (decidedOrder(row) !== undefined) return this.#deferredFailure;
     // If a promotion waits for an unresponsive site, the operator needs to see that cause.
     if (this.#silent && this.#unconfirmed !== null) return this.#unconfirmed;
     if (row.sealed !== null || isUnfinished(row)) {
@@ -424,6 +435,7 @@ export class RoleCore {
 
   *#boot(): Procedure<undefined> {
     const row = yield* this.#loadAtStart();
+    yield* this.#insist(meetOtherSite);
     if (row.fenced !== null) {
       yield* completeFence(this.#context, null);
       return undefined;
@@ -438,11 +450,24 @@ export class RoleCore {
       yield* this.#serve();
       return undefined;
     }
-    const kind = row.operation?.kind ?? null;
+    const kind = decidedOrder(row) === undefined ? row.operation?.kind : 'activate';
     if (row.role === 'STANDBY' && kind !== 'activate' && kind !== 'undo-activate' && kind !== 'reopen') {
       yield* call('local', 'startPulling');
     }
     return undefined;
+  }
+
+  /** Repeats a step without which the tenant cannot serve. */
+  *#insist(step: (context: RoleContext) => Procedure<void>): Procedure<void> {
+    for (;;) {
+      try {
+        return yield* step(this.#context);
+      } catch (error) {
+        if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
+        if (holdsWrites(this.#row)) this.#wait(error);
+      }
+      yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);
+    }
   }
 
   /** Finishes, without a command, a promotion whose decision was durable before the site stopped. */
@@ -468,6 +493,7 @@ export class RoleCore {
     const hasRestarted = this.#context.owesRestartCheck();
     if (!(yield* confirmEpoch(this.#context, refusal => this.#wait(refusal)))) return undefined;
     if (hasRestarted) yield* awaitRestartChecks(this.#context, refusal => this.#wait(refusal));
+    yield* this.#insist(openTakenLog);
     return yield* this.#open();
   }
 
@@ -575,6 +601,8 @@ export class RoleCore {
     if (archiveToFence(row) !== null && !isUnfinished(row))
       this.#startErrand('fence-archive', this.#fenceArchive());
     if (this.#booting) return;
+    if (isOwed(row)) this.#startErrand('finish-deferred', this.#finishDeferred());
+    if (decidedOrder(row) !== undefined) return;
     if (isLeftOut(row)) this.#startErrand('await-group', this.#open());
     if (row.epoch > this.#groupClosedEpoch && isReplacedMember(row))
       this.#startErrand('close-members', this.#closeMembers());
@@ -613,6 +641,23 @@ export class RoleCore {
     if (!isUnconfirmed(this.#row) || this.#lane !== null) return;
     const procedure = runCommand(this.#context, { kind: 'resume' });
     this.#enterLane({ name: 'automatic failover', token: 0, procedure });
+  }
+
+  *#finishDeferred(): Procedure<undefined> {
+    for (let tries = 1; isOwed(this.#row); tries += 1) {
+      if (this.#lane === null)
+        this.#enterLane({ name: ownRecovery, token: 0, procedure: this.#tryDeferred() });
+      yield* pause(this.#context, Math.min(tries, deferredPausesMax));
+    }
+  }
+
+  *#tryDeferred(): Procedure<CommandResult> {
+    try {
+      return yield* finishDeferred(this.#context);
+    } catch (error) {
+      if (error instanceof ObError) this.#deferredFailure = error;
+      throw error;
+    }
   }
 
   *#closeMembers(): Procedure<undefined> {

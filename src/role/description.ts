@@ -2,7 +2,7 @@
 import type { SiteDescription } from './control-ops.ts';
 import { primaryOf } from './primary-search.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
-import { fenceOf } from './row.ts';
+import { decidedOrder, fenceOf } from './row.ts';
 import { load } from './transition.ts';
 
 export function* describe(context: RoleContext): Procedure<SiteDescription> {
@@ -13,7 +13,8 @@ export function* describe(context: RoleContext): Procedure<SiteDescription> {
     incarnation: row.incarnation,
     site: row.site,
     role: row.role,
-    switchoverStatus: row.switchoverStatus,
+    // A restarted primary waits for a standby in a failover (Z3).
+    switchoverStatus: decidedOrder(row) === undefined ? row.switchoverStatus : 'PREPARE FLASHBACK',
     epoch: row.epoch,
     end,
     sealed: row.sealed,

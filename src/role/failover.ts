@@ -22,7 +22,7 @@ import { type AutomaticOrder, revocationOf } from './observer/eligibility.ts';
 import { awaitRevocation, checkRevocable } from './observer/manual-failover.ts';
 import { judgeAutomatic, notEligible } from './observer/promotion.ts';
 import { decide } from './opening.ts';
-import { isOverridden, skips } from './overrides.ts';
+import { type Failover, isOverridden, skips } from './overrides.ts';
 import type { EpochClaim, LocalObservation } from './ports.ts';
 import { isRelay, type Probe, refuseAlive, refuseReturned, refuseUnknownPrimary } from './primary-probe.ts';
 import { knownPrimary } from './primary-search.ts';
@@ -31,6 +31,7 @@ import { briefError, call, type Procedure, type RoleContext } from './procedure.
 import { afterFailover, beforeFailover, protectionOf } from './protection/record.ts';
 import { judgeProtection, type ProtectionVerdict, verdictAtCut } from './protection/verdict.ts';
 import {
+  decidedOrder,
   type FailoverOverride,
   type FencedRecord,
   type LossCertificate,
@@ -99,6 +100,21 @@ function refuseNoActivation(context: RoleContext, row: RoleRow, force: boolean):
   });
 }
 
+/** A decided order has probed the primary's site and revoked its lease, once for all tenants. */
+const isOrdered = (context: RoleContext): boolean => decidedOrder(context.row()) !== undefined;
+
+const looksForPrimary = (context: RoleContext, failover: Failover): boolean =>
+  !skips(failover, 'primary') && !isOrdered(context);
+
+/** Every failover of a standby with a decided order carries out that order. An operator may add overrides. */
+export function underOrder(row: RoleRow, command: ActivateOrder): ActivateOrder {
+  const order = decidedOrder(row);
+  if (order === undefined || command.force) return command;
+  const { id: operationId, time: decidedAt, automatic } = order;
+  const overrides = [...new Set([...order.overrides, ...(command.overrides ?? [])])];
+  return { operationId, decidedAt, maxLagMs: null, force: false, overrides, ...(automatic && { automatic }) };
+}
+
 /** Runs only F1, for a dry run. It records nothing, and the standby resumes pulling whatever the result. */
 export function* verifyActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   refuseNoActivation(context, context.row(), order.force);
@@ -112,6 +128,7 @@ export function* verifyActivation(context: RoleContext, order: ActivateOrder): P
 /** A former primary that is fenced or still in its role change does not pull. */
 function* resumePulling(context: RoleContext): Procedure<void> {
   const { operation, fenced } = context.row();
+  if (isOrdered(context)) return;
   if (fenced === null && operation?.kind !== 'to-standby' && operation?.kind !== 'reopen')
     yield* call('local', 'startPulling');
 }
@@ -140,13 +157,13 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const { found, addresses, waitedMs = 0 } = yield* probe(context, order);
   const successor = row.fenced === null ? null : yield* lostSuccessor(context, row.fenced);
   let survey = yield* surveyArchives(context, order);
-  const watchedMs = skips(order, 'primary') ? 0 : yield* watchArchives(context, survey.readable);
+  const watchedMs = looksForPrimary(context, order) ? yield* watchArchives(context, survey.readable) : 0;
   // The primary's last write may have reached the archive during the watch.
   if (watchedMs > 0) survey = yield* surveyArchives(context, order);
   const isSourceFound = found !== null && !isRelay(found);
   const hasPrimary = addresses.length > 0 || knownPrimary(row) !== null;
   const waits =
-    hasPrimary && !isSourceFound && !skips(order, 'primary') ? yield* checkRevocable(context) : [];
+    hasPrimary && !isSourceFound && looksForPrimary(context, order) ? yield* checkRevocable(context) : [];
   yield* call('local', 'stopPulling');
   if (context.row().epoch !== row.epoch && !order.force) throw rowChanged(context.row());
   const archived = yield* takeArchivedLog(
@@ -156,7 +173,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   );
   // Waits until the copied log is applied.
   yield* call('local', 'stopPulling');
-  if (!skips(order, 'primary')) yield* refuseUnknownPrimary(context, survey.readable);
+  if (looksForPrimary(context, order)) yield* refuseUnknownPrimary(context, survey.readable);
   const observed = yield* call('local', 'observe');
   const contact = withArchived(context, observed.contact, archived.end);
   const { local, now } = asOfDecision({ ...observed, contact }, order.decidedAt, context.now());
@@ -197,6 +214,7 @@ function isSealedHere({ operation }: RoleRow, order: ActivateOrder, { end }: Loc
 }
 
 function* probe(context: RoleContext, order: ActivateOrder): Procedure<Probe> {
+  if (isOrdered(context)) return { found: null, addresses: [] };
   if (order.automatic === undefined)
     return yield* skips(order, 'primary') ? describeSource(context) : refuseAlive(context);
   const addresses = yield* call('peers', 'sourceAddresses');
@@ -375,7 +393,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
 export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
   const { operation, switchoverStatus, tenant } = context.row();
   if (operation?.kind !== 'activate' || switchoverStatus === 'SWITCHING TO PRIMARY') return;
-  if (operation.beganWithoutSource !== true || !skips(operation, 'primary')) return;
+  if (operation.beganWithoutSource !== true || !skips(operation, 'primary') || isOrdered(context)) return;
   try {
     yield* refuseReturned(context);
   } catch (error) {
@@ -433,8 +451,8 @@ function* abandon(context: RoleContext, row: RoleRow): Procedure<void> {
   yield* giveUpFailover(context, given);
 }
 
-/** F2: all replicas stop accepting log. */
-export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
+/** Abandons the failover if the primary's site may still hold its lease. */
+function* requireRevocation(context: RoleContext, row: RoleRow): Procedure<void> {
   const { automatic, forced } = current(row).operation;
   // The order may be late. The row is stored by now, so if the revocation still stands, it lasts until the old primary is fenced.
   if (automatic !== undefined && !forced && !(yield* call('lease', 'confirm', automatic))) {
@@ -447,6 +465,11 @@ export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<Ro
     yield* abandon(context, row);
     throw refusal;
   }
+}
+
+/** F2: all replicas stop accepting log. */
+export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
+  if (!isOrdered(context)) yield* requireRevocation(context, row);
   yield* call('local', 'stopPulling');
   const { end, accessMode } = yield* call('local', 'observe');
   // A former primary may have stopped before it closed its engine, or before its log left APPEND.
@@ -494,7 +517,7 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
   const cut = must(operation.cut, 'cut of a failover');
   // Probe again now that the row records the failover. A primary that returns later waits for its outcome, and one that
   // has already returned responds here.
-  if (!skips(operation, 'primary')) yield* refuseAlive(context);
+  if (looksForPrimary(context, operation)) yield* refuseAlive(context);
   const claimed = yield* claimForFailover(context, operation);
   if (claimed.lostTo !== null) {
     // Another site was promoted or reopened.

@@ -9,6 +9,7 @@ import type { LogPosition } from '../base/log-access.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
 import { call, type EpochSign, type Procedure, type RoleContext } from './procedure.ts';
 import {
+  decidedOrder,
   type EpochStart,
   type FencedRecord,
   forkFromOwn,
@@ -60,6 +61,9 @@ export function* heedEpoch(context: RoleContext, seen: EpochSign): Procedure<Rol
 /** True if the sign only echoes the claim of this site's own failover, under which no site has opened yet. */
 function* isOwnClaim(context: RoleContext, { epoch, openings }: EpochSign): Procedure<boolean> {
   const { operation, step, site } = context.row();
+  // A primary that has returned may already have given the tenant away for this site's order.
+  if (decidedOrder(context.row())?.epoch === epoch)
+    return openings.every(each => each.epoch !== epoch || each.site === site);
   if (operation?.kind !== 'activate' || step !== 'F4') return false;
   if (!openings.some(each => each.epoch === epoch && each.site === site)) return false;
   return (yield* call('archive', 'configured')) !== null;

@@ -54,3 +54,7 @@ export const waiversPerRenewalMax = 500;
 export const waiversMax = 200_000;
 /** Rounds in which a group's members are asked for their proposals. A failover needs two, and a changed row costs one. */
 export const groupRoundsMax = 8;
+/** The role changes in a row that a tenant may spend cold. */
+export const unwrittenEpochsMax = 16;
+/** The longest wait between attempts to finish such a role change, in retry intervals. */
+export const deferredPausesMax = 5;

@@ -12,7 +12,14 @@ import { type RoleEpoch, scnUnlimited } from '../base/scalars.ts';
 import { GroupWait } from './group/membership.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { protectionOf, withoutPromise } from './protection/record.ts';
-import { type OpeningRecord, ownOpenings, type RoleRow, withCancelled, withOpening } from './row.ts';
+import {
+  holdsWrites,
+  type OpeningRecord,
+  ownOpenings,
+  type RoleRow,
+  withCancelled,
+  withOpening,
+} from './row.ts';
 import type { StepId } from './steps.ts';
 import { advance, current, finish, propose, refuseFenced, rowChanged } from './transition.ts';
 
@@ -66,6 +73,7 @@ export function* decide(
         { ...opening, site: each.site },
       ),
       sealed: null,
+      ...(each.order && { order: undefined }),
       // The mode in force depends on the opening that this one replaces.
       ...(each.protection === undefined ? {} : { protection: withoutPromise(protectionOf(each)) }),
       ...decision.also?.(each),
@@ -78,23 +86,32 @@ export function* decide(
   return yield* advance(context, row, next, build, detail, decided);
 }
 
-/** Enters APPEND and writes the role entry. Can be run again from any point inside. */
-export function* openLog(context: RoleContext, row: RoleRow, next: StepId): Procedure<RoleRow> {
-  assert(row.switchoverStatus === 'SWITCHING TO PRIMARY', 'the decision to open is durable');
-  const opening = must(row.opening, 'opening record of a decided row');
-  assert(opening.epoch === row.epoch, 'the epoch to open under is the decided one');
+/** Enters APPEND and writes the role entry, whose end it returns. Can be run again from any point inside. */
+export function* enterAppend(context: RoleContext, opening: OpeningRecord): Procedure<LogPosition> {
+  const refuseReplaced = (row: RoleRow): void => {
+    refuseFenced(context, row);
+    // A fence leaves no mark on a site that has written nothing.
+    if (!holdsWrites(row)) throw rowChanged(row);
+  };
   yield* refuseShorterLog(context, opening.cut);
-  refuseFenced(context, context.row());
+  refuseReplaced(context.row());
   yield* call('local', 'changeMode', 'APPEND', opening.cut.scn);
-  refuseFenced(context, context.row());
-  const end = yield* call('local', 'appendRoleEntry', {
+  refuseReplaced(context.row());
+  return yield* call('local', 'appendRoleEntry', {
     event: opening.event,
     epoch: opening.epoch,
-    site: row.site,
+    site: context.row().site,
     operationId: opening.operationId,
     cutLsn: opening.cut.lsn,
     cutScn: opening.cut.scn,
   });
+}
+
+export function* openLog(context: RoleContext, row: RoleRow, next: StepId): Procedure<RoleRow> {
+  assert(row.switchoverStatus === 'SWITCHING TO PRIMARY', 'the decision to open is durable');
+  const opening = must(row.opening, 'opening record of a decided row');
+  assert(opening.epoch === row.epoch, 'the epoch to open under is the decided one');
+  const end = yield* enterAppend(context, opening);
   return yield* advance(
     context,
     row,

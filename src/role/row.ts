@@ -8,6 +8,7 @@
 
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, type Scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
+import type { FailoverOrder, Handover } from './deferred.ts';
 import type { GroupCut, Reach } from './group/cut.ts';
 import type { Membership } from './group/membership.ts';
 import { roleCancelledMax, roleOpeningsMax } from './limits.ts';
@@ -307,6 +308,14 @@ export interface RoleRow {
   readonly protection?: ProtectionRecord;
   /** Present while the tenant belongs to a group. */
   readonly group?: Membership;
+  /** A failover that was stored while this standby was cold. */
+  readonly order?: FailoverOrder | undefined;
+  /** This standby has asked its cold primary for the tenant, and has not stored the response. */
+  readonly handover?: Handover | undefined;
+  /** The site from which this primary took the cold tenant, until its log is opened. */
+  readonly unopened?: SiteAddress | undefined;
+  /** The address of the site to which this standby gave the cold tenant, until it follows that site. */
+  readonly unfollowed?: string | undefined;
 }
 
 interface TenantIdentity {
@@ -381,6 +390,10 @@ export function newOperation(id: string, kind: OperationKind, startTime: WallMic
     consent: null,
   };
 }
+
+/** The order by which this standby becomes primary without a further probe. A newer epoch voids it. */
+export const decidedOrder = ({ order, epoch }: RoleRow): FailoverOrder | undefined =>
+  order?.isDecided === true && order.oldEpoch === epoch ? order : undefined;
 
 /** True while a role change has been begun and neither finished nor undone. */
 export const isUnfinished = (row: RoleRow): boolean => row.switchoverStatus !== 'NORMAL';

@@ -7,7 +7,7 @@ import { scnUnlimited } from '../../base/scalars.ts';
 import { isMember, missingMembers } from '../group/membership.ts';
 import { possibleHeirs } from '../heir-notice.ts';
 import { protectionOf } from '../protection/record.ts';
-import { holdsWrites, type RoleRow } from '../row.ts';
+import { decidedOrder, holdsWrites, type RoleRow } from '../row.ts';
 import type { Enrolment, Waiver } from './protocol.ts';
 import type { Revocation } from './site-core.ts';
 import { covers, wholeEpoch } from './waivers.ts';
@@ -87,7 +87,7 @@ export function planFailover(
   const stay: FailoverPlan['stay'][number][] = [];
   for (const row of rows) {
     const found = eligibilityOf(row, terms, waiverOf(row.incarnation));
-    if (found === null) continue;
+    if (found === null || decidedOrder(row) !== undefined) continue;
     if (found.kind === 'stays') stay.push({ row, why: found.why });
     else if (found.maxLossMs === null && copies.get(row.incarnation)?.length !== 1)
       stay.push({ row, why: 'this site has several copies of it' });
@@ -155,14 +155,15 @@ export const isUnconfirmed = (row: RoleRow): boolean =>
 /** The other site may still take this tenant for its own, although it is or may become primary here. */
 export function blocksReturn(row: RoleRow, peer: string): boolean {
   const { operation, fenced, unfenced, certificate } = row;
-  if (operation?.kind === 'activate') return true;
+  if (operation?.kind === 'activate' || row.order?.from.site === peer) return true;
   if (fenced !== null || unfenced === null || certificate === null) return false;
   return certificate.automatic === true || openerOf(row, certificate.oldEpoch) === peer;
 }
 
 /** An operator's failover replaces, or has replaced, a primary at the other site that is not fenced yet. */
 export function replacesManually(row: RoleRow, peer: string): boolean {
-  const { operation, certificate } = row;
+  const { operation, certificate, order } = row;
+  if (order !== undefined) return order.automatic === undefined && order.from.site === peer;
   if (operation?.kind !== 'activate') return blocksReturn(row, peer) && certificate?.automatic !== true;
   return operation.automatic === undefined && operation.peer !== null && openerOf(row, row.epoch) === peer;
 }

@@ -1,0 +1,166 @@
+/**
+ * What a tenant's leader does about the role changes that were stored while the tenant was cold (`deferred.ts`).
+ *
+ * Must never open over another site's claim, or below the end of an archive that it can read (Z4).
+ */
+import { must } from '../base/assert.ts';
+import { isObError, ObError } from '../base/errors.ts';
+import { samePosition } from '../codec/clog.ts';
+import { isArchiveFailure } from './archive-failure.ts';
+import { type CommandResult, runCommand } from './commands.ts';
+import { type Handover, hasGiven, taken } from './deferred.ts';
+import { heedEpoch } from './fence.ts';
+import { enterAppend, refuseShorterLog } from './opening.ts';
+import { runOperation } from './operation.ts';
+import type { ChainHead } from './ports.ts';
+import { searches } from './primary-search.ts';
+import { call, type Procedure, type RoleContext } from './procedure.ts';
+import { decidedOrder, holdsWrites, newOperation, type RoleRow, supersedes } from './row.ts';
+import { describeSource } from './seal-search.ts';
+import { searchLeader } from './site-request.ts';
+import type { JournalEntry } from './steps.ts';
+import { begin, change, claimLost, journalEntry, load, rowChanged } from './transition.ts';
+
+const handedOver = 'handed over while idle, with equal logs at both sites';
+
+const clear = (
+  context: RoleContext,
+  field: 'order' | 'handover' | 'unopened' | 'unfollowed',
+  journal: readonly JournalEntry[] = [],
+): Procedure<RoleRow> =>
+  change(
+    context,
+    () => {},
+    row => ({ ...row, [field]: undefined }),
+    journal,
+  );
+
+/** Runs before anything else in a leadership. A giver becomes a follower, and a taker's restart check will ask it. */
+export function* meetOtherSite(context: RoleContext): Procedure<void> {
+  const { unfollowed, unopened } = context.row();
+  if (unopened !== undefined && unopened.address !== null)
+    yield* call('peers', 'expectFollower', { site: unopened.site, address: unopened.address });
+  if (unfollowed === undefined) return;
+  const { end } = yield* call('local', 'observe');
+  yield* call('local', 'changeMode', 'RAW_WRITE', end.scn);
+  yield* call('local', 'follow', unfollowed);
+  yield* clear(context, 'unfollowed');
+}
+
+/** Opens the log of a primary that took the tenant over while it was cold. Can be run again from any point. */
+export function* openTakenLog(context: RoleContext): Procedure<void> {
+  const row = context.row();
+  if (row.unopened === undefined || !holdsWrites(row)) return;
+  const opening = must(row.opening, 'the opening of a primary');
+  yield* claimArchives(context, row);
+  yield* enterAppend(context, opening);
+  const { operationId: id, kind } = opening;
+  const step = kind === 'activate' ? 'F6' : 'O6';
+  yield* clear(context, 'unopened', [
+    journalEntry(context, { id, kind }, row.site, step, 'done', handedOver),
+  ]);
+}
+
+/** An unusable archive does not keep the tenant closed: it may have been lost with the giver, which has consented. */
+function* claimArchives(context: RoleContext, primary: RoleRow): Procedure<void> {
+  const { epoch, operationId, cut } = must(primary.opening, 'the opening of a primary');
+  yield* refuseShorterLog(context, cut);
+  for (const { name } of yield* call('archives', 'list')) {
+    try {
+      if (yield* isClaimed(context, primary, name)) continue;
+      yield* call('archives', 'claim', name, { epoch, site: primary.site, operationId }, cut);
+      yield* isClaimed(context, primary, name);
+    } catch (error) {
+      if (!isArchiveFailure(error)) throw error;
+    }
+  }
+}
+
+/** Whether the archive has this primary's claim. Throws if it shows a history that the handover did not know of. */
+function* isClaimed(context: RoleContext, primary: RoleRow, archive: string): Procedure<boolean> {
+  const head = yield* call('archives', 'inspect', archive);
+  if (head.epoch === primary.epoch && head.site === primary.site) return true;
+  const conflict = context.openAnyway() ? null : conflictWith(head, primary, archive);
+  if (conflict === null) return false;
+  if (supersedes(head, primary)) yield* heedEpoch(context, { ...head, address: null, certainty: 'claimed' });
+  throw conflict;
+}
+
+/** Handovers claim nothing, so a rival's claim may have a lower epoch than this primary. */
+function conflictWith(head: ChainHead, primary: RoleRow, archive: string): ObError | null {
+  const { tenant, openings } = primary;
+  const end = must(primary.opening, 'the opening of a primary').cut.lsn;
+  if (head.epoch < (openings.findLast(({ cut }) => cut.lsn < end)?.epoch ?? 0)) return null;
+  if (!openings.some(({ epoch, site }) => epoch === head.epoch && site === head.site))
+    return claimLost(primary, head);
+  const archived = head.log?.end.lsn ?? 0;
+  return archived > end ? new ObError('OBS_ROLE_ARCHIVE_NEWER', { tenant, archive, archived, end }) : null;
+}
+
+/** Whether `finishDeferred` has work. An operator's role change goes before an unanswered request. */
+export const isOwed = (row: RoleRow): boolean =>
+  row.order !== undefined ||
+  (row.handover !== undefined && row.operation === null) ||
+  (row.unopened !== undefined && !holdsWrites(row));
+
+/** One attempt to carry out the row's order or request, or to remove one that no longer applies. Runs in the lane. */
+export function* finishDeferred(context: RoleContext): Procedure<CommandResult> {
+  const row = yield* load(context);
+  if (row.order !== undefined) yield* carryOutOrder(context, row);
+  else if (row.handover !== undefined) yield* settleHandover(context, row.handover);
+  else if (isOwed(row)) yield* clear(context, 'unopened');
+  return { row: context.row(), operationId: null, steps: [] };
+}
+
+function* carryOutOrder(context: RoleContext, row: RoleRow): Procedure<void> {
+  const order = decidedOrder(row);
+  try {
+    if (row.operation?.kind === 'undo-activate') yield* runOperation(context, row);
+    else if (order !== undefined) {
+      const guards = { maxLagMs: null, force: false, verify: false };
+      yield* runCommand(context, { kind: 'activate', operationId: order.id, ...guards });
+      return;
+    }
+  } catch (error) {
+    if (!isObError(error, 'OBS_ROLE_CLAIM_LOST')) throw error;
+  }
+  if (searches(yield* clear(context, 'order'))) yield* call('local', 'startPulling');
+}
+
+/**
+ * The response to the request was lost, or it was a refusal. A source that describes itself is awake, so no
+ * copy of the request can still be granted there.
+ */
+function* settleHandover(context: RoleContext, request: Handover): Procedure<void> {
+  const { id, epoch, cut, from } = request;
+  const applies = (row: RoleRow): boolean => searches(row) && row.epoch <= epoch;
+  if (applies(context.row())) {
+    const { found } = yield* searchLeader(context, describeSource);
+    // A role change there may still be rolled back.
+    if (found?.description.switchoverStatus !== 'NORMAL') return;
+    const { description: giver } = found;
+    const start = { epoch, site: context.row().site, cut };
+    if (giver.site === from.site && hasGiven(giver, start) && samePosition(giver.end, cut)) {
+      yield* call('peers', 'expectFollower', { site: from.site, address: found.address });
+      yield* claimArchives(context, taken(context.row(), request));
+      yield* call('local', 'stopPulling');
+      const decided = yield* begin(context, {
+        operation: { ...newOperation(id, 'switchover', context.now()), peer: from },
+        checked: [{ step: 'O5', detail: handedOver }],
+        next: 'O6',
+        guard: row => {
+          if (!applies(row)) throw rowChanged(row);
+        },
+        build: row => ({
+          ...taken(row, request),
+          role: 'STANDBY',
+          switchoverStatus: 'SWITCHING TO PRIMARY',
+          unopened: undefined,
+        }),
+      });
+      yield* runOperation(context, decided);
+      return;
+    }
+  }
+  yield* clear(context, 'handover');
+}

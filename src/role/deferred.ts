@@ -1,0 +1,152 @@
+/**
+ * Role changes of a cold tenant, as changes of its role row alone. Pure. The root service stores them while the
+ * tenant is cold, and its next leader does the work on the log and the archive (`deferred-steps.ts`).
+ *
+ * A handover requires equal logs. The giver becomes a standby first, so a crash leaves no primary rather than two
+ * (Z2). A failover only stores an order, because the archive may have more log than the standby (Z4).
+ */
+import type { LogPosition } from '../base/log-access.ts';
+import { type RoleEpoch, roleEpoch, scnUnlimited, type WallMicros } from '../base/scalars.ts';
+import { possibleHeirs } from './heir-notice.ts';
+import { unwrittenEpochsMax } from './limits.ts';
+import type { AutomaticOrder } from './observer/eligibility.ts';
+import { afterFailover, protectionOf, withoutPromise } from './protection/record.ts';
+import {
+  decidedOrder,
+  type EpochStart,
+  type FailoverOverride,
+  type LossCertificate,
+  type RoleRow,
+  type SiteAddress,
+  withOpening,
+} from './row.ts';
+
+/** A standby's request to become primary of `epoch` where its log ends. */
+export interface Handover {
+  readonly id: string;
+  readonly time: WallMicros;
+  readonly oldEpoch: RoleEpoch;
+  readonly epoch: RoleEpoch;
+  readonly cut: LogPosition;
+  readonly from: SiteAddress;
+}
+
+/** A cold standby's part in the failover of its site. It also serves as the request to a primary that returns. */
+export interface FailoverOrder extends Handover {
+  /** False while the primary's site is probed. A decided order neither lapses nor probes again. */
+  readonly isDecided: boolean;
+  readonly overrides: readonly FailoverOverride[];
+  readonly automatic?: AutomaticOrder;
+}
+
+/** The tenant's next leader has part of a role change to do. */
+export const isDeferred = (row: RoleRow): boolean =>
+  (row.order ?? row.handover ?? row.unopened ?? row.unfollowed) !== undefined;
+
+/** The row has nothing that only a leader could settle, and involves no third site. */
+const isPlain = (row: RoleRow): boolean =>
+  (row.operation ?? row.sealed ?? row.fenced ?? row.unfenced ?? row.unfencedArchive ?? row.group) ===
+    undefined &&
+  row.recoveryUntilScn === scnUnlimited &&
+  (row.siblings ?? []).length + possibleHeirs(row).length === 0;
+
+/** Whether the tenant's protection survives a handover without a leader. */
+export function mayStayCold(row: RoleRow): boolean {
+  const { mode, lease, promise, pending } = protectionOf(row);
+  return mode === 'maximum-performance' && (lease ?? promise ?? pending) === undefined;
+}
+
+/** The request of a standby whose log ends at `cut`, to the primary at `site`. Null if it must be woken instead. */
+export function requestOf(
+  row: RoleRow,
+  site: string | null,
+  terms: Pick<Handover, 'id' | 'time' | 'cut'>,
+): Handover | null {
+  const { role, epoch: oldEpoch, primary, openings } = row;
+  if (role !== 'STANDBY' || !isPlain(row) || decidedOrder(row) !== undefined) return null;
+  if (primary?.site !== site || primary.epoch !== oldEpoch || primary.address === null) return null;
+  // The list of epochs is bounded, and must keep the one that wrote the end of the log.
+  const unwritten = openings.filter(({ cut }) => cut.lsn >= terms.cut.lsn);
+  if (openings.at(-1)?.epoch !== oldEpoch || unwritten.length >= unwrittenEpochsMax) return null;
+  const epoch = roleEpoch(Math.max(oldEpoch, row.ceded) + 1);
+  return { ...terms, oldEpoch, epoch, from: { site: primary.site, address: primary.address } };
+}
+
+const withoutOldPromise = (row: RoleRow): Pick<RoleRow, 'protection'> =>
+  row.protection === undefined ? {} : { protection: withoutPromise(protectionOf(row)) };
+
+/** The row of a primary that gives the tenant to the site at `address`. Null if it cannot do so while cold. */
+export function given(row: RoleRow, oldEpoch: RoleEpoch, start: EpochStart, address: string): RoleRow | null {
+  const { epoch, site } = start;
+  if (row.role !== 'PRIMARY' || row.epoch !== oldEpoch || epoch <= oldEpoch) return null;
+  if (!isPlain(row) || !mayStayCold(row)) return null;
+  return {
+    ...row,
+    ...withoutOldPromise(row),
+    role: 'STANDBY',
+    epoch,
+    openings: withOpening(row.openings, start),
+    primary: { epoch, site, address },
+    unopened: undefined,
+    unfollowed: address,
+  };
+}
+
+/** Whether a site has given the tenant away for `start`, and has not begun to take it back. */
+export const hasGiven = (
+  giver: Pick<RoleRow, 'role' | 'switchoverStatus' | 'epoch' | 'openings' | 'order'>,
+  { epoch, site, cut }: EpochStart,
+): boolean =>
+  giver.role === 'STANDBY' &&
+  giver.switchoverStatus === 'NORMAL' &&
+  giver.order === undefined &&
+  giver.epoch === epoch &&
+  giver.openings.some(each => each.epoch === epoch && each.site === site && each.cut.lsn === cut.lsn);
+
+/** The row of a standby whose request was granted. */
+export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow {
+  const { id, time, epoch, cut, from } = request;
+  const kind = 'isDecided' in request ? 'activate' : 'switchover';
+  const primary: RoleRow = {
+    ...row,
+    ...withoutOldPromise(row),
+    role: 'PRIMARY',
+    epoch,
+    opening: { event: 'opened', epoch, operationId: id, kind, cut, time },
+    openings: withOpening(row.openings, { epoch, site: row.site, cut }),
+    lastOperation: { id, kind },
+    order: undefined,
+    handover: undefined,
+    unfollowed: undefined,
+    unopened: from,
+  };
+  if (!('isDecided' in request)) return primary;
+  const loss = { lostTransactions: 0, lostLsnEnd: cut.lsn, lostScnEnd: cut.scn };
+  const certificate = { ...draftCertificate(row, request), ...loss };
+  return { ...primary, ...afterFailover(primary, time), certificate, replaced: from };
+}
+
+/** A row with a decided order, as clients and operators see it. */
+export function asPromoted(row: RoleRow): RoleRow {
+  const order = decidedOrder(row);
+  return order === undefined ? row : { ...taken(row, order), certificate: draftCertificate(row, order) };
+}
+
+/** The promotion keeps at least this much, and more if the archive has it. */
+const draftCertificate = ({ tenant, incarnation }: RoleRow, order: FailoverOrder): LossCertificate => ({
+  tenant,
+  incarnation,
+  oldEpoch: order.oldEpoch,
+  newEpoch: order.epoch,
+  cutLsn: order.cut.lsn,
+  cutScn: order.cut.scn,
+  knownEndLsn: order.cut.lsn,
+  knownEndScn: order.cut.scn,
+  lastContact: null,
+  lostTransactions: null,
+  lostLsnEnd: null,
+  lostScnEnd: null,
+  ...(order.automatic === undefined
+    ? { forced: order.overrides.length > 0 }
+    : { forced: false, automatic: true }),
+});
