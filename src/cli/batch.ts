@@ -63,12 +63,20 @@ export async function forEachTenant(
   const tenants = matching.filter(({ name }) => names?.includes(name) ?? true);
   const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> =>
     action(await awakeTenant(api, tenant.name, tenant));
-  const outcomes = await runBatch(tenants, whenAwake, {
+  return reportOutcomes(output, await runWithProgress(output, tenants, parallel, whenAwake));
+}
+
+export function runWithProgress<Tenant extends { readonly name: string }>(
+  output: Output,
+  tenants: readonly Tenant[],
+  parallel: number,
+  action: (tenant: Tenant) => Promise<ActionResult>,
+): Promise<TenantOutcome[]> {
+  return runBatch(tenants, action, {
     parallel,
     now: () => performance.now(),
     onOutcome: ({ tenant }, ended, total) => showProgress(output, ended, total, tenant),
   });
-  return reportOutcomes(output, outcomes);
 }
 
 const barWidth = 30;
@@ -86,7 +94,11 @@ export function showProgress(output: Output, ended: number, total: number, tenan
 }
 
 /** Prints the table, with failures last where the operator sees them, and returns the exit code. */
-export function reportOutcomes(output: Output, outcomes: readonly TenantOutcome[]): number {
+export function reportOutcomes(
+  output: Output,
+  outcomes: readonly TenantOutcome[],
+  ...warnings: string[]
+): number {
   const failed = outcomes.filter(({ state }) => state === 'failed');
   const rows = [...outcomes.filter(({ state }) => state !== 'failed'), ...failed].map(
     ({ tenant, state, ms, detail }) => [tenant, state, `${ms} ms`, detail],
@@ -97,8 +109,13 @@ export function reportOutcomes(output: Output, outcomes: readonly TenantOutcome[
       `${first?.tenant}${others.length === 0 ? '' : ` and ${others.length} more`}: ${first?.error?.hint}`,
   );
   output.result(
-    { ok: failed.length === 0, tenants: outcomes },
-    [table(['TENANT', 'RESULT', 'TIME', 'DETAIL'], rows), outcomeSummary(outcomes), ...hints].join('\n'),
+    { ok: failed.length === 0, tenants: outcomes, ...(warnings.length > 0 && { warnings }) },
+    [
+      table(['TENANT', 'RESULT', 'TIME', 'DETAIL'], rows),
+      outcomeSummary(outcomes),
+      ...hints,
+      ...warnings,
+    ].join('\n'),
   );
   return batchExitCode(outcomes);
 }

@@ -1,6 +1,6 @@
 /** Moves SQLite files between this machine and a server: adoption and export. */
 import { hash } from 'node:crypto';
-import { createWriteStream, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { createWriteStream, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { open, rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -90,7 +90,7 @@ export function adopt(
   });
 }
 
-/** Writes a tenant of a server, or of the archive at a location, to a new file. The file appears only when it is complete. Prints and returns warnings. */
+/** Writes a tenant of a server, or of the archive at a location, to a new file. Prints and returns warnings. */
 export async function exportTenant(
   source: ApiClient | string,
   name: string,
@@ -102,19 +102,34 @@ export async function exportTenant(
     warnings.push(text);
     printWarning(text);
   };
+  await writeExport(to, async path => {
+    if (typeof source === 'string') await readArchive(source, name, untilScn, path, warn);
+    else
+      await pipeline(await source.download(name, untilScn, warn), createWriteStream(path, { mode: 0o600 }));
+  });
+  return warnings;
+}
+
+export function makeFolder(path: string): void {
+  try {
+    mkdirSync(path, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    throw new ObError('OBS_EXPORT_FAILED', { path, why: (error as Error).message }, error);
+  }
+}
+
+/** Makes a plain database of the tenant that `copy` writes. The file appears only when it is complete. */
+export async function writeExport(to: string, copy: (path: string) => Promise<void>): Promise<void> {
   try {
     const taken = [to, `${to}-wal`, `${to}-journal`].find(path => existsSync(path));
     if (taken !== undefined) throw new Error(`${taken} already exists`);
     await inTemporaryDirectory(dirname(to), async path => {
-      if (typeof source === 'string') await readArchive(source, name, untilScn, path, warn);
-      else
-        await pipeline(await source.download(name, untilScn, warn), createWriteStream(path, { mode: 0o600 }));
+      await copy(path);
       finishExport(path);
       await using file = await open(path, 'r+');
       await file.sync();
       await rename(path, to);
     });
-    return warnings;
   } catch (error) {
     if (isObError(error)) throw error;
     throw new ObError('OBS_EXPORT_FAILED', { path: to, why: (error as Error).message }, error);

@@ -1,7 +1,7 @@
 /**
  * The `cluster.json` file in a data directory: the server's cluster, its identity, and the addresses at which it finds the
  * other servers at startup. The file is always replaced as a whole. The server list follows the root service and may be stale;
- * the server's own identity never changes.
+ * only `cluster recover` changes the server's own identity.
  */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
@@ -33,6 +33,8 @@ const schema = z.object({
   sysNodes: z.array(nodeShape).min(1),
   firstSysNodes: z.array(nodeShape),
   arbitration: arbitrationSettingsSchema.nullable().default(null),
+  formerNodes: z.array(nodeShape).optional(),
+  replacedBy: z.string().optional(),
 });
 
 const versionSchema = z.object({ format: z.literal('obstandby-cluster'), version: z.int() });
@@ -48,6 +50,10 @@ export interface ClusterFile {
   readonly firstSysNodes: readonly NodeId[];
   /** The last known arbitration settings, if any were received. */
   readonly arbitration?: ArbitrationSettings | null;
+  /** The ids that this server had before each `cluster recover`. */
+  readonly formerNodes?: readonly NodeId[];
+  /** The address of the server that recovered the cluster without this one. */
+  readonly replacedBy?: string;
 }
 
 /** Null when there is none. Throws OBS_CLUSTER_FILE_DAMAGED, OBS_SERVER_FORMAT_NEWER. */
@@ -64,7 +70,16 @@ export async function readClusterFile(disk: Disk, path: string): Promise<Cluster
       path,
       why: 'its contents do not have the expected format',
     });
-  const { clusterId, nodeId: self, servers, sysNodes, firstSysNodes, arbitration } = parsed.data;
+  const {
+    clusterId,
+    nodeId: self,
+    servers,
+    sysNodes,
+    firstSysNodes,
+    arbitration,
+    formerNodes,
+    replacedBy,
+  } = parsed.data;
   if (!servers.some(server => server.nodeId === self))
     throw new ObError('OBS_CLUSTER_FILE_DAMAGED', {
       path,
@@ -77,6 +92,8 @@ export async function readClusterFile(disk: Disk, path: string): Promise<Cluster
     sysNodes,
     firstSysNodes,
     ...(arbitration === null ? {} : { arbitration }),
+    ...(formerNodes && { formerNodes }),
+    ...(replacedBy && { replacedBy }),
   };
 }
 

@@ -57,6 +57,8 @@ export interface LinkOwner {
   deliver(from: NodeId, messages: readonly StreamMessage[]): void;
   /** Called when the connection has ended. */
   ended(link: NodeLink): void;
+  /** Another node has responded at this node's address. */
+  readonly foundOther: (address: NetAddress) => void;
 }
 
 interface Connected {
@@ -214,6 +216,7 @@ export class NodeLink {
   note(error: ObError): void {
     this.#problem = { code: error.code, message: error.message, at: this.#ports.clock.wall() };
     this.#ports.problems.note(this.id, error);
+    if (error.code === 'OBS_NODE_OTHER_ID' && this.#address !== null) this.#owner.foundOther(this.#address);
   }
 
   status(): LinkStatus {

@@ -79,6 +79,8 @@ export class NodeLinks implements MemberNet {
   readonly #watch: ChannelWatch;
   readonly #boot: string;
   readonly #listener: NodeListener;
+  #onOtherNode: ((expected: NodeAddress) => void) | undefined;
+  #onDisconnected: (() => void) | undefined;
   #stopped = false;
   #calls = 0;
   #streamsServed = 0;
@@ -158,6 +160,15 @@ export class NodeLinks implements MemberNet {
       this.#links.delete(link.id);
       link.stop('it is no longer a member of this cluster');
     }
+  }
+
+  /** Calls `listener` whenever an attempt to connect finds another node at the expected one's address. */
+  onOtherNode(listener: (expected: NodeAddress) => void): void {
+    this.#onOtherNode = listener;
+  }
+
+  onDisconnected(listener: () => void): void {
+    this.#onDisconnected = listener;
   }
 
   connected(id: NodeId): boolean {
@@ -346,9 +357,11 @@ export class NodeLinks implements MemberNet {
       link = new NodeLink(this.#ports, id, {
         handlers: this.#requests,
         deliver: (from, messages) => this.#deliver(from, messages),
+        foundOther: address => this.#onOtherNode?.({ id, address }),
         ended: ended => {
           // An unlisted node that connected by itself is forgotten.
           if (ended.address === null && this.#links.get(id) === ended) this.#links.delete(id);
+          if (!this.#stopped) this.#onDisconnected?.();
         },
       });
       this.#links.set(id, link);

@@ -11,6 +11,7 @@ import { z } from 'zod';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { type NodeId, nodeId } from '../base/scalars.ts';
+import { SerialQueue } from '../base/serial-queue.ts';
 import type { ArbitrationSettings } from '../cluster/arbitration.ts';
 import {
   type ClusterFile,
@@ -59,6 +60,10 @@ export interface DataDirectory {
     sysNodes: readonly NodeId[],
     arbitration: ArbitrationSettings,
   ): Promise<void>;
+  /** Records that the server at `address` has recovered the cluster. This one never starts again. */
+  markReplaced(address: string): Promise<void>;
+  /** Takes a new node id as the cluster's only server. No server starts here until `convert` has finished. */
+  becomeSoleNode(convert: (self: NodeId) => Promise<void>): Promise<void>;
   /** Tells local commands where this server listens. */
   announce(addresses: Readonly<Record<string, string | number>>): Promise<void>;
   /** Removes the announcement and the lock. */
@@ -74,13 +79,14 @@ const leftOfFirstStart: ReadonlySet<string> = new Set([
 
 /**
  * Opens (or makes) the data directory. Throws OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_DIRECTORY_FOREIGN,
- * OBS_SERVER_DIRECTORY_LOCKED, OBS_SERVER_FORMAT_NEWER, OBS_CLUSTER_FILE_DAMAGED, OBS_CLUSTER_DIRECTORY_OTHER_NODE.
+ * OBS_SERVER_DIRECTORY_LOCKED, OBS_SERVER_FORMAT_NEWER, OBS_CLUSTER_*.
  */
 export async function openDataDirectory(
   path: string,
   disk: Disk,
   random: Random,
   nowMs: number,
+  purpose: 'serve' | 'recover' = 'serve',
 ): Promise<DataDirectory> {
   makeDirectory(path);
   const siteFile = join(path, 'site.json');
@@ -101,8 +107,19 @@ export async function openDataDirectory(
     const clusterFile = join(path, 'cluster.json');
     let cluster = await readClusterFile(disk, clusterFile);
     /** Serializes the writes of the cluster file, so that the newest is written last. */
-    let remembering: Promise<void> = Promise.resolve();
-    if (cluster !== null && cluster.nodeId !== site.nodeId) {
+    const writes = new SerialQueue();
+    const amend = (change: Partial<ClusterFile>): Promise<void> =>
+      writes.run(async () => {
+        const changed = { ...must(cluster, 'a server of a cluster'), ...change };
+        if (JSON.stringify(changed) === JSON.stringify(cluster)) return;
+        await writeClusterFile(disk, clusterFile, changed);
+        cluster = changed;
+      });
+    const isRecovering = cluster?.formerNodes?.includes(site.nodeId) === true;
+    if (purpose === 'serve' && isRecovering) throw new ObError('OBS_CLUSTER_RECOVERY_UNFINISHED', { path });
+    if (purpose === 'serve' && cluster?.replacedBy !== undefined)
+      throw new ObError('OBS_CLUSTER_REPLACED', { path, address: cluster.replacedBy });
+    if (cluster !== null && cluster.nodeId !== site.nodeId && !isRecovering) {
       const why = `its cluster.json belongs to node ${cluster.nodeId}, but its site.json to node ${site.nodeId}`;
       throw new ObError('OBS_CLUSTER_DIRECTORY_OTHER_NODE', { path, why });
     }
@@ -134,15 +151,21 @@ export async function openDataDirectory(
         secretKey = Buffer.from(key);
         cluster = file;
       },
-      remember(servers, sysNodes, arbitration) {
-        const turn = remembering.then(async () => {
-          const changed = { ...must(cluster, 'a server of a cluster'), servers, sysNodes, arbitration };
-          if (JSON.stringify(changed) === JSON.stringify(cluster)) return;
-          await writeClusterFile(disk, clusterFile, changed);
-          cluster = changed;
+      remember: (servers, sysNodes, arbitration) => amend({ servers, sysNodes, arbitration }),
+      markReplaced: replacedBy => amend({ replacedBy }),
+      async becomeSoleNode(convert) {
+        const { servers, formerNodes = [], nodeId: stored } = must(cluster, 'a server of a cluster');
+        const self = isRecovering ? stored : nodeId(random.uuid());
+        await amend({
+          nodeId: self,
+          servers: servers.filter(each => each.nodeId === stored).map(each => ({ ...each, nodeId: self })),
+          sysNodes: [self],
+          firstSysNodes: [self],
+          arbitration: null,
+          formerNodes: [...new Set([...formerNodes, site.nodeId])],
         });
-        remembering = turn.catch(() => {});
-        return turn;
+        await convert(self);
+        await writeSite(siteFile, disk, { ...site, nodeId: self });
       },
       announce: addresses =>
         disk.replaceFile(
@@ -198,23 +221,33 @@ function pidOf(path: string): number | string {
   }
 }
 
+interface Site {
+  readonly siteId: string;
+  readonly nodeId: NodeId;
+  readonly createdMs: number;
+}
+
+function writeSite(file: string, disk: Disk, site: Site): Promise<void> {
+  const text = JSON.stringify({ format: 'obstandby-site', version: siteFormatVersion, ...site });
+  return disk.replaceFile(file, Buffer.from(`${text}\n`));
+}
+
 async function readOrMakeSite(
   path: string,
   file: string,
   disk: Disk,
   random: Random,
   nowMs: number,
-): Promise<{ readonly siteId: string; readonly nodeId: NodeId }> {
+): Promise<Site> {
   const bytes = await disk.readFile(file);
   const known = bytes === undefined ? undefined : readSite(path, file, bytes);
-  const siteId = known?.siteId ?? random.uuid();
-  const node = known?.nodeId ?? random.uuid();
-  if (known?.nodeId === undefined) {
-    const createdMs = known?.createdMs ?? nowMs;
-    const site = { format: 'obstandby-site', version: siteFormatVersion, siteId, nodeId: node, createdMs };
-    await disk.replaceFile(file, Buffer.from(`${JSON.stringify(site)}\n`));
-  }
-  return { siteId, nodeId: nodeId(node) };
+  const site = {
+    siteId: known?.siteId ?? random.uuid(),
+    nodeId: nodeId(known?.nodeId ?? random.uuid()),
+    createdMs: known?.createdMs ?? nowMs,
+  };
+  if (known?.nodeId === undefined) await writeSite(file, disk, site);
+  return site;
 }
 
 function readSite(path: string, file: string, bytes: Uint8Array): z.output<typeof siteSchema> {

@@ -1,5 +1,5 @@
 /** The mutants of the simulators, except those of the role manager (`role/`) and of the explorer. */
-import { clusterMutants, plannedMutants } from './clusters/mutants.ts';
+import { clusterMutants, plannedMutants, survivorMutants } from './clusters/mutants.ts';
 import { arbitrationMutants } from './group/mutants/arbitration.ts';
 import { electionMutants } from './group/mutants/election.ts';
 import { crowdMutants, quiescenceMutants } from './group/mutants/quiescence.ts';
@@ -35,6 +35,7 @@ export const allMutants = [
   ...inSwarm('idle-archives', idleArchiveMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),
+  ...inSwarm('survivor', survivorMutants),
   ...inSwarm('planned', plannedMutants),
 ];
 

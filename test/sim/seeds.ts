@@ -19,6 +19,7 @@ export const seedCounts = {
   'tenant-groups': { quick: 20, long: 300 },
   quiet: { quick: 2, long: 20 },
   clusters: { quick: 2, long: 33 },
+  survivor: { quick: 0, long: 4 },
   planned: { quick: 0, long: 3 },
 } as const;
 

@@ -62,6 +62,9 @@ export const simulators = {
   /** Needs a process of its own, like `clusters`. */
   planned: async (seed, { trace } = {}) =>
     new (await import('./clusters/planned.ts')).PlannedWorld(seed, trace).run(),
+  /** Needs a process of its own, like `clusters`. */
+  survivor: async (seed, { trace } = {}) =>
+    new (await import('./clusters/survivor.ts')).SurvivorWorld(seed, trace).run(),
 } satisfies Record<string, Simulator>;
 
 export type SwarmName = keyof typeof simulators;

@@ -86,6 +86,22 @@ export const clusterErrors = {
     message: 'the cluster has reached its limit of {limit} tenants',
     hint: 'The tenant was not created. Create it in another cluster, or drop unused tenants.',
   },
+  OBS_CLUSTER_RECOVERY_REFUSED: {
+    message: 'this server cannot continue as a cluster of one: {why}',
+    hint: 'Nothing was changed. {next}.',
+  },
+  OBS_CLUSTER_RECOVERY_UNFINISHED: {
+    message: 'the recovery of the cluster in {path} was interrupted',
+    hint: 'Finish it: obstandby cluster recover --accept-loss',
+  },
+  OBS_CLUSTER_REPLACED: {
+    message: 'the cluster was recovered at {address} without this server, so the data in {path} is obsolete',
+    hint: 'To save that data: obstandby cluster recover --export FOLDER. Then empty the data directory, start this server, and add it with obstandby cluster add-server.',
+  },
+  OBS_REPLICA_NOT_WHOLE: {
+    message: '{directory} has no usable replica of the tenant: {why}',
+    hint: 'Fail over to its standby, restore it from its archive, or export it from another surviving server with obstandby cluster recover --export FOLDER.',
+  },
   OBS_REPLICA_FILE_DAMAGED: {
     kind: 'corrupt',
     message: '{path} is damaged or unreadable: {why}',

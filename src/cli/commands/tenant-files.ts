@@ -1,5 +1,5 @@
 /** `obstandby tenant create --from-sqlite` and `obstandby tenant export`: SQLite files in and out. */
-import { mkdirSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { batchParallelDefault } from '../../api/tenant-batch.ts';
 import { ObError } from '../../base/errors.ts';
@@ -59,7 +59,7 @@ export function addExport(tenant: CliCommand): void {
     .description('Write a tenant to a plain SQLite file')
     .examples('tenant export orders --to orders.db --config site-a.yaml', 'tenant export --all --to copies')
     .run(async (output, given: string | undefined, options: ExportOptions) => {
-      const { exportTenant } = await import('../transfer.ts');
+      const { exportTenant, makeFolder } = await import('../transfer.ts');
       const selection = selectionOf(given, options);
       const untilScn = untilScnOf(options);
       if (selection.kind === 'many') {
@@ -82,12 +82,4 @@ export function addExport(tenant: CliCommand): void {
       );
       return exitCodes.done;
     });
-}
-
-function makeFolder(path: string): void {
-  try {
-    mkdirSync(path, { recursive: true, mode: 0o700 });
-  } catch (error) {
-    throw new ObError('OBS_EXPORT_FAILED', { path, why: (error as Error).message }, error);
-  }
 }

@@ -17,6 +17,7 @@ import {
 import type { SysRow, SysSession } from '../../sys/sys-session.ts';
 import type { ArbiterPlace } from '../arbitration.ts';
 import type { ServerEvent } from '../topology.ts';
+import { mustNotBeLost } from './lost-servers.ts';
 
 export type ArbitrationService = NonNullable<ArbitrationRecords['service']>;
 export type ArbitrationTask = Omit<ArbitrationRecords['tasks'][number], 'tenant'>;
@@ -56,7 +57,8 @@ export class ArbitrationStore {
 
   /** Sets the cluster's only arbiter. An earlier one is recorded as the previous one, and as replaced. */
   async setService(address: string, node: NodeId, now: WallMicros): Promise<void> {
-    await this.#session.transaction(async ({ run }) => {
+    await this.#session.transaction(async ({ query, run }) => {
+      await mustNotBeLost(query, node, address);
       await run(
         'INSERT OR REPLACE INTO __obs_arbiter_replaced (node_id, address) SELECT node_id, address FROM __obs_arbitration',
       );

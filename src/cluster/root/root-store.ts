@@ -21,6 +21,7 @@ import { rootJobsMax } from '../limits.ts';
 import type { ReplicaType } from '../locality.ts';
 import type { ServerEntry, ServerDescription, ServerStatus } from '../topology.ts';
 import type { Choice, ReplicaRow, TaskReplica } from './locality-core.ts';
+import { mustNotBeLost } from './lost-servers.ts';
 
 export interface StreamRow {
   readonly tenantId: TenantId;
@@ -79,6 +80,7 @@ export class RootStore {
       );
       if (known !== undefined && known['node_id'] !== server.nodeId)
         throw new ObError('OBS_CLUSTER_SERVER_EXISTS', { address: server.address });
+      await mustNotBeLost(query, server.nodeId, server.address);
       if (known === undefined) await insertServer(run, server, now);
       const [row] = await query('SELECT * FROM __obs_server WHERE node_id = ?', server.nodeId);
       return serverEntry(must(row, 'the row of a server that was added'));

@@ -13,6 +13,7 @@ import { sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
+import { forgetLostServers } from '../../cluster/root/lost-servers.ts';
 import type { ServerDescription } from '../../cluster/topology.ts';
 import { Columnstores } from '../../columnstore/columnstores.ts';
 import { proxyKeyOf } from '../../mysql/proxy-login.ts';
@@ -34,6 +35,7 @@ import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
 import { RetryQueue } from '../../replica/leader/retry-queue.ts';
 import { guideOp, serveGuide } from '../../replica/leader-poll.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
+import { checkpointInMinority } from '../../replica/minority-checkpoints.ts';
 import { PollScheduler } from '../../replica/poll-scheduler.ts';
 import { LocalProvisioner } from '../../replica/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../../replica/rebuild.ts';
@@ -57,6 +59,7 @@ import { SiteMoves } from '../../standby/site-moves.ts';
 import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
 import { serveSysCall } from '../../sys/sys-calls.ts';
 import { SysClient } from '../../sys/sys-client.ts';
+import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterIdentity } from '../cluster-identity.ts';
 import { ClusterComponents } from './cluster.ts';
@@ -68,6 +71,7 @@ import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
 import type { DataDirectory } from '../data-directory.ts';
 import { BindingRecorder } from '../inherited-binding.ts';
+import { watchForReplacement } from '../survivor/replacement-watch.ts';
 
 export interface TenantComponentsOptions {
   readonly config: ServerConfig;
@@ -249,6 +253,10 @@ export class TenantComponents {
       record: event => this.events.record(event),
     });
     this.#rejoin = composeRejoin(this, calls);
+    if (cluster !== null) {
+      watchForReplacement(cluster.links, directory, host.onFatal);
+      checkpointInMinority(cluster.links, registry, host.onFatal);
+    }
     // These handlers stay until the links close. The new leaders of a stopping server's tenants need its sys tenant.
     calls.onRequest('sys.store', body => this.#serveSysStore(body));
     calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
@@ -302,6 +310,8 @@ export class TenantComponents {
       return log?.state().proposalId === parts.epoch && log.holdsLease();
     };
     try {
+      if (this.#options.directory.cluster?.formerNodes !== undefined)
+        await forgetLostServers(new SysSession(parts.engine), this.host.self);
       stops.push(this.groups.lead(parts.engine));
       // The site's lease must not lapse while this server opens its replicas.
       stops.push(await this.failover.lead(parts.engine, leads));

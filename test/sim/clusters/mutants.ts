@@ -1,7 +1,9 @@
 /** Bugs that were once released, in the code between the cores. */
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
+import { MetaFile } from '../../../src/logstream/meta-file.ts';
 import { Admission } from '../../../src/replica/admission.ts';
+import { userLogStream } from '../../../src/replica/replica-log.ts';
 import { isArchiveFailure } from '../../../src/role/archive-failure.ts';
 import { RoleCore } from '../../../src/role/core.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';
@@ -133,5 +135,38 @@ export const plannedMutants: readonly Mutant[] = [
     caughtBy: /^G10: stops paused/,
     seed: 1,
     seedsMax: 20,
+  },
+];
+
+export const survivorMutants: readonly Mutant[] = [
+  {
+    mistake: 'a recovery keeps only the log up to the last checkpoint',
+    patches: [
+      wrap(
+        MetaFile.prototype,
+        it => it.write,
+        async function (real, image) {
+          const stored = image.stream === userLogStream ? await this.read() : null;
+          const isRecovery = stored?.kind === 'found' && stored.image.self !== image.self;
+          return real(isRecovery ? { ...image, truncateTo: image.base, durableEnd: image.base.lsn } : image);
+        },
+      ),
+    ],
+    caughtBy: /^C7/,
+    seed: 1,
+    seedsMax: 10,
+  },
+  {
+    mistake: 'a lost member ignores that another node has the address of the survivor',
+    patches: [
+      wrap(
+        NodeLinks.prototype,
+        it => it.onOtherNode,
+        () => {},
+      ),
+    ],
+    caughtBy: /^C8: a lost server accepts writes/,
+    seed: 1,
+    seedsMax: 10,
   },
 ];

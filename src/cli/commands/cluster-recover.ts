@@ -1,0 +1,76 @@
+/** `obstandby cluster recover`: the last server of a cluster continues alone, or exports what it has. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { ActionResult } from '../../api/tenant-batch.ts';
+import { isObError } from '../../base/errors.ts';
+import { momentText } from '../../base/moment.ts';
+import { readConfig } from '../../server/entry.ts';
+import type { SurvivingTenant } from '../../server/survivor/survivor.ts';
+import { reportOutcomes, runWithProgress } from '../batch.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { usageError } from '../exit-codes.ts';
+import type { Output } from '../output.ts';
+import { configDefaultText, configPath, processEnvironment } from '../program-options.ts';
+
+interface RecoverOptions {
+  readonly config?: string;
+  readonly plan?: boolean;
+  readonly export?: string;
+  readonly acceptLoss?: boolean;
+}
+
+const lossWarning =
+  'Commits after these times are lost, if the other servers made any. For sys, that includes dropped ' +
+  'tenants and revoked API tokens. A last write whose client got no response may be included.';
+
+export function addRecover(cluster: CliCommand): void {
+  cluster
+    .command('recover')
+    .option(
+      '-c, --config <file>',
+      `configuration file of the stopped server (${configDefaultText('server')})`,
+    )
+    .option('--plan', 'show what this server has of each tenant')
+    .option('--export <folder>', 'write each tenant to a SQLite file, and leave the cluster as it is')
+    .option('--accept-loss', 'continue as a cluster of one, without the commits that only other servers had')
+    .option('--json', 'print the result as one line of JSON')
+    .description('Recover from one stopped server after a majority of the cluster is lost for good')
+    .examples(
+      'cluster recover --plan --config server-1.yaml',
+      'cluster recover --accept-loss --config server-1.yaml',
+    )
+    .run(recover);
+}
+
+async function recover(output: Output, options: RecoverOptions): Promise<number> {
+  if ([options.plan, options.export, options.acceptLoss].filter(Boolean).length !== 1)
+    throw usageError('specify exactly one of --plan, --export FOLDER and --accept-loss');
+  const { Survivor } = await import('../../server/survivor/survivor.ts');
+  const { makeFolder, writeExport } = await import('../transfer.ts');
+  const config = readConfig(configPath(options, 'server'), processEnvironment);
+  using survivor = await Survivor.open(config);
+  const all = await survivor.tenants();
+  const isExport = options.export !== undefined;
+  if (!isExport) await survivor.mustBeLast(all);
+  const folder = options.export ?? join(config.dataDirectory, 'recovered');
+  const take = async ({ name, replica, isListed }: SurvivingTenant): Promise<ActionResult> => {
+    if (isObError(replica)) throw replica;
+    const reach = `its log ends at ${momentText(replica.endScn)}`;
+    if (isListed && !isExport) return { state: options.plan ? 'planned' : 'done', detail: reach };
+    const file = join(folder, `${name}.db`);
+    if (!options.plan && (isExport || !existsSync(file))) {
+      makeFolder(folder);
+      await writeExport(file, path => replica.copyTo(path));
+    }
+    if (isExport) return { state: 'done', detail: `${file}; ${reach}` };
+    return { state: 'incomplete', detail: `${reach}; sys does not list it, so it is only saved as ${file}` };
+  };
+  const tenants = all.filter(({ name }) => !isExport || name !== 'sys');
+  const outcomes = await runWithProgress(output, tenants, 1, take);
+  const lost = survivor.lostServers.map(({ address }) => address).join(', ');
+  if (options.acceptLoss) await survivor.continueAlone(all);
+  const exitCode = reportOutcomes(output, outcomes, lossWarning);
+  if (options.plan) output.note(`To continue without ${lost}: obstandby cluster recover --accept-loss`);
+  if (options.acceptLoss) output.note('This server is now a cluster of one. Start it: obstandby server');
+  return exitCode;
+}

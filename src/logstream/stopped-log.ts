@@ -1,0 +1,39 @@
+/** Reads the whole durable log of a stopped replica, committed or not, and can make it a log of one member. */
+import { ObError } from '../base/errors.ts';
+import type { LogPosition, LogReader } from '../base/log-access.ts';
+import type { NodeId } from '../base/scalars.ts';
+import { isProblem } from '../codec/clog.ts';
+import { asSoleMember, whyNotWhole } from '../palf/sole-survivor.ts';
+import { BlockReader } from './block-reader.ts';
+import type { BlockStoreOptions } from './block-store.ts';
+import { MetaFile } from './meta-file.ts';
+import { recoverLog } from './recovery.ts';
+
+export interface StoppedLog extends Pick<LogReader, 'read'> {
+  readonly end: LogPosition;
+  makeSoleMember(self: NodeId): Promise<void>;
+}
+
+/** Recovers the files as a start does, and keeps none open. Throws OBS_REPLICA_NOT_WHOLE, OBS_LOG_*. */
+export async function openStoppedLog(options: BlockStoreOptions): Promise<StoppedLog> {
+  const { disk, directory, stream } = options;
+  const found = await new MetaFile(disk, directory).read();
+  if (found.kind !== 'found')
+    throw new ObError('OBS_REPLICA_NOT_WHOLE', { directory, why: `its meta file is ${found.kind}` });
+  const { self, config, base, checkpointLsn, history } = found.image;
+  const initial = { ...config, position: base, checkpointLsn, history };
+  const { meta, metaFile, store, end, damage } = await recoverLog({ ...options, self, initial, fetch: null });
+  await store.close();
+  const why = damage?.what ?? whyNotWhole(meta, end.lsn);
+  if (why !== null) throw new ObError('OBS_REPLICA_NOT_WHOLE', { directory, why });
+  const reader = new BlockReader(store);
+  return {
+    end,
+    async read(from, bytesMax) {
+      const chunk = await reader.read(from, bytesMax, end.lsn);
+      if (!isProblem(chunk)) return chunk;
+      throw new ObError('OBS_LOG_CORRUPT', { stream, lsn: chunk.lsn, what: chunk.what });
+    },
+    makeSoleMember: node => metaFile.write(asSoleMember(meta, node)),
+  };
+}

@@ -1,0 +1,198 @@
+/**
+ * `obstandby cluster recover`: turns the data directory of a stopped server into a cluster of one. The server
+ * keeps its site id, and takes a new node id. The lost members know only the old one, so the handshake
+ * refuses them. The root service replaces its rows of servers and replicas at the next start.
+ *
+ * Must never run beside a member that responds, or leave a replica that the root service would erase.
+ */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import Database from 'better-sqlite3';
+import { netAddress } from '../../base/address.ts';
+import { must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { rootCallMs } from '../../base/limits.ts';
+import { nodeId, sysTenantId, type TenantId, tenantId } from '../../base/scalars.ts';
+import type { ClusterServer } from '../../cluster/cluster-file.ts';
+import { serverDescriptionSchema } from '../../cluster/join/join-plan.ts';
+import { nodeClock } from '../../platform/clock.ts';
+import { nodeDisk } from '../../platform/disk.ts';
+import { silentLogger } from '../../platform/logger.ts';
+import { type Net, nodeNet } from '../../platform/net.ts';
+import { nodeRandom, type Random } from '../../platform/random.ts';
+import { type StoppedHost, StoppedReplica } from '../../replica/stopped-replica.ts';
+import { clusterNet } from '../../rpc/cluster-tls.ts';
+import { parseBody } from '../../rpc/node-body.ts';
+import { NodeLinks } from '../../rpc/node-links.ts';
+import { readCertificates } from '../certificates.ts';
+import { clusterIdentity } from '../cluster-identity.ts';
+import type { ServerConfig } from '../config/schema.ts';
+import { type DataDirectory, openDataDirectory } from '../data-directory.ts';
+
+interface Ports extends Omit<StoppedHost, 'dataDirectory'> {
+  readonly net: Net;
+  readonly random: Random;
+}
+
+export interface SurvivingTenant {
+  readonly id: TenantId;
+  readonly name: string;
+  /** The error says why this server has nothing usable of the tenant. */
+  readonly replica: StoppedReplica | ObError;
+  /** False if this server's copy of the sys tenant does not know the tenant, or cannot be read. */
+  readonly isListed: boolean;
+}
+
+const nodePorts = {
+  disk: nodeDisk,
+  clock: nodeClock,
+  logger: silentLogger,
+  net: nodeNet,
+  random: nodeRandom,
+};
+
+/** These errors show that no member of this cluster responds at an address. */
+const absence = /^OBS_NODE_(UNREACHABLE|CLOSED|SILENT|OTHER_CLUSTER|PROTOCOL)$/;
+
+export class Survivor implements Disposable {
+  readonly #config: ServerConfig;
+  readonly #host: Ports & StoppedHost;
+  readonly #directory: DataDirectory;
+  /** Why the list of tenants could not be read from the sys tenant. */
+  #sysProblem: string | null = null;
+
+  private constructor(config: ServerConfig, ports: Ports, directory: DataDirectory) {
+    this.#config = config;
+    this.#host = { ...ports, dataDirectory: directory.path };
+    this.#directory = directory;
+  }
+
+  /** Locks the data directory. Throws OBS_CLUSTER_RECOVERY_REFUSED, OBS_SERVER_DIRECTORY_*. */
+  static async open(config: ServerConfig, ports: Ports = nodePorts): Promise<Survivor> {
+    const path = config.dataDirectory;
+    if (!existsSync(join(path, 'cluster.json')))
+      throw refusal(`${path} belongs to no cluster`, 'Use the configuration of a surviving cluster member');
+    return new Survivor(config, ports, await openDataDirectory(path, ports.disk, ports.random, 0, 'recover'));
+  }
+
+  [Symbol.dispose](): void {
+    this.#directory.release();
+  }
+
+  get lostServers(): readonly ClusterServer[] {
+    const { cluster } = this.#directory;
+    return cluster?.servers.filter(server => server.nodeId !== cluster.nodeId) ?? [];
+  }
+
+  /** Lists the sys tenant, every tenant that it names, and every other replica in the directory. */
+  async tenants(): Promise<SurvivingTenant[]> {
+    const { disk, dataDirectory } = this.#host;
+    const open = (id: TenantId): Promise<StoppedReplica | ObError | null> =>
+      StoppedReplica.open(this.#host, id).catch(catalogued);
+    const sys = await open(sysTenantId);
+    const rows = sys instanceof StoppedReplica ? await this.#tenantRows(sys) : [];
+    const listed = new Map([[sysTenantId, 'sys'], ...rows]);
+    const local = (await disk.list(join(dataDirectory, 'tenants'))).filter(entry => /^\d+$/.test(entry));
+    const tenants: SurvivingTenant[] = [];
+    for (const id of new Set([...listed.keys(), ...local.map(entry => tenantId(Number(entry)))])) {
+      const found = id === sysTenantId ? sys : await open(id);
+      if (found === null && !listed.has(id)) continue;
+      const replica =
+        found ?? new ObError('OBS_REPLICA_NOT_WHOLE', { directory: dataDirectory, why: 'there is none' });
+      // A dropped tenant may have had the name of a listed one.
+      const name = listed.get(id) ?? `${isObError(replica) ? 'tenant' : replica.name}.${id}`;
+      tenants.push({ id, name, replica, isListed: listed.has(id) });
+    }
+    return tenants;
+  }
+
+  async #tenantRows(sys: StoppedReplica): Promise<[TenantId, string][]> {
+    const { disk, dataDirectory } = this.#host;
+    const scratch = join(dataDirectory, 'recovery.tmp');
+    await disk.removeDirectory(scratch);
+    await disk.makeDirectory(scratch);
+    let database: Database.Database | undefined;
+    try {
+      await sys.copyTo(join(scratch, 'sys.db'));
+      database = new Database(join(scratch, 'sys.db'));
+      const sql = "SELECT id, name FROM __obs_tenant WHERE status = 'NORMAL' ORDER BY name";
+      return database.prepare<[], [TenantId, string]>(sql).raw().all();
+    } catch (error) {
+      this.#sysProblem = (error as Error).message;
+      return [];
+    } finally {
+      database?.close();
+      await disk.removeDirectory(scratch);
+    }
+  }
+
+  /** Throws OBS_CLUSTER_RECOVERY_REFUSED unless this server may continue alone. */
+  async mustBeLast([sys]: readonly SurvivingTenant[]): Promise<void> {
+    const instead = 'To get its data out: obstandby cluster recover --export FOLDER';
+    const successor = this.#directory.cluster?.replacedBy;
+    if (successor !== undefined) throw refusal(`the cluster was already recovered at ${successor}`, instead);
+    const problem = isObError(sys?.replica) ? sys.replica.message : this.#sysProblem;
+    if (problem !== null) throw refusal(`it needs the sys tenant (${problem})`, instead);
+    const running = await this.#runningMembers();
+    if (running.length === 0) return;
+    throw refusal(
+      `a member still responds at ${running.join(', ')}`,
+      'If a majority can run, start this server. Otherwise stop all servers, and recover only one of them',
+    );
+  }
+
+  async #runningMembers(): Promise<string[]> {
+    const config = this.#config;
+    const { path, cluster, siteId } = this.#directory;
+    const identity = cluster && clusterIdentity(config, { path, cluster, nodeId: cluster.nodeId });
+    const { secret } = must(identity, 'the identity of a cluster member');
+    const tls = readCertificates(config).cluster;
+    const links = new NodeLinks({
+      ...this.#host,
+      ...(tls && { tls }),
+      net: clusterNet(this.#host.net, [secret]),
+      self: nodeId(this.#host.random.uuid()),
+      listen: config.cluster,
+      advertise: () => null,
+      cluster: () => siteId,
+      secret,
+      onFatal: catalogued,
+    });
+    const probes = this.lostServers.map(async ({ address }) => {
+      const isMember = await links
+        .requestAt(netAddress(address), 'join.describe', {}, { timeoutMs: rootCallMs })
+        .then(response => parseBody(serverDescriptionSchema, response).clusterId === siteId)
+        .catch((error: unknown) => !absence.test(catalogued(error).code));
+      return isMember ? [address] : [];
+    });
+    return (await Promise.all(probes).finally(() => links.stop())).flat();
+  }
+
+  /** The call can be repeated after a crash. */
+  continueAlone(tenants: readonly SurvivingTenant[]): Promise<void> {
+    return this.#directory.becomeSoleNode(async self => {
+      for (const { id, name, replica, isListed } of tenants) {
+        if (!isListed) await this.#setAside(id, name);
+        else if (!isObError(replica)) await replica.makeSoleMember(self);
+      }
+    });
+  }
+
+  /** The root service would erase the replica, or give its id to a new tenant. */
+  #setAside(id: TenantId, name: string): Promise<void> {
+    const { disk, dataDirectory } = this.#host;
+    const tenants = join(dataDirectory, 'tenants');
+    return disk.rename(
+      join(tenants, String(id)),
+      join(tenants, `unlisted.${name}.${this.#directory.nodeId}`),
+    );
+  }
+}
+
+const refusal = (why: string, next: string): ObError =>
+  new ObError('OBS_CLUSTER_RECOVERY_REFUSED', { why, next });
+
+function catalogued(error: unknown): ObError {
+  if (isObError(error)) return error;
+  throw error;
+}
