@@ -64,11 +64,11 @@ export async function ensureFormat(store: ObjectStore, tenant: ArchivedTenant): 
 /** As `ensureFormat`, for a directory that is expected to exist: it writes only if something is missing. */
 export async function checkFormat(store: ObjectStore, tenant: ArchivedTenant): Promise<void> {
   const { name, incarnation, stream } = tenant;
-  if (
-    (await readFormat(store, incarnation, stream)) === undefined ||
-    (await store.getRange(tenantPointerKey(name, incarnation), 0, 1)) === undefined
-  )
-    await ensureFormat(store, tenant);
+  const found = await Promise.all([
+    readFormat(store, incarnation, stream),
+    store.getRange(tenantPointerKey(name, incarnation), 0, 1),
+  ]);
+  if (found.includes(undefined)) await ensureFormat(store, tenant);
 }
 
 /** Writes the format object and the tenant's pointer again if either is missing: a restore needs both to find the tenant. */

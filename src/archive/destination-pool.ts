@@ -2,13 +2,14 @@
  * Shares one store client, one watermark writer and one watermark watcher among the tenants of a server that use the same
  * archive location.
  *
- * Every use still begins with the checks of opening a store, because a missing mount reads as an empty archive. Uses that begin
- * while such a check runs share its result.
+ * Uses that begin during the checks of opening a store, or soon after them, share their result. A missing
+ * mount reads as an empty archive, so a user that finds nothing there must call `mustBeMounted`.
  */
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
+import { checkKeptMs } from './limits.ts';
 import type { StoreAccess } from './store/location.ts';
 import { WatermarkWatcher } from './watermark/watcher.ts';
 import { WatermarkWriter } from './watermark/writer.ts';
@@ -26,13 +27,20 @@ export interface Destination {
   readonly store: ObjectStore;
   readonly writer: WatermarkWriter;
   readonly watcher: WatermarkWatcher;
+  readonly mustBeMounted: () => Promise<void>;
   /** Does not wait for the store, which may be unreachable. */
   readonly release: () => void;
 }
 
 interface Shared extends Omit<Destination, 'release'> {
   users: number;
+  checkedAt: number;
 }
+
+type Access = Exclude<StoreAccess, 'begin'>;
+
+const keyOf = (location: string, access: Access): string =>
+  `${access} ${location.replaceAll(/[?&]tenant=[^&]*/g, '')}`;
 
 export class DestinationPool {
   readonly #options: DestinationPoolOptions;
@@ -44,8 +52,18 @@ export class DestinationPool {
     this.#options = options;
   }
 
-  acquire(location: string, access: Exclude<StoreAccess, 'begin'>): Promise<Destination> {
-    const key = `${access} ${location.replaceAll(/[?&]tenant=[^&]*/g, '')}`;
+  /** Returns the destination if it is open and has just been checked. */
+  borrow(location: string, access: Access): Destination | null {
+    const key = keyOf(location, access);
+    const shared = this.#shared.get(key);
+    if (shared === undefined || this.#options.clock.now() - shared.checkedAt >= checkKeptMs) return null;
+    return this.#use(key, shared);
+  }
+
+  acquire(location: string, access: Access): Promise<Destination> {
+    const borrowed = this.borrow(location, access);
+    if (borrowed !== null) return Promise.resolve(borrowed);
+    const key = keyOf(location, access);
     const caller = Promise.withResolvers<Destination>();
     const callers = this.#opening.get(key) ?? [];
     this.#opening.set(key, callers);
@@ -53,7 +71,9 @@ export class DestinationPool {
       this.#options.open(location, access).then(
         store => {
           this.#opening.delete(key);
-          const shared = this.#share(key, store);
+          const shared = this.#share(key, store, async () =>
+            (await this.#options.open(location, access)).close(),
+          );
           for (const { resolve } of callers) resolve(this.#use(key, shared));
         },
         (error: unknown) => {
@@ -65,11 +85,12 @@ export class DestinationPool {
     return caller.promise;
   }
 
-  #share(key: string, store: ObjectStore): Shared {
+  #share(key: string, store: ObjectStore, mustBeMounted: () => Promise<void>): Shared {
     const known = this.#shared.get(key);
     // The key file may have been replaced.
     if (known?.store.name === store.name && known.store.traits?.keyId === store.traits?.keyId) {
       store.close().catch(this.#options.onFatal);
+      known.checkedAt = this.#options.clock.now();
       return known;
     }
     const { random, clock, logger, onFatal } = this.#options;
@@ -77,14 +98,16 @@ export class DestinationPool {
       store,
       writer: new WatermarkWriter({ store, id: random.uuid(), clock, logger, onFatal }),
       watcher: new WatermarkWatcher({ store, clock, onFatal }),
+      mustBeMounted,
       users: 0,
+      checkedAt: clock.now(),
     };
     this.#shared.set(key, shared);
     return shared;
   }
 
   #use(key: string, shared: Shared): Destination {
-    const { store, writer, watcher } = shared;
+    const { store, writer, watcher, mustBeMounted } = shared;
     shared.users += 1;
     let isReleased = false;
     const release = (): void => {
@@ -98,6 +121,6 @@ export class DestinationPool {
         .then(() => store.close())
         .catch(this.#options.onFatal);
     };
-    return { store, writer, watcher, release };
+    return { store, writer, watcher, mustBeMounted, release };
   }
 }

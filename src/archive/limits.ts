@@ -20,8 +20,14 @@ export const deletionsMax = 256;
 /** Range for the number of manifests that a reader replays after the last full state. */
 export const manifestWalkMin = 64;
 export const manifestWalkMax = 1_024;
-/** How long a switchover reads the chain on from the head that it found beforehand. */
-export const preparedHeadMs = 60_000;
+/** How long a role change reads the chain on from a known head, instead of folding it again. */
+export const knownHeadMs = 60_000;
+/** A claim builds on a head of this age without a new read. Its exclusive write detects a newer one. */
+export const justReadMs = 1_000;
+/** How long the checks of opening a store, or of folding a chain, also serve the steps that follow. */
+export const checkKeptMs = 5_000;
+/** After the flush that precedes a seal, an archiver starts no work for this long that the seal would wait for. */
+export const sealAwaitedMs = 1_000;
 /** Manifests whose number is a multiple of this are never deleted. Part of the format; at least `manifestWalkMax`. */
 export const manifestMilestone = 2_048;
 /** How long obsolete manifests are kept, so that slow readers still find them. */
@@ -40,8 +46,8 @@ export const uploadSliceBytes = 262_144;
 export const socketBufferBytes = 4_194_304;
 export const uploadBytesPerSecondMin = 65_536;
 export const probeWriters = 4;
-/** How long a server relies on that probe of a directory. */
-export const directoryProbeKeptMs = 60_000;
+/** How long a server relies on that probe of a store. */
+export const probeKeptMs = 60_000;
 export const keyFileBytesMax = 1_024;
 /** Timeouts of one store request that makes no progress, and of the retries of one operation. */
 export const storeRequestMsDefault = 15_000;

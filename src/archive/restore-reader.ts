@@ -31,7 +31,8 @@ export interface ArchiveReaderOptions {
   /** which tenant; may be left out when the archive holds one */
   readonly identity?: WantedTenant;
   /** a head of this tenant's chain that the caller has read already */
-  readonly known?: ChainHead;
+  readonly known?: ChainHead | null;
+  readonly onHead?: (head: ChainHead) => void;
 }
 
 interface OpenArchive {
@@ -45,6 +46,7 @@ export class ArchiveReader {
   readonly #store: ObjectStore;
   readonly #clock: Clock;
   readonly #wanted: WantedTenant;
+  readonly #onHead: ArchiveReaderOptions['onHead'];
   #archive: OpenArchive | null = null;
   #head: ChainHead;
   #recheckAt = 0;
@@ -57,6 +59,7 @@ export class ArchiveReader {
     this.#store = options.store;
     this.#clock = options.clock;
     this.#wanted = options.identity ?? {};
+    this.#onHead = options.onHead;
     this.#head = options.known ?? emptyChain;
   }
 
@@ -101,6 +104,11 @@ export class ArchiveReader {
     if (until === null) return null;
     const { tenant } = await this.#open();
     return new ClockSpans(this.#store, this.#clock, tenant.incarnation).warning(this.#head.state, until);
+  }
+
+  /** Finds the tenant, without reading its chain. Throws what `head` does about the format. */
+  async open(): Promise<void> {
+    await this.#open();
   }
 
   /** Frees the cached segments. */
@@ -220,7 +228,8 @@ export class ArchiveReader {
       case 'gap':
         throw new ObError('OBS_ARCHIVE_GAP', { dest: this.#store.name, from: at, next: place.next });
       case 'segment': {
-        const run = await this.#fetch(shelf, place.segment, place.next);
+        // A read of one byte only checks a position, so nothing is fetched ahead for it.
+        const run = await this.#fetch(shelf, place.segment, bytesMax > 1 ? place.next : null);
         if (run === undefined) return undefined;
         const chunk = run.cut(at, bytesMax);
         if (chunk === undefined) throw this.#diverged(at);
@@ -278,6 +287,7 @@ export class ArchiveReader {
     const known = this.#head;
     const isRecheck = this.#clock.now() >= this.#recheckAt;
     const head = await (isRecheck ? archive.chain.reload(known) : archive.chain.load(known));
+    this.#onHead?.(head);
     if (isRecheck) this.#recheckAt = this.#clock.now() + readerRecheckMs;
     // The archiver continues an archive that was put back from its older head. An empty one may be a missing mount.
     const isPutBack = isRecheck && this.#head === known && head.state.number > 0;

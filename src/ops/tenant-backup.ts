@@ -11,7 +11,7 @@ import { lsn } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import type { BackupRecord } from '../codec/backup.ts';
 import type { TenantHost } from '../replica/host.ts';
-import { openHostStore } from '../replica/host-store.ts';
+import { withHostStore } from '../replica/host-store.ts';
 import { userLogStream } from '../replica/replica-log.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
 
@@ -52,8 +52,8 @@ async function backUp(
     await userTenant.archive.inspectAndFlushTo(lsn(0), archiveSealMs);
   }
   // The archiver has tested writes to its own destination.
-  const store = await openHostStore(host, location, isArchiving ? 'read' : isOwnDest ? 'write' : 'begin');
-  try {
+  const access = isArchiving ? 'read' : isOwnDest ? 'write' : 'begin';
+  return withHostStore(host, { location, access }, async store => {
     const archive = { store, tenant: { name, incarnation, stream: userLogStream }, clock: host.clock };
     if (isShared && !(await isWrittenElsewhere(archive, host.siteId)))
       throw new ObError('OBS_ARCHIVE_NOT_RUNNING', { tenant: name, why: 'only the primary archives' });
@@ -65,9 +65,7 @@ async function backUp(
     const outcome = { backupId: record.backupId, startLsn: record.start.lsn, minimumScn: record.minimum.scn };
     if (found === undefined) return outcome;
     return { ...outcome, reusedFrom: found.siteId === host.siteId ? 'this-site' : 'other-site' };
-  } finally {
-    await store.close();
-  }
+  });
 }
 
 /** Whether another site archives this tenant there. */

@@ -8,6 +8,7 @@ import {
   connect as connectTls,
   createSecureContext,
   createServer as createTlsServer,
+  type SecureContext,
   type SecureContextOptions,
   TLSSocket,
 } from 'node:tls';
@@ -176,6 +177,18 @@ class SocketConnection implements Connection {
 const isOfSystem = ({ code = '' }: NodeJS.ErrnoException): boolean =>
   /^E[A-Z0-9]+$/.test(code) && code !== 'EPROTO';
 
+const contextsMax = 8;
+const contexts = new Map<string, SecureContext>();
+
+/** A context takes milliseconds to build. A renewed certificate has another text, and so gets a new one. */
+function sharedContext(options: SecureContextOptions): SecureContext {
+  const key = JSON.stringify(options);
+  const context = contexts.get(key) ?? createSecureContext(options);
+  if (contexts.size >= contextsMax) contexts.clear();
+  contexts.set(key, context);
+  return context;
+}
+
 function connect(address: NetAddress, options: { timeoutMs: number; tls?: ClientTls }): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const { tls } = options;
@@ -187,9 +200,12 @@ function connect(address: NetAddress, options: { timeoutMs: number; tls?: Client
             ...tlsNames(address.host),
             ...(pins && pinnedOptions(pins)),
             port: address.port,
-            minVersion: 'TLSv1.3',
-            ...(tls.authorities === undefined ? {} : { ca: tls.authorities }),
-            ...(tls.own === undefined ? {} : { cert: tls.own.certificate, key: tls.own.key }),
+            secureContext: sharedContext({
+              minVersion: 'TLSv1.3',
+              ca: tls.authorities,
+              cert: tls.own?.certificate,
+              key: tls.own?.key,
+            }),
           });
     let isReached = false;
     const failed = (error: Error): void => {
@@ -302,7 +318,7 @@ function tlsServer(
       ...(services && { ALPNProtocols: Object.keys(services) }),
       SNICallback: (name, done) => {
         const pinned = keys.find(({ pin }) => name.includes(pin));
-        done(null, pinned === undefined || pinned === tls ? undefined : createSecureContext(context(pinned)));
+        done(null, pinned === undefined || pinned === tls ? undefined : sharedContext(context(pinned)));
       },
       ...(asksClients ? { requestCert: true, rejectUnauthorized: true } : {}),
     },

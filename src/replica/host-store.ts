@@ -27,13 +27,30 @@ export function openHostStore(
 
 export type PoolHost = StoreHost & Pick<TenantHost, 'logger' | 'onFatal'>;
 
-const pools = new WeakMap<PoolHost, DestinationPool>();
+const pools = new WeakMap<PoolHost, Map<StoreTiming | undefined, DestinationPool>>();
 
-/** The stores that this server's tenants keep open. */
-export function destinationsOf(host: PoolHost): DestinationPool {
+/** The stores that this server's tenants keep open. `timing` must be a constant, since each has its own pool. */
+export function destinationsOf(host: PoolHost, timing?: StoreTiming): DestinationPool {
   const { clock, random, logger, onFatal } = host;
-  const open = (location: string, access: StoreAccess) => openHostStore(host, location, access);
-  const pool = pools.get(host) ?? new DestinationPool({ open, clock, random, logger, onFatal });
-  pools.set(host, pool);
+  const open = (location: string, access: StoreAccess) => openHostStore(host, location, access, timing);
+  const own = pools.get(host) ?? new Map<StoreTiming | undefined, DestinationPool>();
+  const pool = own.get(timing) ?? new DestinationPool({ open, clock, random, logger, onFatal });
+  pools.set(host, own.set(timing, pool));
   return pool;
+}
+
+/** Runs `use` with the archivers' store if that has just been checked, and otherwise with a newly opened one. */
+export async function withHostStore<Result>(
+  host: PoolHost,
+  { location, access, timing }: { location: string; access: StoreAccess; timing?: StoreTiming },
+  use: (store: ObjectStore) => Promise<Result>,
+): Promise<Result> {
+  const borrowed = destinationsOf(host).borrow(location, 'write');
+  const store = borrowed?.store ?? (await openHostStore(host, location, access, timing));
+  try {
+    return await use(store);
+  } finally {
+    if (borrowed === null) await store.close();
+    else borrowed.release();
+  }
 }

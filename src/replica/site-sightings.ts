@@ -13,6 +13,8 @@ import type { SiteLeaseOptions } from './site-lease.ts';
 /** Asks the root service's server, which is the one that talks to paired sites and to the observer. */
 export const sightingsOp = 'failover.sightings';
 
+const redialMs = 1_000;
+
 const siteWitness = z.enum(['login', 'pairing', 'observer']);
 /** It has ages instead of times, because each server has its own monotonic clock. */
 const reportSchema = z.object({ signs: z.array(z.object({ witness: siteWitness, ageMs: z.number() })) });
@@ -35,6 +37,7 @@ export class SiteSightings {
   readonly #sites = new Map<string, Map<SiteWitness, number>>();
   readonly #archives = new Map<string, NewestScn>();
   readonly #silences = new Map<string, ObError>();
+  readonly #deadSites = new Map<string, { readonly error: ObError; dialAt: number }>();
 
   constructor(clock: Clock, askRoot?: SiteLeaseOptions['askRoot']) {
     this.#clock = clock;
@@ -69,6 +72,23 @@ export class SiteSightings {
       return await probe();
     } catch (error) {
       if (isSurvivable(error) && isSilence(error)) keep(this.#silences, key, error);
+      throw error;
+    }
+  }
+
+  /** Runs `dial`. While the address is silent, one call a second is made, and the others fail as the last one did. */
+  async redial<Reply>(address: string, dial: () => Promise<Reply>): Promise<Reply> {
+    const dead = this.#deadSites.get(address);
+    if (dead !== undefined && this.#clock.now() < dead.dialAt) throw dead.error;
+    const dialAt = this.#clock.now() + redialMs;
+    if (dead !== undefined) dead.dialAt = dialAt;
+    try {
+      const reply = await dial();
+      this.#deadSites.delete(address);
+      return reply;
+    } catch (error) {
+      if (!isSurvivable(error) || !isSilence(error)) this.#deadSites.delete(address);
+      else if (dead === undefined) keep(this.#deadSites, address, { error, dialAt });
       throw error;
     }
   }

@@ -41,10 +41,10 @@ export function* surveyArchives(
   for (const { name, isExpected } of yield* call('archives', 'list')) {
     const isRequired = name === configured && !skips(order, 'archive');
     try {
-      const head = yield* inspectArchive(name, isExpected);
+      const head = yield* inspectArchive(name, isExpected, true);
       if (head !== null) readable.push({ name, head });
       // Opens the archive for writing: a failover that cannot claim there is refused before it truncates anything.
-      if (isRequired) yield* call('archive', 'head');
+      if (isRequired) yield* call('archive', 'head', true);
     } catch (error) {
       if (!isArchiveFailure(error)) throw error;
       if (isRequired) throw blocksFailover(error, row.tenant);
@@ -57,9 +57,13 @@ export function* surveyArchives(
 }
 
 /** Null for an empty archive that no primary is known to have written to. */
-export function* inspectArchive(name: string, isExpected: boolean): Procedure<ChainHead | null> {
+export function* inspectArchive(
+  name: string,
+  isExpected: boolean,
+  needsClosedScn = false,
+): Procedure<ChainHead | null> {
   try {
-    return yield* call('archives', 'inspect', name);
+    return yield* call('archives', 'inspect', name, needsClosedScn);
   } catch (error) {
     if (isExpected || !isObError(error) || !isEmptyArchive(error)) throw error;
     return null;

@@ -149,8 +149,11 @@ export interface ChainHead extends EpochClaim {
 export interface ArchiveFence {
   /** Returns the chain's name without secrets, or null if there is none. Does not access the storage. */
   configured(): Promise<string | null>;
-  /** Reads the newest claim and the chain's state. Rejects with kind `unavailable` if the storage does not respond. */
-  head(): Promise<ChainHead>;
+  /**
+   * Reads the newest claim and the chain's state. Rejects with kind `unavailable` if the storage does not
+   * respond. With `mayBeKnown`, it only opens the storage if the head was read a moment ago.
+   */
+  head(mayBeKnown?: boolean): Promise<ChainHead>;
   /**
    * Claims an epoch if it is above the head's. `lost` names the head that was there. Claiming again what is the head is
    * `claimed`. After a rejection the claim may or may not be there: claim again. Unless `mayStartChain`, an empty location is
@@ -188,7 +191,7 @@ export interface KnownArchives {
   /** The restore source's LOCATION, this site's destination, and those that its primaries reported. Does no I/O. */
   list(): Promise<readonly KnownArchive[]>;
   /** Needs only read access. Rejects with OBS_ARCHIVE_NO_TENANT or OBS_ARCHIVE_FOREIGN if the tenant has no chain there. */
-  inspect(name: string): Promise<ChainHead>;
+  inspect(name: string, needsClosedScn?: boolean): Promise<ChainHead>;
   /** Appends the archived log that continues the local log, up to `until`, and applies it. Pulling must be stopped. */
   copyLog(name: string, until: Scn): Promise<void>;
   /** Claims an epoch that began at `cut`, unless the archive has that epoch or a later one. */

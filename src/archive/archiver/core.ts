@@ -16,6 +16,7 @@ import { assert, must, unreachable } from '../../base/assert.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, monoMs, scn } from '../../base/scalars.ts';
+import { samePosition } from '../../codec/clog.ts';
 import type { ArchiveState, ManifestRecord, SegmentRecord } from '../../codec/manifest.ts';
 import type {
   ActivityFailure,
@@ -27,6 +28,7 @@ import type {
   ArchiverView,
   Outcome,
   ReadRun,
+  Waiter,
 } from './language.ts';
 import {
   type Batch,
@@ -47,13 +49,14 @@ import {
   archiverRetryMsMin,
   archiverStalledMs,
   archiverStopMs,
+  sealAwaitedMs,
   segmentTargetBytes,
   overloadedCollectMs,
 } from '../limits.ts';
 import { OldObjects } from './old-objects-core.ts';
 import { Quiescence } from './quiescence-core.ts';
 import { describeRound, type Failing, type Mode, type ShownRound } from './round-state-core.ts';
-import { type Answer, type Waiter, Waiters } from './waiters-core.ts';
+import { type Answer, Waiters } from './waiters-core.ts';
 
 type Activity =
   | { readonly kind: 'none' }
@@ -95,6 +98,7 @@ export class ArchiveCore {
   readonly #oldObjects = new OldObjects();
   readonly #waiters = new Waiters();
   #suspendBy: MonoMs | null = null;
+  #sealAwaitedUntil = monoMs(0);
   #held: Lsn | null = null;
   #shown: ShownRound = { state: 'PREPARE', comment: '' };
   #effects: ArchiverEffect[] = [];
@@ -416,6 +420,7 @@ export class ArchiveCore {
       this.#answer(this.#waiters.refuseAll({ kind: 'stopped', state: 'STOP' }));
       return;
     }
+    if (this.#waiters.isSealing) this.#sealAwaitedUntil = after(now.mono, sealAwaitedMs);
     if (this.#inspects(this.#head, now)) return;
     if (this.#integrity.isDiverged) {
       this.#answer(this.#waiters.refuseAll({ kind: 'diverged', lsn: lsn(this.#archivedEnd()) }));
@@ -435,6 +440,7 @@ export class ArchiveCore {
       this.#write([{ kind: 'sealed', ...seal }], 'archive');
       return;
     }
+    if (now.mono < this.#sealAwaitedUntil && this.#waiters.isEmpty) return;
     if (this.#isLogDue(now)) this.#startBatch(now);
     else if (
       this.#isSettled() &&
@@ -470,6 +476,7 @@ export class ArchiveCore {
   }
 
   #inspects(head: ChainHead, now: ArchiverTime): boolean {
+    if (now.mono < this.#sealAwaitedUntil && !this.#integrity.isWanted) return false;
     const due = this.#integrity.begin(now.mono, this.#quiet.isOn);
     if (due === null) return false;
     this.#activity = { kind: 'inspect', scope: due.scope };
@@ -605,7 +612,13 @@ export class ArchiveCore {
     this.#effects.push({ kind: 'forgetRuns' });
     this.#integrity.batchArchived();
     if (batch.startsRound && batch.from > 0) this.#integrity.want('full');
-    this.#write(batchRecords(batch), 'archive');
+    const { end } = must(batch.runs.at(-1), 'a run');
+    const seal = this.#waiters.sealAt(end.lsn);
+    const isSealed = seal?.epoch === this.#settings.epoch && samePosition(seal, end);
+    this.#write(
+      [...batchRecords(batch), ...(isSealed ? [{ kind: 'sealed' as const, ...seal }] : [])],
+      'archive',
+    );
   }
 
   #keepHouse(now: ArchiverTime): void {
@@ -750,6 +763,7 @@ export class ArchiveCore {
   #idleUntil(now: ArchiverTime): readonly number[] {
     if (this.#failing !== null && this.#failing.retryAt > now.mono) return [this.#failing.retryAt];
     if (this.#head !== null && (ownerOf(this.#head.state)?.sealed ?? null) !== null) return [];
+    if (now.mono < this.#sealAwaitedUntil) return [this.#sealAwaitedUntil];
     const quietAt = this.#isSettled() ? this.#quiet.dueAt : null;
     const times: number[] = [this.#integrity.dueAt(this.#quiet.isOn), quietAt].filter(at => at !== null);
     if (this.#integrity.isDiverged) return times;

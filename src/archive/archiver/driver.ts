@@ -13,7 +13,7 @@ import type { Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { ClockSpans } from '../clock-spans.ts';
 import { ArchiveCore } from './core.ts';
-import { type ArchiveAccess, ensureFormat, repairFormat } from '../archive-format.ts';
+import { type ArchiveAccess, checkFormat, ensureFormat, repairFormat } from '../archive-format.ts';
 import type {
   ActivityResult,
   ArchiveFault,
@@ -28,9 +28,16 @@ import type { ChainHead } from '../chain/chain-core.ts';
 import { EpochFence } from '../chain/epoch-fence.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
-import { archiverNoticeMs, archiverQuietMs, idleArchiveMsDefault, manifestDeletionsMax } from '../limits.ts';
+import {
+  archiverNoticeMs,
+  archiverQuietMs,
+  checkKeptMs,
+  idleArchiveMsDefault,
+  manifestDeletionsMax,
+} from '../limits.ts';
 import { type LogRun, readLogRange, readLogRun } from './log-run.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
+import type { RecentHead } from '../chain/recent-head.ts';
 import { compareHistory, type OpenedEpoch } from './missed-epochs.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { QuietPeriod } from './quiet-period.ts';
@@ -58,6 +65,8 @@ export interface ArchiverOptions extends ArchiveAccess {
   readonly optionalHoldBytes?: number;
   /** vouches for the archive while the log stands still; without it the archiver never goes quiet */
   readonly watermark?: WatermarkWriter;
+  /** Shared with the role manager's readers of the chain. */
+  readonly recent?: RecentHead;
   /** shared with the archivers of other tenants; default: one of its own */
   readonly budget?: RunBudget;
   readonly logger: Logger;
@@ -107,6 +116,8 @@ export class Archiver {
   #nextToken = 1;
   #isOpen = false;
   #formatIsChecked = false;
+  /** The first inspection follows that check, and need not repeat it. */
+  #hasInspected = false;
   #hold: LogHold | null = null;
   #unsubscribe: (() => void) | null = null;
   #wake: Timer | null = null;
@@ -196,6 +207,12 @@ export class Archiver {
    */
   flushTo(to: Lsn, withinMs: number): Promise<void> {
     return this.#wait(withinMs, token => ({ kind: 'flush', token, to }));
+  }
+
+  /** As `flushTo` for the whole log. The archiver then stays ready for the seal. */
+  flushBeforeSeal(withinMs: number): Promise<void> {
+    const to = this.#options.log.state().end.lsn;
+    return this.#wait(withinMs, token => ({ kind: 'flush', token, to, precedesSeal: true }));
   }
 
   /** Inspects the whole archive and repairs it where possible. A later `flushTo` waits for that. */
@@ -371,10 +388,11 @@ export class Archiver {
   }
 
   async #loadChain(known: ChainHead | null): Promise<ActivityResult> {
-    const { store, tenant } = this.#options;
-    if (!this.#formatIsChecked) await ensureFormat(store, tenant);
+    const { store, tenant, recent } = this.#options;
+    const inherited = known ?? recent?.within(store, checkKeptMs) ?? null;
+    if (!this.#formatIsChecked) await (inherited === null ? ensureFormat : checkFormat)(store, tenant);
     this.#formatIsChecked = true;
-    const head = await this.#chain.reload(known);
+    const head = await this.#chain.reload(inherited);
     // An emptied store needs its format object again. A missing mount also looks empty, and fails here.
     if (head.state.number < (known?.state.number ?? 0)) await ensureFormat(store, tenant);
     await this.#clockSpans?.record(head.state, this.#options.log.state().end.scn);
@@ -385,7 +403,9 @@ export class Archiver {
     const { log, store, tenant } = this.#options;
     const { end } = effect.head.state;
     const history = end === null ? 'same' : await compareHistory(log, end);
-    if (effect.scope === 'full') await repairFormat(store, tenant);
+    const mayLackFormat = this.#hasInspected;
+    this.#hasInspected = true;
+    if (effect.scope === 'full' && mayLackFormat) await repairFormat(store, tenant);
     const found = await inspectArchive(this.#options, effect.head, effect);
     return found === 'stale' ? { kind: 'manifestLost' } : { kind: 'inspected', found: { ...found, history } };
   }
@@ -505,6 +525,7 @@ export class Archiver {
     const draft = { epoch, siteId, nonce: this.#nonce, wall, records };
     const head = await this.#chain.append(effect.head, draft);
     if (head === 'lost') return { kind: 'manifestLost' };
+    this.#options.recent?.note(this.#options.store, head);
     void this.#writeHint(head.state.number);
     if (first?.kind === 'claim') await new EpochFence(this.#options).announce(epoch);
     return { kind: 'manifestWritten', head };

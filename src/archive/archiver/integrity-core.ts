@@ -115,6 +115,10 @@ export class Integrity {
     return this.damage || ('why' in this.#base ? this.#base.why : '');
   }
 
+  get isWanted(): boolean {
+    return this.#wanted !== null;
+  }
+
   want(scope: InspectionScope): void {
     if (this.#wanted !== 'full') this.#wanted = scope;
   }

@@ -97,6 +97,10 @@ export type ActivityResult =
   | { readonly kind: 'manifestsDeleted'; readonly next: number }
   | { readonly kind: 'failed'; readonly failure: ActivityFailure };
 
+export type Waiter =
+  | { readonly kind: 'flush'; readonly token: number; readonly to: Lsn; readonly precedesSeal?: true }
+  | { readonly kind: 'seal'; readonly token: number; readonly record: SealRecord };
+
 export type ArchiverInput =
   | { readonly kind: 'begin'; readonly committed: LogPosition }
   | { readonly kind: 'committed'; readonly end: LogPosition }
@@ -108,8 +112,7 @@ export type ArchiverInput =
   | { readonly kind: 'suspend' }
   | { readonly kind: 'resume' }
   | { readonly kind: 'stop'; readonly token: number }
-  | { readonly kind: 'flush'; readonly token: number; readonly to: Lsn }
-  | { readonly kind: 'seal'; readonly token: number; readonly record: SealRecord }
+  | Waiter
   | { readonly kind: 'forget'; readonly token: number }
   | { readonly kind: 'done'; readonly generation: number; readonly result: ActivityResult };
 

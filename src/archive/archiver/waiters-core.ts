@@ -1,15 +1,11 @@
 /** Tracks callers waiting for an archiver to archive log or to seal the archive at its exact end. Pure and bounded. */
 import { assert } from '../../base/assert.ts';
 import type { LogPosition } from '../../base/log-access.ts';
-import { type Lsn, lsn, type RoleEpoch } from '../../base/scalars.ts';
+import { lsn, type RoleEpoch } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
 import type { SealRecord } from '../../codec/manifest.ts';
-import type { Outcome } from './language.ts';
+import type { Outcome, Waiter } from './language.ts';
 import { archiverWaitersMax } from '../limits.ts';
-
-export type Waiter =
-  | { readonly kind: 'flush'; readonly token: number; readonly to: Lsn }
-  | { readonly kind: 'seal'; readonly token: number; readonly record: SealRecord };
 
 export interface Answer {
   readonly token: number;
@@ -18,6 +14,15 @@ export interface Answer {
 
 export class Waiters {
   #waiting: readonly Waiter[] = [];
+
+  get isEmpty(): boolean {
+    return this.#waiting.length === 0;
+  }
+
+  /** A switchover waits for its seal, or for the flush before it. */
+  get isSealing(): boolean {
+    return this.#waiting.some(waiter => waiter.kind === 'seal' || waiter.precedesSeal === true);
+  }
 
   add(waiter: Waiter): void {
     assert(this.#waiting.length < archiverWaitersMax, 'callers of an archiver are bounded');

@@ -9,12 +9,13 @@ import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
 import type { ArchiveState, ClaimRecord } from '../../codec/manifest.ts';
-import { type ArchiveAccess, ensureFormat } from '../archive-format.ts';
+import { type ArchiveAccess, ensureFormat, mustHaveKey } from '../archive-format.ts';
 import { type ArchiveHead, headOf } from './archive-head.ts';
-import { type ChainHead, ownerOf } from './chain-core.ts';
+import { type ChainHead, headEpochOf, ownerOf } from './chain-core.ts';
 import { TenantLayout } from '../layout.ts';
-import { manifestRaceMax, preparedHeadMs } from '../limits.ts';
+import { justReadMs, knownHeadMs, manifestRaceMax } from '../limits.ts';
 import { ManifestChain } from './manifest-chain.ts';
+import { RecentHead } from './recent-head.ts';
 import { missedEpochs, type OwnHistory, sharedCut } from '../archiver/missed-epochs.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { ArchiveReader } from '../restore-reader.ts';
@@ -25,14 +26,23 @@ export type ClaimOutcome =
   /** somebody else's claim of this epoch or a higher one is there */
   | { readonly kind: 'lost'; readonly to: ClaimRecord };
 
+interface FenceOptions extends ArchiveAccess {
+  readonly recent?: RecentHead;
+  /** Throws if the storage is missing. It is called when the chain looks empty. */
+  readonly mustBeMounted?: () => Promise<void>;
+  /** Takes the work that follows a claim, for a caller that keeps the store open and need not wait for it. */
+  readonly inBackground?: (work: Promise<unknown>) => void;
+}
+
 export class EpochFence {
-  readonly #options: ArchiveAccess;
+  readonly #options: FenceOptions;
   readonly #chain: ManifestChain;
   readonly #markers: QuietMarkers;
   readonly #nonce: string;
-  #prepared: { readonly head: ChainHead; readonly until: number } | null = null;
+  readonly #recent: RecentHead;
 
-  constructor(options: ArchiveAccess) {
+  constructor(options: FenceOptions) {
+    this.#recent = options.recent ?? new RecentHead(options.clock);
     this.#options = options;
     this.#markers = new QuietMarkers(options.store, options.tenant.incarnation);
     this.#nonce = options.random.uuid();
@@ -43,29 +53,25 @@ export class EpochFence {
     );
   }
 
-  /**
-   * Does at the target of a switchover, beforehand, what its claim would otherwise do while no site accepts writes. For a short time afterwards,
-   * the chain is read on from this head, which takes two requests instead of a search and up to a thousand reads.
-   */
-  async prepare(): Promise<void> {
-    const { store, tenant, clock } = this.#options;
-    this.#prepared = null;
-    const head = await this.#chain.load();
-    // An empty location may be a missing mount, where nothing must be written.
-    if (head.state.number === 0) return;
-    await ensureFormat(store, tenant);
-    this.#prepared = { head, until: clock.now() + preparedHeadMs };
+  /** Reads the head, unless one is known that was current less than `ageMsMax` ago. */
+  async head(ageMsMax = 0): Promise<ArchiveHead> {
+    const { store, tenant } = this.#options;
+    return headOf(tenant, (this.#recent.within(store, ageMsMax) ?? (await this.#read())).state);
   }
 
-  async head(): Promise<ArchiveHead> {
-    const head = await this.#chain.load(this.#preparedHead());
-    if (this.#prepared !== null) this.#prepared = { ...this.#prepared, head };
-    return headOf(this.#options.tenant, head.state);
+  /** Only a write proves that a known head was still the newest, so a claim that would write nothing reads. */
+  async #headBelow(epoch: RoleEpoch): Promise<ChainHead> {
+    const known = this.#recent.within(this.#options.store, justReadMs);
+    const isUsable = known !== null && headEpochOf(known.state) < epoch && (await this.#chain.holds(known));
+    return isUsable ? known : this.#read();
   }
 
-  #preparedHead(): ChainHead | null {
-    if (this.#prepared !== null && this.#options.clock.now() > this.#prepared.until) this.#prepared = null;
-    return this.#prepared?.head ?? null;
+  async #read(): Promise<ChainHead> {
+    const { store, mustBeMounted } = this.#options;
+    const head = await this.#chain.reload(this.#recent.within(store, knownHeadMs));
+    this.#recent.note(store, head);
+    if (head.state.number === 0) await mustBeMounted?.();
+    return head;
   }
 
   /**
@@ -85,14 +91,12 @@ export class EpochFence {
     /** the epoch has written no log yet, so what the archive says of the idle time before stays true */
     readonly precedesWrites?: boolean;
   }): Promise<ClaimOutcome> {
-    const { store, tenant, clock } = this.#options;
+    const { store, tenant, clock, inBackground } = this.#options;
     const siteId = claim.siteId ?? this.#options.siteId;
-    const prepared = this.#preparedHead();
-    this.#prepared = null;
-    let head = await this.#chain.reload(prepared);
+    let [head] = await Promise.all([this.#headBelow(claim.epoch), mustHaveKey(store, tenant.incarnation)]);
     if (claim.mustExist === true && head.state.number === 0)
       throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: tenant.name });
-    if (prepared === null || head.state.number === 0) await ensureFormat(store, tenant);
+    if (head.state.number === 0) await ensureFormat(store, tenant);
     for (let attempt = 0; attempt < manifestRaceMax; attempt += 1) {
       const { state } = head;
       const owner = ownerOf(state);
@@ -113,19 +117,10 @@ export class EpochFence {
         records: [{ kind: 'claim', epoch, siteId, operationId, cut }],
       });
       if (next !== 'lost') {
-        const announced = Promise.all([
-          // Without the hint readers only search a little longer.
-          optional(this.#chain.hint(next.state.number)),
-          this.announce(epoch),
-        ]);
-        // A sealed archiver needs no notice to stop, and no site accepts writes until this returns.
-        if (prepared !== null && (owner?.sealed ?? null) !== null) {
-          void announced;
-          return { kind: 'claimed' };
-        }
-        const [, hasMarkers] = await announced;
-        if (hasMarkers && claim.precedesWrites === true && cut !== null)
-          await optional(this.#keepIdleTime(state, epoch, cut));
+        this.#recent.note(store, next);
+        const following = this.#afterClaim(state, epoch, claim.precedesWrites === true ? cut : null);
+        if (inBackground === undefined) await following;
+        else inBackground(following);
         return { kind: 'claimed' };
       }
       head = await this.#chain.load(head);
@@ -148,7 +143,7 @@ export class EpochFence {
   ): Promise<boolean> {
     const { store, tenant, clock } = this.#options;
     const reader = new ArchiveReader({ store, clock, identity: tenant });
-    const missed = await missedEpochs(reader, known ?? (await this.head()), history, next);
+    const missed = await missedEpochs(reader, known ?? (await this.head(justReadMs)), history, next);
     for (const { epoch, site: siteId, cut } of missed) {
       const { kind } = await this.claimEpoch({ epoch, siteId, cut, operationId: '' });
       if (kind === 'lost') break;
@@ -160,7 +155,7 @@ export class EpochFence {
   async sharedCut(history: OwnHistory, cut: LogPosition, known?: ArchiveHead): Promise<LogPosition> {
     const { store, tenant, clock } = this.#options;
     const reader = new ArchiveReader({ store, clock, identity: tenant });
-    return sharedCut(reader, known ?? (await this.head()), history, cut);
+    return sharedCut(reader, known ?? (await this.head(justReadMs)), history, cut);
   }
 
   /**
@@ -171,11 +166,26 @@ export class EpochFence {
     return (await optional(this.#markers.announceClaim(epoch))) === true;
   }
 
+  /** `cut` is given if the epoch has written nothing yet. It may begin to write as soon as this call is made. */
+  async #afterClaim(before: ArchiveState, epoch: RoleEpoch, cut: LogPosition | null): Promise<void> {
+    const idleScnMax = this.#options.clock.wall() - closedScnMarginMs * 1_000;
+    // Without the hint readers only search a little longer.
+    const hinting = optional(this.#chain.hint(before.number + 1));
+    // A sealed archiver has stopped, and was not idle at its end.
+    const isSealed = (ownerOf(before)?.sealed ?? null) !== null;
+    const [, hasMarkers] = await Promise.all([hinting, !isSealed && this.announce(epoch)]);
+    if (hasMarkers && cut !== null) await optional(this.#keepIdleTime(before, epoch, cut, idleScnMax));
+  }
+
   /** A claim voids the markers of older epochs, and the new primary may never archive here. */
-  async #keepIdleTime(before: ArchiveState, epoch: RoleEpoch, cut: LogPosition): Promise<void> {
+  async #keepIdleTime(
+    before: ArchiveState,
+    epoch: RoleEpoch,
+    cut: LogPosition,
+    scnMax: number,
+  ): Promise<void> {
     if (before.end === null || !samePosition(before.end, cut)) return;
-    const complete = completeScn(before, await this.#markers.evidence());
-    const until = scn(Math.min(complete, this.#options.clock.wall() - closedScnMarginMs * 1_000));
+    const until = scn(Math.min(completeScn(before, await this.#markers.evidence()), scnMax));
     if (until > cut.scn) await this.#markers.write({ epoch, end: cut, scn: until, ticket: null });
   }
 }

@@ -44,7 +44,7 @@ export interface ManifestLink {
   readonly hash: string;
 }
 
-const parallelReads = 8;
+const parallelReads = 16;
 
 export class ManifestChain {
   readonly #store: ObjectStore;
@@ -77,9 +77,14 @@ export class ManifestChain {
 
   /** As `load`, and also right if the store has lost `known`, or the manifest after it. Two more requests. */
   async reload(known: ChainHead | null): Promise<ChainHead> {
-    if (known === null || known.state.number === 0 || !(await this.holds(known))) return this.load();
-    const hint = await this.#readHint();
-    const head = await this.load(known);
+    if (known === null || known.state.number === 0) return this.load();
+    const hinting = this.#readHint();
+    const [isHeld, hint, head] = await Promise.all([
+      this.holds(known),
+      hinting,
+      this.#follow(known, hinting),
+    ]);
+    if (!isHeld || head === undefined) return this.load();
     return hint > head.state.number && (await this.#exists(hint)) ? this.load() : head;
   }
 
@@ -181,18 +186,23 @@ export class ManifestChain {
     return at + 1;
   }
 
-  async #follow(known: ChainHead): Promise<ChainHead | undefined> {
+  /** Reads more manifests at a time the further the chain has moved, or its hint says that it has. */
+  async #follow(known: ChainHead, hint?: Promise<number>): Promise<ChainHead | undefined> {
     let head = known;
-    for (let walked = 0; walked < manifestWalkMax; walked += 1) {
-      const link = await this.read(head.state.number + 1);
-      const next = link === undefined ? undefined : linked(head, link);
-      if (next === undefined || 'why' in next) {
-        if (await this.#isPassed(head.state.number)) return undefined;
-        if (next === undefined) return head;
-        if (!(await this.holds(head))) return undefined;
-        throw this.#corrupt(head.state.number + 1, next.why);
+    for (let length = 1, walked = 0; walked < manifestWalkMax; ) {
+      const first = head.state.number + 1;
+      for (const link of await Promise.all(Array.from({ length }, (_, index) => this.read(first + index)))) {
+        const next = link === undefined ? undefined : linked(head, link);
+        if (next === undefined || 'why' in next) {
+          if (await this.#isPassed(head.state.number)) return undefined;
+          if (next === undefined) return head;
+          if (!(await this.holds(head))) return undefined;
+          throw this.#corrupt(head.state.number + 1, next.why);
+        }
+        head = next;
       }
-      head = next;
+      walked += length;
+      length = Math.min(parallelReads, Math.max(walked, ((await hint) ?? 0) - head.state.number + 2));
     }
     return undefined;
   }
@@ -202,19 +212,17 @@ export class ManifestChain {
     const linkAt = async (number: number): Promise<ManifestLink> =>
       number === newest ? last : this.required(number);
     const { fullAt } = last.manifest;
-    const base = await linkAt(fullAt);
-    if (base.manifest.state === null || base.manifest.state.number !== fullAt)
-      throw this.#corrupt(fullAt, 'it has no full state');
-    let head: ChainHead = { state: base.manifest.state, hash: base.hash, fullAt };
-    for (let number = fullAt + 1; number <= newest; number += parallelReads) {
+    let head: ChainHead | null = null;
+    for (let number = fullAt; number <= newest; number += parallelReads) {
       const count = Math.min(parallelReads, newest - number + 1);
       const links = await Promise.all(Array.from({ length: count }, (_, index) => linkAt(number + index)));
       for (const link of links) {
-        const next = linked(head, link);
+        const next: Linked = head === null ? fullStateOf(link) : linked(head, link);
         if ('why' in next) throw this.#corrupt(link.manifest.number, next.why);
         head = next;
       }
     }
+    if (head === null) throw this.#corrupt(newest, 'it names a later manifest as its full state');
     return head;
   }
 
@@ -231,12 +239,11 @@ export class ManifestChain {
   /** The number of the newest manifest, 0 if there is none: from the hint, and where that leads astray from the newest milestone. */
   async newest(): Promise<number> {
     const hint = await this.#readHint();
-    let from = hint > 0 && (await this.#exists(hint)) ? hint : 0;
-    for (;;) {
-      const newest = await this.#lastOf(from, 1);
-      if (!(await this.#isPassed(newest))) return newest;
-      from = await this.#lastOf(0, manifestMilestone);
-    }
+    const [isValid, last] = await Promise.all([hint === 0 || this.#exists(hint), this.#lastOf(hint, 1)]);
+    let newest = isValid ? last : await this.#lastOf(0, 1);
+    while (await this.#isPassed(newest))
+      newest = await this.#lastOf(await this.#lastOf(0, manifestMilestone), 1);
+    return newest;
   }
 
   /** The last that exists of `from` and the numbers after it in steps of `unit`, which are dense: steps double, then halve. */
@@ -296,7 +303,12 @@ export class ManifestChain {
   }
 }
 
-function linked(head: ChainHead, { manifest, hash }: ManifestLink): ChainHead | { readonly why: string } {
+type Linked = ChainHead | { readonly why: string };
+
+const fullStateOf = ({ manifest: { state, number }, hash }: ManifestLink): Linked =>
+  state?.number === number ? { state, hash, fullAt: number } : { why: 'it has no full state' };
+
+function linked(head: ChainHead, { manifest, hash }: ManifestLink): Linked {
   if (manifest.previousHash !== head.hash)
     return { why: 'its hash link does not match the previous manifest' };
   const step = applyManifest(head.state, manifest);

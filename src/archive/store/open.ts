@@ -5,8 +5,8 @@ import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import { ArchiveKey, encryptedStore } from '../encryption.ts';
 import { FileObjectStore } from '../file/object-store.ts';
-import { directoryProbeKeptMs } from '../limits.ts';
-import { probeConditionalWrites } from './probe.ts';
+import { probeKeptMs } from '../limits.ts';
+import { probeConditionalWrites, probeWrite } from './probe.ts';
 import type { S3ObjectStore } from '../s3/object-store.ts';
 import { defaultStoreTiming, type StoreTiming } from './deadline.ts';
 import { parseStoreLocation, type StoreAccess, type StoreLocation } from './location.ts';
@@ -20,7 +20,7 @@ export interface StoreEnvironment {
   readonly dataDirectory: string | null;
   readonly timing?: StoreTiming;
   readonly access: StoreAccess;
-  /** when each directory last passed the probe of concurrent writes; shared by the opens of one server */
+  /** when each store last passed the probe of concurrent writes; shared by the opens of one server */
   readonly probedAt?: Map<string, number>;
 }
 
@@ -38,10 +38,7 @@ export async function openObjectStore(location: string, environment: StoreEnviro
       : await s3Store(parsed, environment);
   try {
     await store.preflight(environment.access);
-    if (environment.access !== 'read') {
-      if (parsed.kind === 'file') await probeDirectory(store, environment);
-      else await probeConditionalWrites(store, environment.random);
-    }
+    if (environment.access !== 'read') await probe(store, parsed.kind, environment);
   } catch (error) {
     await store.close();
     const isVersioned = 'traits' in store && store.traits.keepsVersions;
@@ -52,16 +49,18 @@ export async function openObjectStore(location: string, environment: StoreEnviro
   return key === null ? store : encryptedStore(store, key);
 }
 
-/**
- * The preflight check of a directory has just written, flushed and linked a file exclusively. Only the test of concurrent
- * writers is left, and the tenants that open one directory within a short time share it.
- */
-async function probeDirectory(
+/** The tenants that open one store within a short time share the test of concurrent writers. */
+async function probe(
   store: ObjectStore,
-  { clock, random, probedAt = new Map() }: StoreEnvironment,
+  kind: StoreLocation['kind'],
+  { clock, random, access, probedAt = new Map() }: StoreEnvironment,
 ): Promise<void> {
-  for (const [name, at] of probedAt) if (clock.now() - at >= directoryProbeKeptMs) probedAt.delete(name);
-  if (probedAt.has(store.name)) return;
+  for (const [name, at] of probedAt) if (clock.now() - at >= probeKeptMs) probedAt.delete(name);
+  if (probedAt.has(store.name)) {
+    // The preflight check of a directory has just written a file.
+    if (kind === 'file') return;
+    if (access !== 'begin') return probeWrite(store, random);
+  }
   await probeConditionalWrites(store, random);
   probedAt.set(store.name, clock.now());
 }

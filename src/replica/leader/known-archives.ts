@@ -1,26 +1,27 @@
 /**
- * The role manager's port to every archive that a site knows for a tenant. Each call opens the store and closes it again,
- * so that it sees what is mounted now.
+ * The role manager's port to every archive that a site knows for a tenant.
  *
  * Must never write log that does not continue the local log byte for byte (D1, D7).
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
-import { ArchiveReader } from '../../archive/restore-reader.ts';
-import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { checkKeptMs } from '../../archive/limits.ts';
+import { ArchiveReader, type ArchiveReaderOptions } from '../../archive/restore-reader.ts';
+import { publicLocation } from '../../archive/store/location.ts';
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs } from '../../base/limits.ts';
 import type { LogPosition, LogRawWriter, LogReader } from '../../base/log-access.ts';
 import type { Scn } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
+import { isEmptyArchive } from '../../role/archive-failure.ts';
 import type { ChainHead, EpochClaim, KnownArchive, KnownArchives } from '../../role/ports.ts';
 import type { RoleRow } from '../../role/row.ts';
 import { cutChunk } from '../../standby/chunk-cut.ts';
 import type { FollowerApply } from '../../standby/follower-apply.ts';
 import { archiveReadBytes, sourceSilenceMicros } from '../../standby/limits.ts';
 import type { TenantHost } from '../host.ts';
-import { openHostStore } from '../host-store.ts';
+import { destinationsOf } from '../host-store.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import type { StandbyPull } from './standby-pull.ts';
 import { chainHeadOf, type TenantArchive } from './tenant-archive.ts';
@@ -67,23 +68,33 @@ export class SiteArchives implements KnownArchives {
     );
   }
 
-  inspect(name: string): Promise<ChainHead> {
+  inspect(name: string, needsClosedScn = true): Promise<ChainHead> {
+    const { host, tenant, archive } = this.#options;
     return this.#using(name, 'read', inspectTiming, async store => {
+      const { recent } = archive;
+      // The survey has just read this chain and checked its format.
+      if (!needsClosedScn && recent.within(store, checkKeptMs) !== null) {
+        const { siteId, clock, random } = host;
+        const head = await new EpochFence({ store, tenant, siteId, clock, random, recent }).head();
+        if (head.owner !== null) return chainHeadOf(head);
+      }
       const reader = this.#reader(store);
-      const head = await reader.head();
-      if (head.owner !== null) return { ...chainHeadOf(head), ...(await this.#closedScn(reader, head)) };
-      throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: this.#options.tenant.name });
+      const complete = needsClosedScn ? await this.#completeHead(reader) : null;
+      const head = complete ?? (await reader.head());
+      if (head.owner === null)
+        throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: tenant.name });
+      return { ...chainHeadOf(head), ...(complete && { closedScn: complete.checkpointScn }) };
     });
   }
 
   completeHead(name: string): ReturnType<ArchiveReader['completeHead']> {
-    return this.#using(name, 'read', inspectTiming, store => this.#reader(store).completeHead());
+    return this.#using(name, 'read', inspectTiming, store => this.#nextReader(store).completeHead());
   }
 
   copyLog(name: string, until: Scn): Promise<void> {
     const { log, apply, term } = this.#options;
     return this.#using(name, 'read', undefined, async store => {
-      const reader = this.#reader(store);
+      const reader = this.#nextReader(store);
       term.mustLast();
       apply.start();
       while (log.state().end.scn < until) {
@@ -114,16 +125,17 @@ export class SiteArchives implements KnownArchives {
   }
 
   /** Costs requests, so it is left out if the subscription has just heard the primary, or if it cannot be read. */
-  async #closedScn(reader: ArchiveReader, { end }: ArchiveHead): Promise<Pick<ChainHead, 'closedScn'>> {
+  async #completeHead(reader: ArchiveReader): Promise<ArchiveHead | null> {
     const { host, pull } = this.#options;
     const heardAt = pull.lastMessage?.at ?? Number.NEGATIVE_INFINITY;
-    if ((host.clock.now() - heardAt) * 1_000 <= sourceSilenceMicros) return {};
+    if ((host.clock.now() - heardAt) * 1_000 <= sourceSilenceMicros) return null;
+    // A store that does not respond must cost only one timeout.
+    await reader.open();
     try {
-      const complete = await reader.completeHead();
-      return complete.end?.lsn === end?.lsn ? { closedScn: complete.checkpointScn } : {};
+      return await reader.completeHead();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
-      return {};
+      return null;
     }
   }
 
@@ -133,26 +145,41 @@ export class SiteArchives implements KnownArchives {
     return [archive.dest?.location, pull.source?.location].filter(location => typeof location === 'string');
   }
 
-  #reader(store: ObjectStore): ArchiveReader {
-    const { host, tenant } = this.#options;
-    return new ArchiveReader({ store, clock: host.clock, identity: { incarnation: tenant.incarnation } });
+  #reader(store: ObjectStore, known: ArchiveReaderOptions['known'] = null): ArchiveReader {
+    const { host, tenant, archive } = this.#options;
+    return new ArchiveReader({
+      store,
+      clock: host.clock,
+      identity: { incarnation: tenant.incarnation },
+      known,
+      onHead: head => archive.recent.note(store, head),
+    });
+  }
+
+  /** Returns a reader that continues from the head that the survey has just read. */
+  #nextReader(store: ObjectStore): ArchiveReader {
+    return this.#reader(store, this.#options.archive.recent.within(store, checkKeptMs));
   }
 
   /** An archive that is known only by its name is opened with this server's own credentials. */
   #using<T>(
     name: string,
-    access: StoreAccess,
+    access: 'read' | 'write',
     timing: typeof inspectTiming | undefined,
     use: (store: ObjectStore) => Promise<T>,
   ): Promise<T> {
     const { host, term } = this.#options;
     const location = this.#configured().find(each => publicLocation(each) === name) ?? name;
     const run = async (): Promise<T> => {
-      const store = await openHostStore(host, location, access, timing);
+      const { store, mustBeMounted, release } = await destinationsOf(host, timing).acquire(location, access);
       try {
         return await use(store);
+      } catch (error) {
+        if (isObError(error) && isEmptyArchive(error)) await mustBeMounted();
+        throw error;
       } finally {
-        await store.close();
+        // The next step, or the next tenant, finds the store open.
+        host.clock.after(checkKeptMs, release);
       }
     };
     return term.race(run());

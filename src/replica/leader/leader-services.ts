@@ -161,6 +161,7 @@ export class LeaderServices {
       clock: host.clock,
       onChange: view => {
         this.#row = view.row;
+        this.#peers.setSwitching(view.running?.startsWith('switchover') === true);
         onChange(view);
       },
       onFatal: host.onFatal,
@@ -213,6 +214,7 @@ export class LeaderServices {
       foundSilent: address => this.sharedProbe.foundSilent(address),
       shareSilence: (address, probe) => this.sharedProbe.shareSilence(address, probe),
       onFenceNoticed: () => host.roleRetries?.startNext(),
+      redial: (address, login) => host.sightings?.redial(address, login) ?? login(),
       onLogin: address => this.loginDeadlines.loggedIn(address),
       connectMs: (address, op) => this.loginDeadlines.next(address, op),
       requestMs: () => host.settings.drainMs + host.settings.catchUpMs,

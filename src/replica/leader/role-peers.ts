@@ -1,6 +1,7 @@
 /**
- * The role manager's port to the tenant's other sites. Each control request has a login of its own, because a cached
- * one could be stale. The logins of many tenants share a tunnel (`standby/network/tunnel.ts`).
+ * The role manager's port to the tenant's other sites. A control request has a login of its own, because a cached
+ * one could be stale; only those of one switchover share it. The logins of many tenants share a tunnel
+ * (`standby/network/tunnel.ts`).
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
@@ -8,6 +9,7 @@ import { isSilence } from '../../base/silence.ts';
 import { type ControlReply, type ControlRequest, decodeControlReply } from '../../role/control-ops.ts';
 import type { Follower, Peers } from '../../role/ports.ts';
 import type { LoginLimiter } from '../../standby/network/login-limiter.ts';
+import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import { siteAddressText } from '../../standby/site-address.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import { noRouteTo, type PeerLink, type PeerLogin } from './peer-link.ts';
@@ -29,6 +31,8 @@ export interface RolePeersOptions {
   /** True if a probe made for many tenants can replace this tenant's own. */
   readonly foundSilent?: (address: string) => boolean;
   readonly shareSilence?: (address: string, probe: () => Promise<ControlReply>) => Promise<ControlReply>;
+  /** Runs a login that many tenants repeat until the site returns. */
+  readonly redial?: (address: string, login: () => Promise<PeerLogin>) => Promise<PeerLogin>;
   /** Called when a site has responded to a fence notice. */
   readonly onFenceNoticed?: () => void;
   readonly onLogin?: (address: string) => void;
@@ -37,13 +41,25 @@ export interface RolePeersOptions {
   readonly requestMs: () => number;
 }
 
+const switchoverOps: ReadonlySet<string> = new Set(['heir-notice', 'seal', 'confirm', 'grant', 'follow']);
+
 export class RolePeers implements Peers {
   /** A restart check has begun to ask the standbys. */
   hasChecked = false;
   readonly #options: RolePeersOptions;
+  #isSwitching = false;
+  #kept: { readonly address: string; readonly connection: PeerConnection } | null = null;
 
   constructor(options: RolePeersOptions) {
     this.#options = options;
+  }
+
+  /** Call when a switchover to this site begins or ends. */
+  setSwitching(isSwitching: boolean): void {
+    this.#isSwitching = isSwitching;
+    if (isSwitching) return;
+    this.#kept?.connection.close();
+    this.#kept = null;
   }
 
   /** Lists the configured addresses, then the reported ones: the configured nodes may be gone while the site lives. */
@@ -100,32 +116,59 @@ export class RolePeers implements Peers {
   }
 
   async #send(link: PeerLink, address: string, request: ControlRequest): Promise<ControlReply> {
-    const { checkLogins, knownEpoch, connectMs, requestMs, routesTo } = this.#options;
+    const { connectMs, requestMs } = this.#options;
     if (request.op === 'describe' && this.#options.foundSilent?.(address) === true)
       throw new ObError('OBS_PEER_UNREACHABLE', {
         address,
         why: 'it did not respond to the probe of its site',
       });
     this.hasChecked ||= request.op === 'vouch';
+    const { op, ...body } = request;
+    let kept = this.#kept?.address === address && switchoverOps.has(op) ? this.#kept.connection : null;
+    if (kept !== null) {
+      // A dead site must fail as soon as its login would. Writes are stopped during the two requests that
+      // skip this test, and both are short and may be repeated.
+      const timeoutMs = connectMs(address, op);
+      try {
+        if (op === 'confirm' || op === 'follow')
+          return decodeControlReply(await kept.control(op, body, timeoutMs));
+        await kept.describe(timeoutMs);
+      } catch (error) {
+        if (!isObError(error)) throw error;
+        this.#close(kept);
+        kept = null;
+      }
+    }
+    const connection = kept ?? (await this.#login(link, address, op));
+    try {
+      const reply = decodeControlReply(await connection.control(op, body, requestMs()));
+      if (op === 'fence-notice') this.#options.onFenceNoticed?.();
+      if (this.#isSwitching && link === this.#options.link) this.#kept ??= { address, connection };
+      if (this.#kept?.connection !== connection) connection.close();
+      return reply;
+    } catch (error) {
+      this.#close(connection);
+      // The site has just accepted the login, so it is reachable.
+      if (!isObError(error) || !isSilence(error)) throw error;
+      throw new ObError('OBS_PEER_BROKE_OFF', { address, why: error.message }, error);
+    }
+  }
+
+  #close(connection: PeerConnection): void {
+    connection.close();
+    if (this.#kept?.connection === connection) this.#kept = null;
+  }
+
+  async #login(link: PeerLink, address: string, op: ControlRequest['op']): Promise<PeerConnection> {
+    const { checkLogins, knownEpoch, connectMs, routesTo, redial } = this.#options;
     const routes = await routesTo(address);
-    const login = (): Promise<PeerLogin> =>
-      link.login(address, routes, knownEpoch(), connectMs(address, request.op));
-    const isCheck = request.op === 'vouch' && checkLogins !== undefined;
+    const dial = (): Promise<PeerLogin> => link.login(address, routes, knownEpoch(), connectMs(address, op));
+    const login = op === 'fence-notice' && redial !== undefined ? () => redial(address, dial) : dial;
+    const isCheck = op === 'vouch' && checkLogins !== undefined;
     const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();
     if (isCheck && this.#options.isWanted?.() === true) this.hurry();
     const { connection } = await loggedIn;
     this.#options.onLogin?.(address);
-    try {
-      const { op, ...body } = request;
-      const reply = decodeControlReply(await connection.control(op, body, requestMs()));
-      if (op === 'fence-notice') this.#options.onFenceNoticed?.();
-      return reply;
-    } catch (error) {
-      // The site has just accepted the login, so it is reachable.
-      if (!isObError(error) || !isSilence(error)) throw error;
-      throw new ObError('OBS_PEER_BROKE_OFF', { address, why: error.message }, error);
-    } finally {
-      connection.close();
-    }
+    return connection;
   }
 }

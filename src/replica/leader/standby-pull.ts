@@ -36,7 +36,7 @@ import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { destinationsOf, openHostStore } from '../host-store.ts';
-import { addressesOf, type PeerLink } from './peer-link.ts';
+import { addressesOf, noRouteTo, type PeerLink } from './peer-link.ts';
 import type { TenantPull } from './role-target.ts';
 
 /** A connected source's end is stored only this often, because hundreds of standbys share the sys tenant's log. */
@@ -294,31 +294,28 @@ export class StandbyPull implements TenantPull {
     await this.#puller?.setSources(this.#openSources());
   }
 
-  async follow(address: string): Promise<void> {
-    await this.setSource({
-      service: await this.#routeTo(address),
-      location: this.#source?.location ?? null,
-      delayMs: this.delayMs,
-    });
-    await this.start();
-  }
-
   /**
-   * Chooses the route to store. Only a login shows which one the site accepts; if none succeeds, the likeliest is used.
+   * Only a login shows which route the site accepts. The pull tries the likeliest one meanwhile, because the
+   * commits of a new primary may be waiting for it.
    */
-  async #routeTo(address: string): Promise<PeerRoute> {
+  async follow(address: string): Promise<void> {
     const { host, link, knownEpoch, routesTo } = this.#options;
+    const pullBy = async (service: PeerRoute): Promise<void> => {
+      await this.setSource({ service, location: this.#source?.location ?? null, delayMs: this.delayMs });
+      await this.start();
+    };
     const routes = await routesTo(address);
     const [likeliest] = routes;
-    if (likeliest !== undefined && routes.length === 1) return likeliest;
-    try {
-      const { connection, route } = await link.login(address, routes, knownEpoch(), host.settings.probeMs);
-      connection.close();
-      return route;
-    } catch (error) {
-      if (!isObError(error) || likeliest === undefined) throw error;
-      return likeliest;
-    }
+    if (likeliest === undefined) throw noRouteTo(address);
+    await pullBy(likeliest);
+    if (routes.length === 1) return;
+    const login = await link
+      .login(address, routes, knownEpoch(), host.settings.probeMs)
+      .catch((error: unknown) => {
+        if (!isObError(error)) throw error;
+      });
+    login?.connection.close();
+    if (login !== undefined && login.route !== likeliest) await pullBy(login.route);
   }
 
   recoverUntil(until: Scn): void {

@@ -11,6 +11,8 @@ import { Archiver, type ArchiverStatus } from '../../archive/archiver/driver.ts'
 import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import type { Destination } from '../../archive/destination-pool.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
+import { RecentHead } from '../../archive/chain/recent-head.ts';
+import { checkKeptMs } from '../../archive/limits.ts';
 import { probeWrite } from '../../archive/store/probe.ts';
 import { RunBudget } from '../../archive/archiver/run-budget.ts';
 import { publicLocation } from '../../archive/store/location.ts';
@@ -57,6 +59,7 @@ export interface TenantArchiveOptions {
 }
 
 export class TenantArchive implements ArchiveFence {
+  readonly recent: RecentHead;
   readonly #options: TenantArchiveOptions;
   #dest: StoredArchiveDest | null;
   #opening: ArchiverOpening | null = null;
@@ -83,6 +86,7 @@ export class TenantArchive implements ArchiveFence {
 
   constructor(options: TenantArchiveOptions) {
     this.#options = options;
+    this.recent = new RecentHead(options.host.clock);
     this.#dest = options.dest;
     this.#media = new ArchiveMedia(options.host, options.tenant.name);
   }
@@ -210,14 +214,14 @@ export class TenantArchive implements ArchiveFence {
   async prepareSwitchover(): Promise<void> {
     if (this.#location() === null) return;
     try {
-      await (await this.#openFence()).prepare();
+      await this.head();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
     }
   }
 
-  async head(): Promise<ChainHead> {
-    return chainHeadOf(await (await this.#openFence()).head());
+  async head(mayBeKnown = false): Promise<ChainHead> {
+    return chainHeadOf(await (await this.#openFence()).head(mayBeKnown ? checkKeptMs : 0));
   }
 
   async claim(
@@ -246,7 +250,7 @@ export class TenantArchive implements ArchiveFence {
   async mustTakeSeal(): Promise<void> {
     await this.#turns.settled;
     const archiver = this.#running();
-    const { host, log } = this.#options;
+    const { host } = this.#options;
     const { store } = must(this.#destination, 'the destination of an archiver');
     const late = Promise.withResolvers<never>();
     const timer = host.clock.after(storePreflightMs, () => {
@@ -259,7 +263,7 @@ export class TenantArchive implements ArchiveFence {
     } finally {
       timer.cancel();
     }
-    await archiver.flushTo(log.state().end.lsn, storePreflightMs);
+    await archiver.flushBeforeSeal(storePreflightMs);
     this.#isSealNew = true;
   }
 
@@ -317,7 +321,16 @@ export class TenantArchive implements ArchiveFence {
     if (this.#media.closed) destination.release();
     this.#media.mustBeOpen();
     this.#fence?.destination.release();
-    const fence = new EpochFence({ store: destination.store, tenant, siteId: host.siteId, clock, random });
+    const fence = new EpochFence({
+      store: destination.store,
+      mustBeMounted: destination.mustBeMounted,
+      recent: this.recent,
+      inBackground: work => void work.catch(host.onFatal),
+      tenant,
+      siteId: host.siteId,
+      clock,
+      random,
+    });
     this.#fence = { location, destination, fence };
     return fence;
   }
@@ -356,6 +369,7 @@ export class TenantArchive implements ArchiveFence {
       log,
       store: destination.store,
       watermark: destination.writer,
+      recent: this.recent,
       tenant,
       epoch: opening.epoch,
       siteId: host.siteId,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { FileObjectStore } from '../../../src/archive/file/object-store.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
-import { directoryProbeKeptMs } from '../../../src/archive/limits.ts';
+import { probeKeptMs } from '../../../src/archive/limits.ts';
 import { defaultStoreTiming } from '../../../src/archive/store/deadline.ts';
 import type { StoreAccess } from '../../../src/archive/store/location.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
@@ -51,7 +51,7 @@ test('the opens of one server share the probe of concurrent writes for a while, 
     return deletions.mock.calls.length;
   };
   expect([await probesAfterOpenAt(0), await probesAfterOpenAt(0)]).toEqual([1, 1]);
-  expect(await probesAfterOpenAt(directoryProbeKeptMs)).toBe(2);
+  expect(await probesAfterOpenAt(probeKeptMs)).toBe(2);
   await rm(directory, { recursive: true });
   await expect(probesAfterOpenAt(0)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NO_DESTINATION' });
 });

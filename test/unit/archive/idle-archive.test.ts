@@ -5,7 +5,7 @@ import { chooseBackup } from '../../../src/archive/backup/base-backup.ts';
 import { DestinationPool } from '../../../src/archive/destination-pool.ts';
 import { dumpArchiveObject } from '../../../src/archive/dump.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
-import { deadWriterMs, quietAuditMs, watermarkRoundMs } from '../../../src/archive/limits.ts';
+import { checkKeptMs, deadWriterMs, quietAuditMs, watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { openTickets, TicketBook } from '../../../src/archive/watermark/core.ts';
 import { decodeWatermark } from '../../../src/archive/watermark/format.ts';
 import { WatermarkWatcher } from '../../../src/archive/watermark/watcher.ts';
@@ -236,7 +236,7 @@ test('a watermark lists exactly the open tickets, with the lowest of their SCNs'
   expect(watermark.closed.map(([ticket]) => ticket)).toEqual([0, 4, 8]);
 });
 
-test('tenants share one store of a location, which is checked for each and closed after the last', async () => {
+test('tenants share one store of a location, which is checked again after a while and closed after the last', async () => {
   const world = new ArchiveWorld(1);
   let [opened, closed] = [0, 0];
   const pool = new DestinationPool({
@@ -252,6 +252,9 @@ test('tenants share one store of a location, which is checked for each and close
     onFatal: error => expect.fail(String(error)),
   });
   const uses = await Promise.all(['a', 'b'].map(name => pool.acquire(`file:///x?tenant=${name}`, 'read')));
+  uses.push(await pool.acquire('file:///x', 'read'));
+  expect(opened).toBe(1);
+  await world.time.run(checkKeptMs);
   uses.push(await pool.acquire('file:///x', 'read'));
   expect(new Set(uses.map(({ store }) => store)).size).toBe(1);
   for (const { release } of uses) {

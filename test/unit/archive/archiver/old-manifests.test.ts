@@ -140,7 +140,7 @@ test('a site that slept since an old head claims after the newest, and a hint to
   expect((await world.time.until(fence.head())).manifestNumber).toBe(newest + 1);
 });
 
-test('a prepared fence reads no old manifest, and still notices a rival and an emptied location', async () => {
+test('a fence that knows the head reads no old manifest, and still notices a rival and an emptied location', async () => {
   const world = grown(4);
   const fenceOf = (siteId: string) => {
     const store = world.store(siteId);
@@ -150,7 +150,7 @@ test('a prepared fence reads no old manifest, and still notices a rival and an e
     };
   };
   const [south, east, west] = [fenceOf('south'), fenceOf('east'), fenceOf('west')];
-  for (const { fence } of [south, east, west]) await world.time.until(fence.prepare());
+  for (const { fence } of [south, east, west]) await world.time.until(fence.head());
   const claim = { epoch: roleEpoch(2), operationId: 'switchover', mustExist: true };
   const get = vi.spyOn(south.store, 'get');
   expect(await world.time.until(south.fence.claimEpoch(claim))).toEqual({ kind: 'claimed' });
