@@ -147,9 +147,12 @@ test('the replaced site returns as a standby, and serves the tenant that stayed'
   await until('a write', async () =>
     stayed.query(await sqlOf(oslo), 'CREATE TABLE IF NOT EXISTS back (n INTEGER)'),
   );
-  await until('the modes', () =>
-    rome.call('tenant-protection', { name: synchronous, ...modes[synchronous] }),
-  );
+  for (const [name, { mode }] of Object.entries(modes))
+    await until(
+      `the mode of ${name}`,
+      () => rome.call('tenant-show', { name }),
+      ({ protection }) => protection.level === mode,
+    );
   await until(
     'the minimum interval',
     () => stateOf(rome),

@@ -145,5 +145,12 @@ export const commands: Record<string, Event> = {
     needs: ({ hasArchive }) => hasArchive,
     run: scene => runIfUp(scene, scene.primary, `backup ${scene.tenant}`),
   },
+  'protection policy': {
+    weight: 1,
+    run(scene) {
+      const mode = scene.random.pick(['maximum-availability', 'maximum-performance']);
+      return runIfUp(scene, scene.site, `protection --all ${mode} --standby-timeout 5s`);
+    },
+  },
   'wait for the observer': { weight: 2, needs: withObserver, run: () => sleep(thresholdMs + 3_000) },
 };

@@ -71,9 +71,11 @@ export async function recover(deployment: Deployment): Promise<void> {
       );
     }),
   );
-  // The runbook sets the protection mode again after a failover.
-  const { protection } = tenantIn(statuses[sites.indexOf(primaries.get('sync'))], 'sync');
-  if (protection?.mode !== 'maximum-availability') await deployment.protect(primaries.get('sync'));
+  await until(
+    'the protection mode is back',
+    () => primaries.get('sync').cluster.call('tenant-show', { name: 'sync' }),
+    ({ protection }) => protection?.mode === 'maximum-availability',
+  );
   deployment.faultedAt = null;
   deployment.moved = null;
   deployment.note(`healthy: ${tenants.map(name => `${name} at ${primaries.get(name).name}`).join(', ')}`);

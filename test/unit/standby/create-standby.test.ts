@@ -1,4 +1,5 @@
 /** Making a standby from a hot copy: the copy, its checkpoint, and the log that makes it whole. */
+import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
@@ -19,6 +20,7 @@ import type { SnapshotSource } from '../../../src/standby/network/peer-tenant.ts
 import { ManualClock } from '../../support/manual-clock.ts';
 import {
   append,
+  atEnd,
   closeSites,
   connect,
   incarnation,
@@ -28,6 +30,7 @@ import {
   temporaryDirectory,
   testTenant,
 } from '../../support/peer-sites.ts';
+import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { until } from '../../support/wait.ts';
 
 afterEach(closeSites);
@@ -188,6 +191,42 @@ test('a source that dies in the middle of a copy, or cannot make one, is an erro
   const { created } = await create(address, directory);
   expect(created.fileBytes).toBe(2 * pageBytes);
   expect(scn(created.start.scn)).toBe(primary.state().end.scn);
+});
+
+test.for(['reset', 'silent', 'damaged'])('a compressed copy resumes after its link was %s', async fault => {
+  const primary = await openLog();
+  await append(primary, 'x');
+  const tenant = testTenant(primary);
+  const file = Buffer.from(randomBytes(512 * pageBytes).toString('hex'));
+  const sources: ReturnType<typeof snapshotOf>[] = [];
+  tenant.snapshot = () => {
+    // The first page has changed by the second attempt. The first attempt outlasts its connection.
+    file.fill(sources.length, 0, pageBytes);
+    const isFirst = sources.length === 0;
+    const onPiece = async (index: number) => {
+      if (isFirst && index === 14) await until(() => sources.length > 1);
+    };
+    sources.push(snapshotOf(primary, file, { pieceBytes: 262_144, onPiece }));
+    return sources[sources.length - 1];
+  };
+  const relay = await new TcpProxy((await serve(tenant)).address).start();
+  atEnd(() => relay.close());
+  let wireBytes = 0;
+  relay.alter = bytes => {
+    if (relay.accepted === 1 && wireBytes > 0.4 * file.length) {
+      if (fault === 'reset') relay.cut();
+      return Buffer.alloc(fault === 'damaged' ? bytes.length : 0);
+    }
+    wireBytes += bytes.length;
+    return bytes;
+  };
+  const directory = temporaryDirectory();
+  // Silence is counted in short ticks, which pass faster here.
+  const after: Clock['after'] = (ms, run) => nodeClock.after(ms < 2_000 ? ms / 5 : ms, run);
+  await create(relay.address, directory, { ...nodeClock, after }, 60_000);
+  expect(readFileSync(join(directory, 'tenant.db')).equals(file)).toBe(true);
+  expect(wireBytes).toBeLessThan(0.8 * file.length);
+  await expect.poll(() => sources.map(({ closed }) => closed)).toEqual([true, true]);
 });
 
 /** Lets time pass at one side until something is over. */

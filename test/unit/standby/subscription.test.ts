@@ -2,6 +2,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { roleEpoch } from '../../../src/base/scalars.ts';
+import { decodePeerMessage, encodePeerMessage, type PeerMessage } from '../../../src/codec/peer-message.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import type { PeerChannel } from '../../../src/standby/network/peer-channel.ts';
 import { Subscription } from '../../../src/standby/network/subscription.ts';
@@ -75,3 +76,35 @@ test('a source that was left behind by a failover gives its log to nobody, nor w
     code: 'OBS_ROLE_EPOCH_STALE',
   });
 });
+
+test.for([true, undefined])(
+  'a long run of log is compressed only for a standby that asks: %s',
+  async takesZstd => {
+    const log = await openLog();
+    const from = log.state().end;
+    while (log.state().end.lsn < 2_500_000) await append(log, 'row '.repeat(25_000));
+    const frames: { type: number; bytes: Buffer }[] = [];
+    const send = (message: PeerMessage): void => {
+      const { type, payload } = encodePeerMessage(message);
+      if (message.kind === 'chunk') frames.push({ type, bytes: Buffer.concat(payload) });
+    };
+    const subscription = new Subscription({
+      log,
+      channel: { send },
+      clock: nodeClock,
+      from,
+      creditBytes: 1_048_576,
+      takesZstd,
+      state: () => ({ roleEpoch: roleEpoch(1), staleMicros: 0 }),
+      refusal: () => null,
+      onFailed: error => expect.unreachable(String(error)),
+    });
+    await expect.poll(() => frames.length).toBeGreaterThan(0);
+    subscription.close();
+    const [{ type, bytes }] = frames;
+    const stored = await log.read(from.lsn, 1_048_576);
+    expect(Buffer.compare(decodePeerMessage(type, bytes).chunk.bytes, stored.bytes)).toBe(0);
+    expect(bytes.length < stored.bytes.length).toBe(takesZstd === true);
+    if (takesZstd) expect(decodePeerMessage(type, bytes, 4_096).kind).toBe('problem');
+  },
+);
