@@ -7,7 +7,8 @@ import { ObError, reviveError } from '../../base/errors.ts';
 import type { LogPosition, ProposalEra } from '../../base/log-access.ts';
 import { type Lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { PeerDescription, PeerMessage, PeerMessageOf } from '../../codec/peer-message.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { PendingRequests } from '../../platform/pending-requests.ts';
 import { peerCreditBytes, peerRequestTimeoutMs, peerSilenceMs, peerSnapshotStillMs } from '../limits.ts';
 import { addressRefusal } from './handshake.ts';
 import type { PeerChannel } from './peer-channel.ts';
@@ -22,20 +23,13 @@ export interface AckPositions {
   readonly appliedScn: Scn;
 }
 
-interface Waiting {
-  readonly resolve: (message: PeerMessage) => void;
-  readonly reject: (error: ObError) => void;
-  readonly timer: Timer | null;
-}
-
 export class PeerConnection {
   /** The server's description of the tenant at login. */
   readonly peer: PeerDescription;
   /** The owner of the login's connection forwards its messages and its close to this channel. */
   readonly channel: SessionChannel;
   readonly #clock: Clock;
-  readonly #waiting = new Map<number, Waiting>();
-  #nextId = 1;
+  readonly #waiting = new PendingRequests<PeerMessage>();
   #stream: PullStream | null = null;
   #links: ServerLinks | null = null;
   #onQuietChange: ((peer: PeerDescription | null) => void) | null = null;
@@ -100,7 +94,7 @@ export class PeerConnection {
 
   /** Throws OBS_PEER_ADDRESS_LOCAL as a login does. */
   async describe(timeoutMs = peerRequestTimeoutMs): Promise<PeerDescription> {
-    const id = this.#takeId();
+    const id = this.#waiting.nextId();
     const answer = await this.#ask({ kind: 'describe', id }, 'describe', timeoutMs);
     if (answer.kind !== 'described') throw this.#unexpected(answer);
     const unreachable = addressRefusal(answer.peer, this.channel);
@@ -110,7 +104,7 @@ export class PeerConnection {
 
   /** A request to the role manager there. Throws what its handler threw. The timeout may be infinite. */
   async control(op: string, body: unknown, timeoutMs = peerRequestTimeoutMs): Promise<unknown> {
-    const id = this.#takeId();
+    const id = this.#waiting.nextId();
     const answer = await this.#ask({ kind: 'control', id, op, body }, op, timeoutMs);
     if (answer.kind === 'reply') return answer.body;
     throw this.#unexpected(answer);
@@ -123,7 +117,7 @@ export class PeerConnection {
     events: SubscriptionEvents,
     creditBytes = peerCreditBytes,
   ): Promise<Pick<SourceDatum, 'end' | 'staleMicros'>> {
-    const id = this.#takeId();
+    const id = this.#waiting.nextId();
     const stream = new PullStream(id, from, events, this.channel, this.#clock);
     this.#stream = stream;
     try {
@@ -159,7 +153,7 @@ export class PeerConnection {
 
   /** Asks for a hot copy of the database file. */
   async snapshot(creditBytes = peerCreditBytes): Promise<SnapshotDownload> {
-    const id = this.#takeId();
+    const id = this.#waiting.nextId();
     const giveCredit = (bytes: number): void => {
       this.channel.send({ kind: 'credit', bytes });
     };
@@ -190,7 +184,7 @@ export class PeerConnection {
       case 'reply':
       case 'subscribed':
       case 'snapshot-begin':
-        this.#answered(message.id, message);
+        this.#waiting.take(message.id)?.resolve(message);
         return;
       case 'error':
         this.#failed(message);
@@ -229,53 +223,30 @@ export class PeerConnection {
   #ended(error: ObError): void {
     if (this.#closed !== null) return;
     this.#closed = error;
-    for (const { reject, timer } of this.#waiting.values()) {
-      timer?.cancel();
-      reject(error);
-    }
-    this.#waiting.clear();
+    this.#waiting.rejectAll(() => error);
     this.#snapshot?.download.fail(error);
     this.#endStream(error);
     this.#onClosed?.(error);
   }
 
-  #takeId(): number {
-    const id = this.#nextId;
-    this.#nextId += 1;
-    return id;
-  }
-
   #ask(message: PeerMessage & { id: number }, what: string, timeoutMs: number): Promise<PeerMessage> {
-    return new Promise((resolve, reject) => {
-      if (this.#closed !== null) {
-        reject(this.#closed);
-        return;
-      }
-      const expire = (): void => {
-        this.#waiting.delete(message.id);
-        reject(new ObError('OBS_PEER_TIMEOUT', { address: this.channel.remoteAddress, what, timeoutMs }));
-      };
-      const timer = Number.isFinite(timeoutMs) ? this.#clock.after(timeoutMs, expire) : null;
-      this.#waiting.set(message.id, { resolve, reject, timer });
+    if (this.#closed !== null) return Promise.reject(this.#closed);
+    const details = { address: this.channel.remoteAddress, what, timeoutMs };
+    const expire = () => this.#waiting.take(message.id)?.reject(new ObError('OBS_PEER_TIMEOUT', details));
+    const timer = Number.isFinite(timeoutMs) ? this.#clock.after(timeoutMs, expire) : undefined;
+    const response = this.#waiting.add(message.id, undefined, timer);
+    try {
       this.channel.send(message);
-    });
-  }
-
-  #answered(id: number, message: PeerMessage): void {
-    const waiting = this.#waiting.get(id);
-    // The response arrived after its timeout.
-    if (waiting === undefined) return;
-    this.#waiting.delete(id);
-    waiting.timer?.cancel();
-    waiting.resolve(message);
+    } catch (error) {
+      this.#waiting.take(message.id)?.reject(error);
+    }
+    return response;
   }
 
   #failed(message: PeerMessageOf<'error'>): void {
     const error = peerError(message);
-    const waiting = this.#waiting.get(message.id);
+    const waiting = this.#waiting.take(message.id);
     if (waiting !== undefined) {
-      this.#waiting.delete(message.id);
-      waiting.timer?.cancel();
       waiting.reject(error);
     } else if (message.id === 0) {
       this.channel.close(error);
@@ -320,7 +291,7 @@ export class PeerConnection {
       const bytes = this.channel.receivedBytes;
       if (bytes !== heardBytes) return this.#watchSnapshot(bytes, 0);
       if (silentMs >= peerSilenceMs) return this.#giveUp('the request for more snapshot data', silentMs);
-      if (silentMs === 0) this.channel.send({ kind: 'describe', id: this.#takeId() });
+      if (silentMs === 0) this.channel.send({ kind: 'describe', id: this.#waiting.nextId() });
       this.#watchSnapshot(bytes, silentMs + tickMs);
     });
   }
