@@ -159,11 +159,11 @@ const tenantGauges: readonly TenantGauge[] = [
   },
   {
     name: 'obstandby_protection_below_mode',
-    help: '1 if the protection level of a primary differs from its mode: it is degraded, resynchronizing or being lowered.',
+    help: '1 if the protection level of a primary differs from its mode: it is degraded, resynchronizing, pending or being lowered.',
     value: ({ role, protection }) =>
       role !== 'PRIMARY' || protection === undefined
         ? undefined
-        : Number(protection.level !== protection.mode),
+        : Number(protection.level !== (protection.pending ?? protection).mode),
   },
   {
     name: 'obstandby_protection_wait_seconds',
