@@ -11,6 +11,7 @@ import {
 } from '../api/tenant-batch.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { reviveError } from '../base/errors.ts';
+import { abridge, listAllOption } from './abridge.ts';
 import { awakeTenant } from './awake-tenant.ts';
 import type { CommandContext, ServerCommand } from './command.ts';
 import { exitCodeOf, exitCodes, usageError } from './exit-codes.ts';
@@ -35,6 +36,7 @@ export const withSelection = (command: ServerCommand): ServerCommand =>
   command
     .argument('[tenant]', "a tenant, or a quoted pattern such as 'shop-*'")
     .option('--all', 'every tenant of this site')
+    .option(...listAllOption)
     .option('--parallel <count>', `tenants to work on at a time (default: ${batchParallelDefault})`);
 
 /** Throws OBS_CLI_USAGE. */
@@ -100,9 +102,13 @@ export function reportOutcomes(
   ...warnings: string[]
 ): number {
   const failed = outcomes.filter(({ state }) => state === 'failed');
-  const rows = [...outcomes.filter(({ state }) => state !== 'failed'), ...failed].map(
-    ({ tenant, state, ms, detail }) => [tenant, state, `${ms} ms`, detail],
-  );
+  const sorted = [...outcomes.filter(({ state }) => state !== 'failed'), ...failed];
+  const { shown, rest } = abridge(output, sorted, ({ tenant, state, detail }) => ({
+    name: tenant,
+    text: `${state} ${detail}`,
+    isUrgent: state === 'failed' || state === 'incomplete',
+  }));
+  const rows = shown.map(({ tenant, state, ms, detail }) => [tenant, state, `${ms} ms`, detail]);
   // One hint for each kind of failure: 200 tenants often fail for one reason.
   const hints = [...Map.groupBy(failed, ({ error }) => error?.code).values()].map(
     ([first, ...others]) =>
@@ -112,6 +118,7 @@ export function reportOutcomes(
     { ok: failed.length === 0, tenants: outcomes, ...(warnings.length > 0 && { warnings }) },
     [
       table(['TENANT', 'RESULT', 'TIME', 'DETAIL'], rows),
+      ...rest,
       outcomeSummary(outcomes),
       ...hints,
       ...warnings,

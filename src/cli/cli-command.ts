@@ -20,7 +20,9 @@ export class CliCommand extends Command {
   /** Sets the action. After the output, `body` receives the command's arguments and its options. */
   run<Rest extends unknown[]>(body: (output: Output, ...rest: Rest) => Exit): this {
     return this.action(async (...rest) => {
-      const output = createOutput(this.opts()['json'] === true);
+      const isBrief =
+        this.options.some(({ long }) => long === '--list-all') && this.opts()['listAll'] !== true;
+      const output = createOutput(this.opts()['json'] === true, isBrief);
       try {
         process.exitCode = (await body(output, ...(rest as Rest))) ?? exitCodes.done;
       } catch (error) {

@@ -8,6 +8,8 @@ import { type NamesOf, withSiteNames } from '../client/site-names.ts';
 
 export interface Output {
   readonly json: boolean;
+  /** Long lists of tenants may be shortened. */
+  readonly isBrief: boolean;
   result(value: unknown, text: string): void;
   readonly progress: (report: StepReport) => void;
   readonly note: (text: string) => void;
@@ -16,12 +18,13 @@ export interface Output {
   nameSites(names: NamesOf): void;
 }
 
-export function createOutput(json: boolean): Output {
+export function createOutput(json: boolean, isBrief = false): Output {
   const isTerminal = process.stderr.isTTY === true;
   let names: NamesOf = { siteNames: {} };
   const named = (text: string): string => withSiteNames(names, text);
   return {
     json,
+    isBrief: isBrief && process.stdout.isTTY === true,
     result: (value, text) => console.log(json ? JSON.stringify(value, bigintText) : named(text)),
     progress(report) {
       if (json) return;

@@ -15,13 +15,14 @@ import { protectionText } from '../../client/protection-text.ts';
 import { answerText, figureTexts } from '../../client/survival-text.ts';
 import { timeText } from '../../client/time-text.ts';
 import { clusterProblems } from '../../server/entry.ts';
+import { abridge, abridgeNames, listAllOption } from '../abridge.ts';
 import { autoFailoverAlarm, autoFailoverLines } from '../auto-failover-lines.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { columnstoreLines, serversText } from '../cluster-text.ts';
 import { type CommonOptions, nullOnObError, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { lagText, stageText } from '../lag-text.ts';
-import { table } from '../output.ts';
+import { type Output, table } from '../output.ts';
 import { settledTenants } from '../settled-tenants.ts';
 import { survivalCell, survivalColumn, survivalLines } from '../survival-lines.ts';
 import { watchStatus } from '../status-watch.ts';
@@ -38,6 +39,7 @@ export function addStatus(program: CliCommand): void {
       'wait up to this long for the server to respond and its tenants to have leaders, e.g. 30s',
     )
     .option('--watch', 'show the data at risk of all tenants, worst first, until interrupted')
+    .option(...listAllOption)
     .description('Show the role, log position and lag of each tenant')
     .examples(
       'status --config site-a.yaml',
@@ -92,15 +94,22 @@ export function addStatus(program: CliCommand): void {
         const stopped = autoFailoverAlarm(autoFailover, tenants);
         // The first finding is then the one that is printed above the table.
         const nextSteps = siteSteps(stopped.length > 0 ? findings.slice(1) : findings);
+        const steps = abridge(output, [...nextSteps, ...tenantSteps(tenants, findings)], text => ({
+          name: text.split(':')[0] ?? '',
+          text,
+          isUrgent: false,
+        }));
         const lines = [
           ...autoFailoverLines(autoFailover),
-          ...siteLines(site, unprotected),
-          ...nextSteps,
-          ...tenantSteps(tenants, findings),
+          ...siteLines(output, site, abridgeNames(output, unprotected)),
+          ...steps.shown,
+          ...steps.rest,
         ];
         output.result(
           { server, tenants, cluster, site, unprotected, survival, autoFailover, findings, nextSteps },
-          [...stopped, overviewText(server, tenants, cluster, { survival, findings }, lines)].join('\n'),
+          [...stopped, overviewText(server, tenants, cluster, { survival, findings, output }, lines)].join(
+            '\n',
+          ),
         );
         return exitCodeOf(findings);
       },
@@ -128,13 +137,13 @@ const jobReport = (api: ApiClient, tenant: string | null): Promise<JobReport> =>
 const siteInfo = (api: ApiClient): Promise<SiteInfo | null> =>
   api.call('site-status', {}).catch(nullOnObError);
 
-const siteLines = (site: SiteInfo | null, unprotected: readonly string[]): string[] => [
+const siteLines = (output: Output, site: SiteInfo | null, unprotected: readonly string[]): string[] => [
   ...(site?.pairings ?? []).map(
     ({ site: name, from, pattern, protection }) =>
       `Paired with ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}${protection ? `, in ${protectionText(protection)}` : ''}`,
   ),
   ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
-  ...(site?.pending.length ? [`Being set up: ${site.pending.join(', ')}`] : []),
+  ...(site?.pending.length ? [`Being set up: ${abridgeNames(output, site.pending).join(', ')}`] : []),
   ...(site?.copies ?? []).map(({ tenant, step, detail }) => `Copying ${tenant} (${step}): ${detail}`),
   ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),
 ];
@@ -154,12 +163,26 @@ function overviewText(
   server: { clusterName: string; sqlAddress: string; pid: number; sysPasswordSet?: boolean | null },
   tenants: readonly JudgedTenant[],
   cluster: ClusterInfo,
-  { survival, findings }: { survival: SiteSurvival | null; findings: readonly Finding[] },
+  {
+    survival,
+    findings,
+    output,
+  }: { output: Output; survival: SiteSurvival | null; findings: readonly Finding[] },
   steps: readonly string[],
 ): string {
   const isShared = cluster.servers.length > 1;
   const urgent = byTenant(findings.filter(needsAction));
-  const rows = tenants.map(info => [
+  const { shown, rest } = abridge(output, tenants, info => ({
+    name: info.name,
+    text: [
+      info.role,
+      info.switchoverStatus,
+      survivalCell(info.survival),
+      urgent.get(info.name)?.problem,
+    ].join(' '),
+    isUrgent: urgent.has(info.name),
+  }));
+  const rows = shown.map(info => [
     info.name,
     info.role,
     info.switchoverStatus,
@@ -185,6 +208,7 @@ function overviewText(
     `${server.clusterName}: SQL on ${server.sqlAddress}, pid ${server.pid}`,
     ...(isShared ? [serversText(cluster), ''] : []),
     table(columns, rows),
+    ...rest,
     ...tenants.flatMap(({ tenantId, name }) =>
       columnstoreLines(cluster, tenantId).map(line => `${name}: ${line}`),
     ),

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { forEachTenant, showProgress } from '../../../src/cli/batch.ts';
+import { forEachTenant, reportOutcomes, showProgress } from '../../../src/cli/batch.ts';
 
 test('an action on many tenants sees the real role of a dormant one', async () => {
   let info = { name: 'shop', role: 'STANDBY', roleEpoch: 0, dormant: 'unopened' };
@@ -28,4 +28,25 @@ test('the progress bar fits on one line of the terminal, so that the next one re
   const [long, short] = written.map(text => text.replace('\r\u001b[K', ''));
   expect(long).toHaveLength(79);
   expect(short).toMatch(/] 1\/200 shop$/);
+});
+
+test('a terminal gets every kind of outcome of 1,000 tenants in a few lines, and a pipe gets all', () => {
+  const outcomes = Array.from({ length: 1000 }, (_, n) => ({
+    tenant: `t${n}`,
+    state: 'done',
+    ms: n,
+    detail: `t${n} is primary at LSN ${n}`,
+  }));
+  outcomes[500].detail = 'lost 3 transactions';
+  for (const outcome of outcomes.slice(900)) outcome.state = 'incomplete';
+  const print = isBrief => {
+    let printed;
+    const code = reportOutcomes({ isBrief, result: (json, text) => (printed = { json, text }) }, outcomes);
+    return { ...printed, code, rows: printed.text.match(/^t\d+/gm) };
+  };
+  const [brief, whole] = [print(true), print(false)];
+  expect(whole.rows).toHaveLength(1000);
+  expect(brief.rows.slice(0, 5)).toEqual(['t0', 't1', 't2', 't500', 't900']);
+  expect(brief.text).toContain('976 more like these, of which 80 need attention');
+  expect([brief.json, brief.code]).toEqual([whole.json, whole.code]);
 });
