@@ -47,6 +47,8 @@ export interface ReplicaInfo {
   readonly isImpaired: boolean;
   /** present while it waits to be opened after a start, when all positions are 0, or for its turn to elect a leader */
   readonly dormant?: true;
+  /** Present while the tenant is cold. `role` and `leader` then show which replica would be elected. */
+  readonly cold?: true;
   /** why it failed to open, or null; it stays closed until an operator acts */
   readonly failure: TenantInfo['failure'];
   /** present while one of its pages fails its checksum */

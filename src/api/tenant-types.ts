@@ -72,6 +72,10 @@ export interface TenantInfo {
    * all positions are then 0. `unelected`: since its leader was lost.
    */
   readonly dormant?: 'unopened' | 'unelected';
+  /** Present while the tenant is cold: no replica runs until it is asked for. The other fields are current. */
+  readonly cold?: true;
+  /** Present if a cold tenant is known to have no column families. */
+  readonly lacksFamilies?: true;
   readonly log: {
     readonly accessMode: AccessMode;
     readonly proposalId: number;

@@ -133,7 +133,9 @@ export class HeartbeatSender {
 }
 
 function reportOf(replica: LocalReplica): ReplicaReport {
-  const { isActive, config } = replica.state();
+  const state = replica.state();
+  const { config } = state;
+  const isActive = replica.cold?.speaks ?? state.isActive;
   return {
     tenantId: replica.tenantId,
     replicaId: replica.replicaId,
@@ -142,6 +144,7 @@ function reportOf(replica: LocalReplica): ReplicaReport {
     learners: isActive ? [...config.learners] : [],
     degraded: isActive ? [...config.degraded] : [],
     arbiter: isActive ? config.arbiter : null,
+    ...(replica.cold && { isCold: true }),
     // One that only awaits its election knows its members, and votes.
     ...(replica.isDormant === true && config.members.length === 0 ? { isUnopened: true } : {}),
   };

@@ -98,6 +98,8 @@ const replicaReportSchema = z.object({
   arbiter: nodeShape.nullable().default(null),
   /** The replica is dormant and cannot vote yet. */
   isUnopened: z.boolean().optional(),
+  /** The replica is cold, and `leads` means that it would be elected. */
+  isCold: z.boolean().optional(),
 });
 export type ReplicaReport = Readonly<z.output<typeof replicaReportSchema>>;
 

@@ -291,14 +291,14 @@ const rank = ({ failure, roleEpoch, dormant }: TenantInfo): number =>
 function replicaInfo(replica: LocalReplica, self: NodeId): ReplicaInfo {
   const state = replica.state();
   const { config, end } = state;
-  const { damage = null } = replica;
+  const { damage = null, cold } = replica;
   return {
     tenantId: replica.tenantId,
     stream: state.stream,
     nodeId: self,
-    role: state.isActive ? 'LEADER' : 'FOLLOWER',
+    role: (cold?.speaks ?? state.isActive) ? 'LEADER' : 'FOLLOWER',
     type: config.learners.includes(self) ? 'READONLY' : 'FULL',
-    leader: state.leader,
+    leader: cold?.speaker ?? state.leader,
     proposalId: state.proposalId,
     configVersion: config.version,
     accessMode: state.accessMode,
@@ -308,6 +308,7 @@ function replicaInfo(replica: LocalReplica, self: NodeId): ReplicaInfo {
     arbiter: config.arbiter,
     isImpaired: state.isImpaired,
     ...(replica.isDormant === true ? { dormant: true } : {}),
+    ...(cold && { cold: true }),
     failure: replica.failure,
     ...(damage === null ? {} : { damage }),
     baseLsn: state.baseLsn,

@@ -57,6 +57,11 @@ const tenantGauges: readonly TenantGauge[] = [
     isAlwaysKnown: true,
   },
   {
+    name: 'obstandby_replica_cold',
+    help: '1 if the replica on this server is closed until its tenant is asked for.',
+    value: info => Number(info.cold === true),
+  },
+  {
     name: 'obstandby_tenant_open',
     help: '1 if the tenant is open, 0 if it failed to open. Run obstandby status for the cause.',
     value: info => Number(info.failure === null),

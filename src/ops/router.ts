@@ -62,6 +62,8 @@ export interface LocalOperations extends LeaderOperations, LocalTenants {
   settled(name: string): Promise<void>;
   /** Throws OBS_TENANT_NOT_LEADER, naming the leader, unless this server leads the tenant. */
   mustLead(name: string): void;
+  /** Keeps the tenant warm until the returned function is called. */
+  beginOperation?(name: string): () => void;
   /** Whether the tenant has a replica here that failed to open. */
   isClosed(name: string): boolean;
 }
@@ -145,6 +147,7 @@ async function serve(
     await local.settled(String(given[0]));
     local.mustLead(String(given[0]));
   }
+  const end = runsAt === 'tenant-leader' ? local.beginOperation?.(String(given[0])) : undefined;
   try {
     return (await target[method]?.(...given, progress)) ?? null;
   } catch (error) {
@@ -156,6 +159,8 @@ async function serve(
     // The call may have taken partial effect, so the caller must not retry it at the next leader.
     if (!isLedElsewhere(error) || mayRepeat) throw error;
     throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node: self, what: method }, error);
+  } finally {
+    end?.();
   }
 }
 

@@ -112,6 +112,8 @@ export class TenantHandlers implements LocalOperations {
 
   tenantInfo(id: TenantId, withFollowers = true): TenantInfo | undefined {
     const replica = this.#registry.replica(id);
+    const cold = replica?.cold && this.#host.cold?.().info(id, withFollowers);
+    if (cold !== undefined) return cold;
     if (replica?.dormant !== undefined)
       return withFollowers ? dormantTenantInfo(replica.file, replica.dormant.role) : undefined;
     const userTenant = replica?.userTenant;
@@ -143,6 +145,10 @@ export class TenantHandlers implements LocalOperations {
 
   mustLead(name: string): void {
     this.#registry.get(name).lead();
+  }
+
+  beginOperation(name: string): () => void {
+    return this.#registry.get(name).beginOperation();
   }
 
   // --- tokens ---

@@ -4,6 +4,8 @@
  * not have reached their standbys and archives. A tenant with a protection mode or an unfinished role change opens as soon as the sys
  * tenant has named it.
  *
+ * A cold replica waits here too, but has no turn in the background.
+ *
  * A dormant replica must never vote, acknowledge log, or be reported as missing.
  */
 import { join } from 'node:path';
@@ -14,7 +16,7 @@ import { blockIdOfFileName } from '../codec/block-header.ts';
 import { decodePalfMessage } from '../codec/palf-message-codec.ts';
 import { sleep } from '../platform/clock.ts';
 import type { TenantHost } from './host.ts';
-import type { Dormancy, HostedReplica } from './hosted-replica.ts';
+import { type Dormancy, type HostedReplica, newDormancy } from './hosted-replica.ts';
 import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from './limits.ts';
 import { askerOf, type Demand, OpenQueue } from './open-queue.ts';
 import type { ReplicaFile } from './replica-file.ts';
@@ -41,12 +43,18 @@ export class DormantReplicas {
     this.#queue = new OpenQueue(clock, id => this.#open(id).catch(onFatal));
   }
 
-  /** Makes the replicas that a starting server has found dormant, and begins to open them. */
-  start(ids: readonly TenantId[]): void {
+  /** Takes the replicas that a starting server has found, and begins to open those that were not cold. */
+  start(files: readonly ReplicaFile[]): void {
     const { host, replicas } = this.#options;
-    for (const replica of ids.flatMap(id => replicas.get(id) ?? []))
-      replica.becomeDormant(this.#enter(replica.id, replica.file.priority));
-    Promise.all([this.#openInBackground(ids), this.#readRoles()]).catch(host.onFatal);
+    for (const replica of files.flatMap(({ tenant }) => replicas.get(tenant.id) ?? [])) {
+      const { priority, cold } = replica.file;
+      const dormancy = newDormancy(priority, host.clock.now());
+      if (cold === undefined) replica.becomeDormant(dormancy);
+      else replica.becomeCold(dormancy, cold);
+      this.watch(replica, dormancy);
+    }
+    const ids = files.flatMap(({ tenant, cold }) => (cold === undefined ? tenant.id : []));
+    if (ids.length > 0) Promise.all([this.#openInBackground(ids), this.#readRoles()]).catch(host.onFatal);
   }
 
   /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
@@ -66,19 +74,16 @@ export class DormantReplicas {
     }
   }
 
-  #enter(id: TenantId, priority: number): Dormancy {
+  /** Begins to wait for demand for a replica whose log is closed. */
+  watch({ id }: HostedReplica, dormancy: Dormancy): void {
+    if (this.#isClosed) return;
     const { clock, cluster } = this.#options.host;
     const key = { tenantId: id, stream: userLogStream };
+    dormancy.closedSince = clock.now();
+    if (cluster !== null)
+      dormancy.leaveNet = cluster.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes));
     this.#queue.add(id);
-    return {
-      priority,
-      role: null,
-      demand: null,
-      closedSince: clock.now(),
-      messages: new Map(),
-      opened: Promise.withResolvers(),
-      leaveNet: cluster?.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes)) ?? (() => {}),
-    };
+    if (dormancy.demand !== null) this.#queue.want(id, dormancy.demand);
   }
 
   #dormancyOf(id: TenantId): Dormancy | undefined {
@@ -86,7 +91,11 @@ export class DormantReplicas {
   }
 
   #receive(id: TenantId, from: NodeId, bytes: Uint8Array): void {
-    const { kind } = decodePalfMessage(bytes);
+    const message = decodePalfMessage(bytes);
+    const { kind } = message;
+    const proposal = 'proposal' in message ? message.proposal : 0;
+    // The last messages of the term in which it cooled are no demand.
+    if (kind !== 'canvass' && proposal <= (this.#options.replicas.get(id)?.cold?.proposalId ?? -1)) return;
     // A pre-vote promises nothing, so it may be answered late. That saves its sender a round.
     if (kind === 'canvass') this.#dormancyOf(id)?.messages.set(from, Uint8Array.from(bytes));
     // A leader that only renews its lease has a majority without this replica.
@@ -144,7 +153,7 @@ export class DormantReplicas {
         for (const role of page) {
           after = role.id;
           const replica = this.#options.replicas.get(role.id);
-          if (replica?.dormant === undefined) continue;
+          if (replica?.dormant === undefined || replica.cold !== undefined) continue;
           replica.dormant.role = role;
           if (role.isProtected || role.switchoverStatus !== 'NORMAL') void this.want(replica, 'owed');
         }

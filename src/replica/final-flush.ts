@@ -10,7 +10,8 @@ const finalFlushMs = 8_000;
 /** Call after clients are disconnected. What is not archived in time stays in the log, and is archived after the next start. */
 export async function flushArchives(registry: TenantRegistry, logger: Logger): Promise<void> {
   const unchecked = registry.replicas.filter(
-    ({ dormant, userTenant }) => dormant !== undefined || userTenant?.log.isDormant === true,
+    ({ dormant, cold, userTenant }) =>
+      (dormant !== undefined && cold === undefined) || userTenant?.log.isDormant === true,
   );
   if (unchecked.length > 0)
     logger.warn(

@@ -2,6 +2,7 @@
  * The dependencies that a server provides to each tenant: the platform, links to the other cluster members, the site
  * identity, the settings and the sys tenant's tables.
  */
+import type { TenantInfo } from '../api/tenant-types.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { StreamServices } from '../logstream/stream-services.ts';
@@ -27,6 +28,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/main/worker-pool.ts';
 import type { ArchiveProbes } from './archive-probes.ts';
+import type { ColdStanding } from './cold/report.ts';
 import type { GroupClock } from './group/group-clock.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
@@ -98,6 +100,13 @@ export interface GroupServices {
   olderServer(): string | null;
 }
 
+/** What a server reports of its cold replicas. */
+export interface ColdReports {
+  /** Null unless the replica is cold, the root service says so, and a majority could wake it. */
+  standing(id: TenantId): ColdStanding | null;
+  info(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
+}
+
 /** The dependencies of any replica, including the sys tenant's. */
 export interface ReplicaHost {
   /** This node's id. */
@@ -116,6 +125,7 @@ export interface ReplicaHost {
   readonly checkLogins?: LoginLimiter;
   readonly roleRetries?: RetryQueue;
   readonly groups?: () => GroupServices;
+  readonly cold?: () => ColdReports;
   readonly settings: TenantSettings;
   /** Null on a standalone server. */
   readonly cluster: ClusterPorts | null;

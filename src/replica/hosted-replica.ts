@@ -7,8 +7,9 @@ import type { ObError } from '../base/errors.ts';
 import type { MonoMs, NodeId, TenantId } from '../base/scalars.ts';
 import type { RoleSummary } from '../sys/sys-store.ts';
 import type { ClosedTenant } from './closed-tenant.ts';
+import type { ColdSnapshot } from './cold/report.ts';
 import type { Demand } from './open-queue.ts';
-import type { ReplicaFile } from './replica-file.ts';
+import type { ColdMark, ReplicaFile } from './replica-file.ts';
 import type { UserTenant } from './user-tenant.ts';
 
 /** What a replica that opens on demand keeps until its log has opened, or has failed to. */
@@ -20,18 +21,21 @@ export interface Dormancy {
   /** The highest demand for its leader. */
   demand: Demand | null;
   /** It has granted no lease since this time (E4). */
-  readonly closedSince: MonoMs;
+  closedSince: MonoMs;
   /** The last pre-vote of each other member. */
   readonly messages: Map<NodeId, Uint8Array>;
   readonly opened: PromiseWithResolvers<void>;
-  readonly leaveNet: () => void;
+  leaveNet: () => void;
 }
 
 /** Only an open replica votes, acknowledges log or serves clients. */
 type ReplicaState =
   /** Its files have just been found or created, or are being removed. */
   | { readonly kind: 'stored' }
+  /** It opens on demand, or in its turn. */
   | { readonly kind: 'dormant'; readonly dormancy: Dormancy }
+  /** It opens only on demand. While it is cooling, that waits until it has closed. */
+  | { readonly kind: 'cooling' | 'cold'; readonly dormancy: Dormancy; readonly mark: ColdMark }
   /** It is reported as in the state before, until the outcome is known. */
   | { readonly kind: 'opening'; readonly before: ReplicaState }
   | { readonly kind: 'open'; readonly tenant: UserTenant }
@@ -61,6 +65,14 @@ export class HostedReplica {
     return 'dormancy' in this.#reported ? this.#reported.dormancy : undefined;
   }
 
+  get cold(): ColdMark | undefined {
+    return 'mark' in this.#reported ? this.#reported.mark : undefined;
+  }
+
+  get snapshot(): ColdSnapshot | undefined {
+    return this.cold && (JSON.parse(this.cold.snapshot) as ColdSnapshot);
+  }
+
   get failed(): ClosedTenant | undefined {
     return this.#reported.kind === 'failed' ? this.#reported.failed : undefined;
   }
@@ -77,8 +89,16 @@ export class HostedReplica {
     this.#move(['stored'], { kind: 'dormant', dormancy });
   }
 
+  beginCooling(dormancy: Dormancy, mark: ColdMark): void {
+    this.#move(['open'], { kind: 'cooling', dormancy, mark });
+  }
+
+  becomeCold(dormancy: Dormancy, mark: ColdMark): void {
+    this.#move(['stored', 'cooling'], { kind: 'cold', dormancy, mark });
+  }
+
   beginOpening(): void {
-    this.#move(['stored', 'dormant', 'failed'], { kind: 'opening', before: this.#state });
+    this.#move(['stored', 'dormant', 'cold', 'failed'], { kind: 'opening', before: this.#state });
   }
 
   becomeOpen(tenant: UserTenant): void {
@@ -99,3 +119,13 @@ export class HostedReplica {
     this.#state = to;
   }
 }
+
+export const newDormancy = (priority: number, closedSince: MonoMs): Dormancy => ({
+  priority,
+  role: null,
+  demand: null,
+  closedSince,
+  messages: new Map(),
+  opened: Promise.withResolvers(),
+  leaveNet: () => {},
+});

@@ -13,6 +13,10 @@ import { tenantPaths } from './tenant-paths.ts';
 
 const formatVersion = 1;
 
+/** `number`: of its record. `proposalId`: of its last leader. `snapshot`: a `ColdSnapshot` as JSON, which takes less memory. */
+const coldMark = z.object({ number: z.int(), proposalId: z.int(), snapshot: z.string() });
+export type ColdMark = Readonly<z.output<typeof coldMark>>;
+
 const schema = replicaSpecSchema.extend({
   format: z.literal('obstandby-replica'),
   version: z.literal(formatVersion),
@@ -20,12 +24,18 @@ const schema = replicaSpecSchema.extend({
   state: z.enum(['MAKING', 'HERE', 'DROPPING']),
   /** The log was created, so a missing one is an error: a voter that forgot its promises could vote twice. */
   hasLog: z.boolean(),
+  cold: coldMark
+    .refine(({ snapshot }) => parseJson(snapshot) !== undefined)
+    .optional()
+    .catch(undefined),
 });
 const versionSchema = z.object({ format: z.literal('obstandby-replica'), version: z.int() });
 
 export interface ReplicaFile extends ReplicaSpec {
   readonly state: 'MAKING' | 'HERE' | 'DROPPING';
   readonly hasLog: boolean;
+  /** The last time that it became cold. Waking leaves this on disk: the sys tenant tells whether it still holds. */
+  readonly cold?: ColdMark | undefined;
 }
 
 const pathOf = (dataDirectory: string, id: TenantId): string =>
@@ -50,8 +60,8 @@ export async function readReplicaFile(
       path,
       why: 'its content is malformed or belongs to another tenant',
     });
-  const { replicaId, tenant, blockBytes, priority, birth, state, hasLog } = parsed.data;
-  return { replicaId, tenant, blockBytes, priority, birth, state, hasLog };
+  const { replicaId, tenant, blockBytes, priority, birth, state, hasLog, cold } = parsed.data;
+  return { replicaId, tenant, blockBytes, priority, birth, state, hasLog, ...(cold && { cold }) };
 }
 
 /** Durable when it resolves. */

@@ -219,18 +219,18 @@ export class ReplicaSet implements LocalReplicas {
   }
 }
 
-function localReplica(
-  { file, userTenant, failure, dormant }: HostedReplica,
-  host: ReplicaHost,
-): LocalReplica {
-  if (dormant !== undefined)
-    return {
-      ...closedReplica(file, null),
-      isDormant: true,
-      setPriority: priority => {
-        dormant.priority = priority;
-      },
+function localReplica(hosted: HostedReplica, host: ReplicaHost): LocalReplica {
+  const { id, file, userTenant, failure, dormant } = hosted;
+  if (dormant !== undefined) {
+    const setPriority = (priority: number): void => {
+      dormant.priority = priority;
     };
+    const closed = { ...closedReplica(file, null), setPriority };
+    const speaker = host.cold?.().standing(id)?.speaker;
+    if (speaker === undefined) return { ...closed, isDormant: true };
+    const cold = { speaker, speaks: speaker === host.self };
+    return { ...closed, cold, state: () => hosted.snapshot?.log ?? closed.state() };
+  }
   if (userTenant === undefined) return closedReplica(file, failure);
   const { replica } = userTenant;
   return openReplica(file.tenant.id, file.replicaId, replica, to => transferAfterWrites(replica, to, host));

@@ -62,7 +62,12 @@ export class StoppedReplica {
   /** The replica loses its number, and the root service gives it that of its new row. */
   async makeSoleMember(self: NodeId): Promise<void> {
     const birth = { members: [self], learners: [] };
-    await writeReplicaFile(this.#host.disk, this.#host.dataDirectory, { ...this.#file, replicaId: 0, birth });
+    await writeReplicaFile(this.#host.disk, this.#host.dataDirectory, {
+      ...this.#file,
+      replicaId: 0,
+      birth,
+      cold: undefined,
+    });
     await this.#log.makeSoleMember(self);
   }
 }

@@ -6,7 +6,6 @@
 import { isSurvivable } from '../base/errors.ts';
 import { sleep } from '../platform/clock.ts';
 import type { SecretBox } from '../rpc/secret-box.ts';
-import type { SysStore } from '../sys/sys-store.ts';
 import { SysTables } from '../sys/sys-tables.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { ReplicaHost } from './host.ts';
@@ -29,10 +28,12 @@ export interface SysTenantOptions {
   readonly createUsers: (engine: TenantEngine) => Promise<void>;
   /** Resolves when this server has opened its other replicas. */
   readonly replicasOpened: Promise<void>;
+  /** Whether this server has just read the cold records from the previous leader (`ColdTable.load`). */
+  readonly continuesRun?: () => boolean;
   /** Starts the root service. It is retried while the term lasts. */
   readonly work: (parts: {
     readonly engine: TenantEngine;
-    readonly store: SysStore;
+    readonly store: SysTables;
     /** The proposal of this term. */
     readonly epoch: number;
     /** The root service waits for this, because it begins with this server's replicas. Rejects if the term ends. */
@@ -56,7 +57,7 @@ export class SysTenant {
   }
 
   /** The tables while this server leads the sys tenant, and otherwise null. */
-  get store(): SysStore | null {
+  get store(): SysTables | null {
     const { leadership } = this.replica;
     return leadership instanceof SysLeadership ? leadership.store : null;
   }
@@ -94,7 +95,7 @@ class SysLeadership implements Leadership {
     await replica.promote(term);
     const { engine } = replica;
     await options.createUsers(engine);
-    const store = await SysTables.open(engine, options.box);
+    const store = await SysTables.open(engine, options.box, options.host.clock, options.continuesRun?.());
     return new SysLeadership(options, replica, term, store);
   }
 

@@ -32,15 +32,18 @@ const withoutLease = {
   nextStep: 'Wait for the lease of automatic failover. To see why it is missing, run obstandby status.',
 } as const;
 
+export const withLease = ({ siteLease }: TenantHost, info: TenantInfo): TenantInfo =>
+  info.role === 'PRIMARY' && info.writesRefused === null && siteLease?.isHeld === false
+    ? { ...info, ...withoutLease }
+    : info;
+
 /** A replica that does not lead reports only its own state, without the role row or the leader's standbys. */
 export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo {
   const { leadership, replica } = userTenant;
   const known = leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership);
   const info: TenantInfo = replica.log.isDormant ? { ...known, dormant: 'unelected' } : known;
   const { damageInfo: damage, damagesFound } = replica;
-  const lacksLease =
-    info.role === 'PRIMARY' && info.writesRefused === null && host.siteLease?.isHeld === false;
-  if (damage === null) return { ...info, damagesFound, ...(lacksLease && withoutLease) };
+  if (damage === null) return withLease(host, { ...info, damagesFound });
   const writesRefused = info.role === 'PRIMARY' ? damage.message : info.writesRefused;
   return { ...info, damagesFound, damage, writesRefused, nextStep: damage.hint, settling: false };
 }

@@ -26,11 +26,12 @@ import { refuseForeignHolders } from '../tenant/pages/recovery-guard.ts';
 import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
 import { DormantReplicas } from './dormant-replicas.ts';
 import type { TenantHost } from './host.ts';
-import { HostedReplica } from './hosted-replica.ts';
+import { HostedReplica, newDormancy } from './hosted-replica.ts';
 import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax, startFileReadsMax } from './limits.ts';
 import type { ReplicaSpec } from './local-replicas.ts';
 import { askerOf, type Demand } from './open-queue.ts';
 import {
+  type ColdMark,
   eraseReplica,
   hideLog,
   type ReplicaFile,
@@ -100,12 +101,13 @@ export class TenantRegistry {
     this.#commitListeners.push(listener);
   }
 
-  #changed(id: TenantId): void {
+  /** Calls the listeners of `onChange`. The reports of a cold replica change without any event here. */
+  announce(id: TenantId): void {
     for (const listener of this.#changeListeners) listener(id);
   }
 
   #watch({ log, record: { id } }: UserTenant): void {
-    log.onStateChanged(() => this.#changed(id));
+    log.onStateChanged(() => this.announce(id));
     log.onCommitted(() => {
       for (const listener of this.#commitListeners) listener(id);
     });
@@ -177,16 +179,17 @@ export class TenantRegistry {
    */
   async openAll(): Promise<void> {
     // Commands may arrive meanwhile. Their replicas are skipped here, and the others are marked busy.
-    const files = (await this.#filesHere()).filter(({ tenant: { id } }) => !this.#isTaken(id));
-    for (const file of files) {
+    const found = (await this.#filesHere()).filter(({ tenant: { id } }) => !this.#isTaken(id));
+    for (const file of found) {
       this.#learn(file);
       this.#busy.add(file.tenant.id);
     }
+    if (this.#isClosed) return;
+    const files = found.filter(({ cold }) => cold === undefined);
     const { budget } = this.#host.pool;
     const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
-    if (this.#isClosed) return;
-    if (files.length > eagerReplicasMax || isCrowded)
-      return this.#dormant.start(files.map(({ tenant }) => tenant.id));
+    if (files.length > eagerReplicasMax || isCrowded) return this.#dormant.start(found);
+    this.#dormant.start(found.filter(({ cold }) => cold !== undefined));
     // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
     const penalty =
       this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
@@ -202,6 +205,33 @@ export class TenantRegistry {
   async #openFirst(file: ReplicaFile & ReplicaBirth): Promise<void> {
     await this.#step(() => this.#open(file));
     this.#busy.delete(file.tenant.id);
+  }
+
+  /** Stops admitting requests to an open replica at once, and closes it after `others`. Throws OBS_SERVER_TENANT_BUSY. */
+  async cool(id: TenantId, mark: ColdMark, others: Promise<unknown>): Promise<void> {
+    const replica = this.replica(id);
+    if (replica?.userTenant === undefined || this.#busy.has(id))
+      throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: id });
+    const { userTenant, file } = replica;
+    const closed = Promise.withResolvers<void>();
+    this.#step(async () => {
+      const dormancy = newDormancy(file.priority, this.#host.clock.now());
+      this.#busy.add(id);
+      replica.beginCooling(dormancy, mark);
+      this.announce(id);
+      await others;
+      await userTenant.close().catch(this.#host.onFatal);
+      closed.resolve();
+      try {
+        await this.#write({ ...replica.file, cold: mark });
+      } catch (error) {
+        // Without the mark, the next start wakes the tenant.
+        if (!isObError(error) && !isNoRoom(error)) this.#host.onFatal(error);
+      }
+      replica.becomeCold(dormancy, mark);
+      this.#dormant.watch(replica, dormancy);
+    }).catch(closed.reject);
+    await closed.promise;
   }
 
   /** Tries a closed tenant again, after its files were repaired; nothing to do for one that is open. */
@@ -369,7 +399,7 @@ export class TenantRegistry {
         );
       this.#retryLater();
     }
-    this.#changed(id);
+    this.announce(id);
   }
 
   #retryLater(): void {
@@ -471,14 +501,14 @@ export class TenantRegistry {
     const replica = this.replica(id) ?? new HostedReplica(file);
     replica.file = file;
     this.#replicas.set(id, replica);
-    this.#changed(id);
+    this.announce(id);
     if ((this.#ids.get(name) ?? 0) < id) this.#ids.set(name, id);
   }
 
   #forget(id: TenantId): void {
     const name = this.replica(id)?.file.tenant.name;
     this.#replicas.delete(id);
-    this.#changed(id);
+    this.announce(id);
     if (name === undefined || this.#ids.get(name) !== id) return;
     this.#ids.delete(name);
     for (const { file } of this.#replicas.values()) if (file.tenant.name === name) this.#learn(file);

@@ -25,9 +25,13 @@ export class UserTenant {
   #isNew = false;
   #election = { since: Number.NEGATIVE_INFINITY, ended: Promise.resolve() };
   #closed = false;
+  #usedAt: number;
+  #usedEnd = -1;
+  #operations = 0;
 
   private constructor(host: TenantHost, record: StoredTenant, replica: TenantReplica, forkState: ForkState) {
     this.#host = host;
+    this.#usedAt = host.clock.now();
     this.#forkState = forkState;
     this.record = record;
     this.replica = replica;
@@ -100,6 +104,24 @@ export class UserTenant {
     return this.log.isDormant || (this.#isNew && this.log.state().leader === null);
   }
 
+  /** The time without demand, sessions, operations or new log. The last three are sampled, so read it regularly. */
+  get idleMs(): number {
+    const now = this.#host.clock.now();
+    const { maxLsn } = this.log.state();
+    const hasSessions = this.replica.hasEngine && this.engine.state().sessions > 0;
+    if (hasSessions || this.#operations > 0 || maxLsn !== this.#usedEnd) this.#usedAt = now;
+    this.#usedEnd = maxLsn;
+    return now - this.#usedAt;
+  }
+
+  /** Keeps the tenant warm until the returned function is called. */
+  beginOperation(): () => void {
+    this.#operations += 1;
+    return () => {
+      this.#operations -= 1;
+    };
+  }
+
   /** A request has recently found it dormant, so its standbys may not have reconnected. */
   get wasJustWoken(): boolean {
     return this.#host.clock.now() - this.#election.since <= tenantOpenMs;
@@ -110,6 +132,7 @@ export class UserTenant {
    * tenants together, so their requests only go before the tenants that nobody asks for.
    */
   want(asker: Asker = 'client'): void {
+    this.#usedAt = this.#host.clock.now();
     if (this.leadership === null && this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
     if (asker === 'client') this.leadership?.want();
     this.replica.want(asker);

@@ -66,6 +66,8 @@ export interface RoleSettings {
   /** How long an interrupted role change waits for a command before the site ends it. 0 or absent: for ever. */
   readonly recoverMs?: number;
   readonly restartFencing: 'strict' | 'off';
+  /** A standby that confirmed the tenant while it was cold. The first round of the restart check does not ask it. */
+  readonly confirmedBy?: string | null;
   /** The source may be dormant, and background requests should not wake it. `source-awake` follows when this ends. */
   readonly awaitsSource?: boolean;
   /** The site is enrolled for automatic failover. */

@@ -70,14 +70,14 @@ function* awaitAnswers(
   const { epoch: asked } = context.row();
   // Once the data is known to be an older copy, the outage of the party that showed it must not open the tenant.
   let isOlder = false;
-  for (;;) {
+  for (let confirmed = [context.settings.confirmedBy ?? []].flat(); ; confirmed = []) {
     const { fenced, epoch } = context.row();
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
     if (context.openAnyway()) return true;
     try {
       const archived = yield* askArchive(context);
       if (archived === 'newer') return false;
-      const heard = yield* askFollowers(context, context.row().epoch, []);
+      const heard = yield* askFollowers(context, context.row().epoch, confirmed);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
       isOlder ||= archived?.kind === 'ahead' || heard.some(({ isAhead }) => isAhead === true);
       const waived = waiver();

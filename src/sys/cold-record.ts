@@ -1,16 +1,112 @@
-/** What the sys tenant stores about a cold tenant. While the record stands, the log does not grow at this site (Z1). */
+/** What the sys tenant stores about cold tenants. While a record stands, its log does not grow at this site (Z1). Pure. */
 import type { LogPosition } from '../base/log-access.ts';
-import type { RoleEpoch, TenantId } from '../base/scalars.ts';
+import type { RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
+import type { RoleRow } from '../role/row.ts';
 
-export interface ColdRecord {
+/** What a leader states when it begins to cool its tenant. */
+export interface ColdIntent {
   readonly id: TenantId;
-  /** Identifies one cold period at this site. Numbers only grow, and also serve as watermark tickets. */
-  readonly number: number;
-  /** Random, and the same at the primary and its standby. Equal tokens imply equal epochs and logs. */
+  /** Random, and the same at the primary and its standby. Equal tokens imply equal logs. */
   readonly token: string;
-  readonly role: 'PRIMARY' | 'STANDBY';
-  readonly epoch: RoleEpoch;
   readonly end: LogPosition;
   /** The id of the paired site that has the other copy, or null if the tenant has no standby. */
   readonly peer: string | null;
+  /** A hash of the location to which it was archived from here, or null. */
+  readonly archive: string | null;
+  /** The revision of the role row that the leader has judged. */
+  readonly revision: number;
+}
+
+export interface ColdFlags {
+  /** The replicas may still be open, so the record does not stand yet and nothing is said on its behalf. */
+  readonly isPending?: boolean;
+  /** Its servers are to wake it. */
+  readonly isDue?: boolean;
+  /** The paired site may have taken over, so waking runs the whole restart check. */
+  readonly isDoubted?: boolean;
+}
+
+export interface ColdRecord extends ColdIntent, ColdFlags {
+  /** Identifies one cold period at this site. Numbers only grow, and also serve as watermark tickets. */
+  readonly number: number;
+  readonly time: WallMicros;
+}
+
+/** What the role row says now. A site's role change rewrites that row while the record stands. */
+interface ColdRole {
+  readonly role: RoleRow['role'];
+  readonly epoch: RoleEpoch;
+  /** This site has begun to take the tenant over. */
+  readonly isOrdered: boolean;
+}
+
+export const coldRoleOf = (row: RoleRow): ColdRole => ({
+  role: row.role,
+  epoch: row.epoch,
+  isOrdered: row.order !== undefined,
+});
+
+export interface ColdEntry extends ColdRecord, ColdRole {
+  /** The number of the last change to its record or its role row. */
+  readonly change: number;
+}
+
+/** The last beat of a paired site. It covers every standing record with that peer. */
+export interface ColdContact {
+  readonly scn: Scn;
+  /** When the beat was requested, on this site's clock. */
+  readonly time: WallMicros;
+  /** The runs of this site and of the other at that time. */
+  readonly run: number;
+  readonly peerRun: number;
+}
+
+/** The stored watermark of one location. It covers the standing records up to the change `upTo`. */
+export interface ColdArchive {
+  readonly scn: Scn;
+  readonly upTo: number;
+  readonly problem: string | null;
+}
+
+export interface ColdSite {
+  /** A run is a period in which the sys tenant has served without a gap. The changes of this run are above this number. */
+  readonly run: number;
+  /** By site id. */
+  readonly contacts: Readonly<Record<string, ColdContact>>;
+}
+
+export interface ColdHead extends ColdSite {
+  /** No tenant whose record stands will ever have a further entry at or below this SCN (Z5). */
+  readonly scn: Scn;
+  readonly archives: Readonly<Record<string, ColdArchive>>;
+}
+
+/** The changes after a cursor. `head` comes with the last page. */
+export interface ColdPage {
+  readonly entries: readonly ColdEntry[];
+  readonly gone: readonly TenantId[];
+  readonly cursor: number;
+  readonly head: ColdHead | null;
+}
+
+/** The part of the restart check that is already answered, provided that the log ends at `end`. */
+export interface ColdClearance {
+  readonly end: LogPosition;
+  /** The tenant served in this run, so it owes no check at all. */
+  readonly hasServed: boolean;
+  /** The paired site, if it has confirmed the record in this run. */
+  readonly confirmedBy: string | null;
+}
+
+export function clearanceOf(record: ColdRecord, { run, contacts }: ColdSite): ColdClearance {
+  const { end, number, peer, isDoubted = false, isPending = false } = record;
+  const isConfirmed = !isDoubted && !isPending && peer !== null && contacts[peer]?.run === run;
+  return { end, hasServed: !isDoubted && number > run, confirmedBy: isConfirmed ? peer : null };
+}
+
+/** What a leader learns if its tenant has ever been cold. */
+export interface Thaw {
+  /** Its entries must be above this SCN. */
+  readonly floor: Scn;
+  readonly clearance: ColdClearance | null;
 }

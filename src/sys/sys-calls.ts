@@ -33,14 +33,18 @@ const calls = {
   insertRole: repeatable((store, ...of: Of<'insertRole'>) => store.insertRole(...of)),
   role: repeatable((store, ...of: Of<'role'>) => store.role(...of)),
   roleSummaries: repeatable((store, ...of: Of<'roleSummaries'>) => store.roleSummaries(...of)),
-  unitState: repeatable(async (store, id: TenantId, honoursLease?: true, hasGroups?: true) => {
-    const state = await store.startState(id);
-    const lacksLease = state.needsLease === true && honoursLease !== true;
-    if (!lacksLease && (state.isMember !== true || hasGroups === true)) return state;
-    const cause = lacksLease ? 'automatic failover is enabled' : 'it belongs to a group';
-    const why = `${cause}, and the release of this server cannot lead a tenant safely`;
-    throw new ObError('OBS_CLUSTER_NO_LEADER', { what: `tenant ${id}`, why });
-  }),
+  unitState: repeatable(
+    async (store, id: TenantId, honoursLease?: true, hasGroups?: true, leads?: boolean) => {
+      const state = await store.startState(id, leads);
+      const cause =
+        (state.needsLease === true && honoursLease !== true && 'automatic failover is enabled') ||
+        (state.isMember === true && hasGroups !== true && 'it belongs to a group') ||
+        (state.isCold === true && leads === undefined && 'it is cold');
+      if (cause === false) return state;
+      const why = `${cause}, and the release of this server cannot lead a tenant safely`;
+      throw new ObError('OBS_CLUSTER_NO_LEADER', { what: `tenant ${id}`, why });
+    },
+  ),
   // A repeat of a successful call is refused, with the row that the first call stored.
   compareAndSet: repeatable((store, ...[id, ...of]: OfRole<'compareAndSet'>) =>
     rolesOf(store, id).compareAndSet(...of),

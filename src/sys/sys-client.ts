@@ -108,8 +108,8 @@ export class SysClient implements SysStore {
     };
   }
 
-  startState(id: TenantId): Promise<TenantStartState> {
-    return this.#ask('unitState', [id, true, true]);
+  startState(id: TenantId, leads = false): Promise<TenantStartState> {
+    return this.#ask('unitState', [id, true, true, leads]);
   }
 
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void> {

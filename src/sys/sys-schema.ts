@@ -71,6 +71,8 @@ export const sysMigrations: readonly (readonly string[])[] = [
 export const enrolledVersion = 1_000;
 /** The same while a tenant of the site belongs to a group, whose members those releases would promote one by one. */
 export const groupsVersion = 1_001;
+/** The same while a tenant is cold: those releases would let it write without removing its record. */
+export const coldVersion = 1_004;
 
 /**
  * Tables that earlier releases can ignore. They do not raise the version, so a server that is not upgraded yet can still lead
@@ -98,6 +100,12 @@ export const sysAdditions: readonly string[] = [
   'CREATE TABLE IF NOT EXISTS __obs_proxy_fleet (name TEXT PRIMARY KEY, row TEXT NOT NULL)',
   // Servers that read the topology in pages. Any other one limits the number of tenants.
   'CREATE TABLE IF NOT EXISTS __obs_topology_reader (node_id TEXT PRIMARY KEY) WITHOUT ROWID',
+  // Cold tenants (`cold-table.ts`). The trigger shows its readers every change of a cold tenant's role row.
+  'CREATE TABLE IF NOT EXISTS __obs_cold (tenant_id INTEGER PRIMARY KEY, change INTEGER NOT NULL, record TEXT, note TEXT)',
+  'CREATE INDEX IF NOT EXISTS __obs_cold_change ON __obs_cold (change)',
+  `CREATE TRIGGER IF NOT EXISTS __obs_cold_role AFTER UPDATE ON __obs_role BEGIN
+    UPDATE __obs_cold SET change = (SELECT max(change) + 1 FROM __obs_cold)
+    WHERE tenant_id = new.tenant_id AND record IS NOT NULL; END`,
   // Background jobs. The scheduler removes the rows of dropped tenants, because an earlier release may have dropped them.
   `CREATE TABLE IF NOT EXISTS __obs_schedule (
     tenant_id INTEGER NOT NULL, kind TEXT NOT NULL, row TEXT NOT NULL, PRIMARY KEY (tenant_id, kind))`,

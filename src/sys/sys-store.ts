@@ -12,6 +12,7 @@ import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
 import type { SourceEnd } from '../standby/sync-status.ts';
 import type { ArchiveDest } from './archive-dest.ts';
+import type { Thaw } from './cold-record.ts';
 import type { HistoryQuery, NewHistoryEvent, StoredHistoryEvent } from './history-table.ts';
 import type { PeerRoute } from './peer-route.ts';
 import type { StoredToken } from './token-table.ts';
@@ -84,6 +85,8 @@ export interface TenantStartState {
   readonly needsLease?: true;
   /** The tenant belongs to a group. */
   readonly isMember?: true;
+  readonly isCold?: true;
+  readonly thaw?: Thaw;
 }
 
 /** What a server needs to know of a tenant whose replica it has not opened. */
@@ -114,7 +117,8 @@ export interface SysStore {
   roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore;
   /** The steps of the latest role changes, oldest first. */
   latestRoleJournals(id: TenantId): Promise<readonly JournalEntry[]>;
-  startState(id: TenantId): Promise<TenantStartState>;
+  /** With `leads`, first removes the tenant's cold record. Every leadership must begin with that. */
+  startState(id: TenantId, leads?: boolean): Promise<TenantStartState>;
 
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void>;
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;

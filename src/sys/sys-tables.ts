@@ -7,11 +7,13 @@ import { coalesced } from '../base/coalesced.ts';
 import { ObError } from '../base/errors.ts';
 import { followersMax, sysEventsMax } from '../base/limits.ts';
 import { type TenantId, tenantId, wallMicros } from '../base/scalars.ts';
+import { type Clock, nodeClock } from '../platform/clock.ts';
 import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
 import type { SecretBox } from '../rpc/secret-box.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
+import { ColdTable } from './cold-table.ts';
 import {
   type HistoryQuery,
   insertHistory,
@@ -22,7 +24,14 @@ import {
 } from './history-table.ts';
 import { followerRoutes, isSameLogin, routeFromJson, routeToJson } from './peer-route.ts';
 import { markGroups, SysRoleStore, unmarkGroups } from './role-store.ts';
-import { enrolledVersion, groupsVersion, sysAdditions, sysMigrations, tenantTables } from './sys-schema.ts';
+import {
+  coldVersion,
+  enrolledVersion,
+  groupsVersion,
+  sysAdditions,
+  sysMigrations,
+  tenantTables,
+} from './sys-schema.ts';
 import { type SysRow, SysSession } from './sys-session.ts';
 import type {
   KnownFollower,
@@ -43,6 +52,7 @@ const roleSummariesMax = 1_000;
 const sourceEndsPerWriteMax = 500;
 
 export class SysTables implements SysStore {
+  readonly cold: ColdTable;
   readonly #session: SysSession;
   /** Every request to another site first reads its credentials, and must not queue behind other tenants' role changes. */
   readonly #followerReads: SysSession;
@@ -63,7 +73,8 @@ export class SysTables implements SysStore {
   /** Caches the stored routes, so that not every login of a standby causes a write. */
   readonly #knownFollowers = new Map<string, string>();
 
-  private constructor(session: SysSession, engine: TenantEngine, box: SecretBox) {
+  private constructor(session: SysSession, engine: TenantEngine, box: SecretBox, cold: ColdTable) {
+    this.cold = cold;
     this.#followerReads = new SysSession(engine);
     this.#sourceEnds = new SysSession(engine);
     this.#session = session;
@@ -71,13 +82,19 @@ export class SysTables implements SysStore {
   }
 
   /** Opens the tables, bringing them to this version. Throws OBS_SERVER_FORMAT_NEWER. */
-  static async open(engine: TenantEngine, box: SecretBox): Promise<SysTables> {
+  static async open(
+    engine: TenantEngine,
+    box: SecretBox,
+    clock: Clock = nodeClock,
+    continuesRun = false,
+  ): Promise<SysTables> {
     const session = new SysSession(engine);
     await session.run('CREATE TABLE IF NOT EXISTS __obs_version (version INTEGER NOT NULL)');
     const [row] = await session.query(
-      'SELECT max(version) AS version FROM __obs_version WHERE version NOT IN (?, ?)',
+      'SELECT max(version) AS version FROM __obs_version WHERE version NOT IN (?, ?, ?)',
       enrolledVersion,
       groupsVersion,
+      coldVersion,
     );
     const version = Number(row?.['version'] ?? 0);
     if (version > sysMigrations.length) {
@@ -94,7 +111,9 @@ export class SysTables implements SysStore {
       });
     }
     for (const sql of sysAdditions) await session.run(sql);
-    return new SysTables(session, engine, box);
+    const cold = new ColdTable(session, clock);
+    await cold.load(continuesRun);
+    return new SysTables(session, engine, box, cold);
   }
 
   async close(): Promise<void> {
@@ -144,6 +163,7 @@ export class SysTables implements SysStore {
 
   async removeTenant(id: TenantId): Promise<void> {
     await this.#session.transaction(async statements => {
+      await this.cold.forget(statements, id);
       for (const table of tenantTables) {
         await statements.run(
           `DELETE FROM ${table} WHERE ${table === '__obs_tenant' ? 'id' : 'tenant_id'} = ?`,
@@ -199,7 +219,8 @@ export class SysTables implements SysStore {
     return new SysRoleStore(this.#session, id, () => {}).latestJournals();
   }
 
-  async startState(id: TenantId): Promise<TenantStartState> {
+  async startState(id: TenantId, leads = false): Promise<TenantStartState> {
+    const thaw = leads ? await this.cold.thaw(id) : null;
     const [row, [source], [end], [dest], isEnrolled] = await Promise.all([
       this.role(id),
       this.#session.rowsOf('__obs_restore_source', id),
@@ -210,6 +231,8 @@ export class SysTables implements SysStore {
     return {
       ...(isEnrolled ? { needsLease: true } : {}),
       ...(row.group === undefined ? {} : { isMember: true }),
+      ...(thaw && { thaw }),
+      ...(!leads && (await this.cold.has(id)) && { isCold: true }),
       epoch: row.epoch,
       recoveryUntilScn: row.recoveryUntilScn,
       restoreSource: source === undefined ? null : this.#openSource(id, source),

@@ -65,6 +65,8 @@ export const simulators = {
   /** Needs a process of its own, like `clusters`. */
   survivor: async (seed, { trace } = {}) =>
     new (await import('./clusters/survivor.ts')).SurvivorWorld(seed, trace).run(),
+  /** Needs a process of its own, like `clusters`. */
+  cold: async (seed, { trace } = {}) => new (await import('./clusters/cold.ts')).ColdWorld(seed, trace).run(),
 } satisfies Record<string, Simulator>;
 
 export type SwarmName = keyof typeof simulators;

@@ -61,17 +61,22 @@ export class TicketBook {
   }
 
   watermark(renewMs: number): Watermark {
-    const open: number[] = [];
-    let lowest: Scn | null = null;
-    let next = 0;
-    for (const [ticket, closedScn] of this.#open) {
-      if (lowest === null || closedScn < lowest) lowest = closedScn;
-      if (open.length > 0 && ticket === next) open.push((open.pop() ?? 0) + 1);
-      else open.push(ticket - next, 1);
-      next = ticket + 1;
-    }
-    return { scn: lowest ?? scn(0), renewMs, open, closed: [...this.#closed] };
+    const lowest =
+      this.#open.size === 0 ? 0 : [...this.#open.values()].reduce((one, other) => scn(Math.min(one, other)));
+    return { scn: scn(lowest), renewMs, open: runLengths(this.#open.keys()), closed: [...this.#closed] };
   }
+}
+
+/** `Watermark.open` for these tickets, which ascend. */
+export function runLengths(tickets: Iterable<number>): number[] {
+  const open: number[] = [];
+  let next = 0;
+  for (const ticket of tickets) {
+    if (open.length > 0 && ticket === next) open.push((open.pop() ?? 0) + 1);
+    else open.push(ticket - next, 1);
+    next = ticket + 1;
+  }
+  return open;
 }
 
 /** A log whose closed SCN does not follow the clock would hold back the watermark of all others. */

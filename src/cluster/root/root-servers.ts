@@ -65,7 +65,10 @@ export class RootServers {
     await this.#untilVotersAreTold(address);
     const server = await this.#decisions.run(() => this.#noteStop(address));
     const led = (): readonly StoredTenant[] =>
-      rootState.tenants.filter(({ id }) => watch.replicas(server.nodeId).get(id)?.leads === true);
+      rootState.tenants.filter(({ id }) => {
+        const report = watch.replicas(server.nodeId).get(id);
+        return report?.leads === true && report.isCold !== true;
+      });
     const askedAt = new Map<TenantId, MonoMs>();
     const stoppedAt = this.#context.now;
     let transfers = 0;

@@ -319,7 +319,8 @@ export class RootTenants {
     const call = { findMs: routedFindMs, timeoutMs: rootCallMs, repeatable: true };
     const ask = async (): Promise<TenantInfo> =>
       (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', { tenantId: id }, call)) as TenantInfo;
-    const hadLeader = this.#context.rootState.leaderReport(id) !== undefined;
+    const report = this.#context.rootState.leaderReport(id);
+    const hadLeader = report !== undefined && report.isCold !== true;
     let info = await ask();
     // A standby knows whether commits wait for it only while it is connected.
     const isUnsure = ({ role, protection }: TenantInfo): boolean =>

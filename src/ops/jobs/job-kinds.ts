@@ -119,9 +119,10 @@ const jobs: Readonly<Record<JobKind, Job>> = {
     );
   },
 
-  async 'expire-cells'(operations, { name, role, fenced }) {
+  async 'expire-cells'(operations, { name, role, fenced, lacksFamilies }) {
     if (role !== 'PRIMARY' || fenced === true) return primaryOnly;
-    const { families, cells } = await operations.expireCells(name);
+    const { families, cells } =
+      lacksFamilies === true ? { families: 0, cells: 0 } : await operations.expireCells(name);
     return families === 0
       ? skipped('it has no column families')
       : succeeded(`deleted ${cells} cells in ${families} families`);

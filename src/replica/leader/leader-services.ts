@@ -1,6 +1,7 @@
 /** Creates the leader-only services of a user tenant for one term, and connects them to each other and to the sys tenant. */
 import { must } from '../../base/assert.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
+import { samePosition } from '../../codec/clog.ts';
 import type { RoleView } from '../../role/core.ts';
 import { RoleDriver } from '../../role/driver.ts';
 import type { GroupMember } from '../../role/group/membership.ts';
@@ -9,6 +10,7 @@ import type { Members, RoleStore, SiteLeasePort } from '../../role/ports.ts';
 import type { RoleSettings } from '../../role/procedure.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import { isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
+import type { ColdClearance } from '../../sys/cold-record.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sys-store.ts';
 import type { GroupProgress, TenantHost } from '../host.ts';
@@ -50,6 +52,8 @@ export class LeaderServices {
   readonly loginDeadlines: LoginDeadlines;
   readonly retries: RetryTimer;
   readonly standbyCall: StandbyCall;
+  /** Null unless the tenant was cold, and its log still ends where the record said. */
+  readonly clearance: ColdClearance | null;
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
   readonly #link: PeerLink;
@@ -63,6 +67,8 @@ export class LeaderServices {
     const { name, incarnation } = record;
     this.#options = options;
     this.#stored = stored;
+    const clearance = stored.thaw?.clearance ?? null;
+    this.clearance = clearance && samePosition(clearance.end, replica.log.state().end) ? clearance : null;
     // A member applies nothing until its row has been read.
     replica.apply.limit.set(stored.isMember === true ? { scn: scn(0), members: [] } : null);
     this.#link = new PeerLink({ host, localTenant: name, incarnation });
@@ -157,7 +163,7 @@ export class LeaderServices {
     };
     this.#role = await RoleDriver.start({
       ports: { store, local, members, peers: this.#peers, archive, archives, life, lease, timer },
-      settings: roleSettings(host, replica, pull),
+      settings: roleSettings(host, replica, this),
       clock: host.clock,
       onChange: view => {
         this.#row = view.row;
@@ -249,7 +255,12 @@ export class LeaderServices {
 }
 
 /** The getters follow a reload of the configuration. */
-const roleSettings = (host: TenantHost, replica: TenantReplica, pull: StandbyPull): RoleSettings => ({
+const roleSettings = (
+  host: TenantHost,
+  replica: TenantReplica,
+  { pull, clearance }: LeaderServices,
+): RoleSettings => ({
+  confirmedBy: clearance?.confirmedBy ?? null,
   get awaitsSource() {
     return pull.awaitsSource;
   },
@@ -272,7 +283,8 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, pull: StandbyPul
   recoverMs: host.settings.recoverMs,
   /** A leader that served a moment ago had passed the restart check. */
   get restartFencing() {
-    return replica.wasServedRecently ? 'off' : host.settings.restartFencing;
+    const isCleared = clearance?.hasServed === true && replica.servedAgoMs === null;
+    return replica.wasServedRecently || isCleared ? 'off' : host.settings.restartFencing;
   },
 });
 

@@ -30,10 +30,11 @@ export class StandbyCall {
     this.#options = options;
   }
 
-  start(): void {
+  /** The standby of a tenant that was cold does not come by itself. */
+  start(wasCold = false): void {
     const { log, peers } = this.#options;
     this.#unsubscribe = log.onCommitted(() => this.#callAfter(standbyCallMs.afterCommit));
-    this.#callAfter(standbyCallMs.afterTakeover, () => !peers.hasChecked);
+    this.#callAfter(wasCold ? 0 : standbyCallMs.afterTakeover, () => !peers.hasChecked);
   }
 
   close(): void {

@@ -51,11 +51,14 @@ export class TenantLeader extends LeaderServices implements Leadership {
   #described: { readonly dest: unknown; readonly source: unknown; readonly archive: unknown } | null = null;
   #leaveGroup: (() => void) | undefined;
   #isStaying = false;
+  /** The root service may have closed the log up to this SCN while the tenant was cold. */
+  readonly #floor: Scn;
   #loggedRefusal: string | null = null;
 
   private constructor(options: TenantLeaderOptions, stored: TenantStartState) {
     super(options, stored);
     this.#options = options;
+    this.#floor = stored.thaw?.floor ?? scn(0);
     this.keepAwake = new KeepAwake(options.replica, this.pull);
   }
 
@@ -65,7 +68,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     const { log } = replica;
     const [stored] = await term.race(
       Promise.all([
-        host.store.startState(record.id),
+        host.store.startState(record.id, true),
         log.state().accessMode === 'APPEND' && replica.learnLastServed(),
       ]),
     );
@@ -100,7 +103,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
         onChange: () => replica.policyMayChange(),
       });
     leader.archive.awaitServe();
-    leader.standbyCall.start();
+    leader.standbyCall.start(leader.clearance !== null);
     leader.follow(role.view());
     return leader;
   }
@@ -240,7 +243,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     const hold = must(this.#hold, 'the hold of a leader that has started');
     this.#leaveGroup?.();
     if (group === undefined) {
-      log.scnFloor = null;
+      log.scnFloor = () => this.#floor;
       replica.replyHold = hold;
       return;
     }

@@ -38,7 +38,8 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
   engine: {
     keepAliveMs: config.log.keepAliveMs,
     quiesceAfterMs: config.log.quiesceAfterMs,
-    closeAfterMs: config.tenant.closeAfterMs,
+    // Only a closed database cools.
+    closeAfterMs: Math.min(config.tenant.closeAfterMs, config.tenant.coolAfterMs || Number.POSITIVE_INFINITY),
     checkpointWalBytes: config.tenant.checkpointWalBytes,
     checkpointIntervalMs: config.tenant.checkpointIntervalMs,
     lockWaitMs: config.sql.lockWaitMs,

@@ -226,6 +226,12 @@ export const configSchema = z.strictObject({
         60_000,
         'Idle time after which a database is closed until it is needed again. 0: never.',
       ),
+      coolAfterMs: whole(
+        0,
+        86_400_000,
+        0,
+        'Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never.',
+      ),
       pageBytes: z
         .union([512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536].map(size => z.literal(size)))
         .default(4096)

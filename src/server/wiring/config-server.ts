@@ -48,13 +48,17 @@ export function createConfigServer(
     },
     knownServers: directory.cluster?.servers.map(({ nodeId }) => nodeId) ?? [],
     topology: () => parts.control.node.topology,
-    leaderState: tenant => leaderState(parts, tenant),
+    leaderState: tenant => coldState(parts, tenant) ?? leaderState(parts, tenant),
     progress: tenants => readProgress(parts, tenants),
-    sourceOf: tenant => sourceOf(parts, tenant),
+    sourceOf: tenant => coldSourceOf(parts, tenant) ?? sourceOf(parts, tenant),
   });
   const touched = (tenant: TenantId): void => server.publisher.touched(tenant);
   parts.registry.onChange(touched);
   parts.registry.onCommit(touched);
+  parts.cold.exchangeRoutes = (id, message) => {
+    server.links.receive(id, message);
+    return server.links.message(id, true);
+  };
   return server;
 }
 
@@ -109,12 +113,45 @@ function leaderState(
   };
 }
 
+/** The route of a cold tenant names the server that would be elected. */
+function coldState(
+  { host, registry, cold }: TenantComponents,
+  { tenantId }: TenantEntry,
+): LeaderState | null {
+  const standing = cold.local.standing(tenantId);
+  if (standing?.speaker !== host.self) return null;
+  const { role, epoch } = standing.entry;
+  return {
+    role,
+    epoch,
+    writable: role === 'PRIMARY' && !standing.isUnconfirmed,
+    term: registry.replica(tenantId)?.cold?.proposalId ?? 0,
+    lagMs: role === 'PRIMARY' || standing.isHeard ? 0 : null,
+  };
+}
+
+/** A cold standby registers through the root service, so that proxies still learn of both sites. */
+function coldSourceOf({ control, cold }: TenantComponents, name: string): LinkSource | null {
+  const id = control.node.tenantNamed(name)?.tenantId;
+  const standing = id === undefined ? null : cold.local.standing(id);
+  if (standing?.isHeard !== true || standing.entry.role === 'PRIMARY') return null;
+  const site = standing.entry.peer ?? '';
+  return {
+    site,
+    state: String(standing.head.contacts[site]?.peerRun),
+    exchange: message => cold.askSite(site, { kind: 'routes', name, message }),
+  };
+}
+
 const readProgress = (
-  { registry }: TenantComponents,
+  { registry, cold }: TenantComponents,
   tenants: Iterable<number> = registry.ids(),
 ): ReadProgress =>
   [...tenants].flatMap(id => {
-    const replica = registry.replica(id as TenantId)?.userTenant?.replica;
+    const hosted = registry.replica(id as TenantId);
+    const entry = hosted?.cold && cold.view.entries.get(hosted.id);
+    if (entry !== undefined) return [[id, entry.end.scn]];
+    const replica = hosted?.userTenant?.replica;
     return replica?.hasEngine === true ? [[id, replica.engine.state().readableScn]] : [];
   });
 

@@ -65,6 +65,7 @@ export interface SiteComponentsOptions {
   readonly record: (event: NewEvent) => void;
   readonly autoFailover: NonNullable<SitePorts['autoFailover']>;
   readonly changeGroup: SitePorts['changeGroup'];
+  readonly serveCold: (request: unknown, peer: PeerIdentity) => Promise<unknown>;
 }
 
 const listOp = 'list-tenants';
@@ -72,6 +73,8 @@ const proxyOp = 'admit-proxy';
 /** A paired site's request about automatic failover, and the same on its way to the root service. */
 export const failoverOp = 'auto-failover';
 export const failoverRootOp = 'failover.peer';
+/** A paired site's request about cold tenants. */
+export const coldOp = 'cold-tenants';
 const sealedBody = z.object({ sealed: z.string() });
 const relayed = z.object({ op: z.string(), user: z.string(), from: z.string(), request: z.unknown() });
 const storedVerifier = z.object({ id: z.string(), storedKey: z.hex(), serverKey: z.hex() }).nullable();
@@ -336,6 +339,7 @@ export class SiteComponents {
       control: (op, request, peer) => {
         if (op === listOp)
           return this.#askRoot('site.listing', { user: peer.user, site: peer.site, request });
+        if (op === coldOp) return this.#options.serveCold(request, peer);
         if (op === failoverOp && isSiteUser(peer.user))
           return this.#askRoot(failoverRootOp, { user: peer.user, request }, peerCommandMs);
         return op === redeemOp || op === proxyOp ? this.#admit(op, request, peer) : Promise.reject(refusal());

@@ -60,9 +60,11 @@ import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
 import { serveSysCall } from '../../sys/sys-calls.ts';
 import { SysClient } from '../../sys/sys-client.ts';
 import { SysSession } from '../../sys/sys-session.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterIdentity } from '../cluster-identity.ts';
 import { ClusterComponents } from './cluster.ts';
+import { ColdComponents } from './cold.ts';
 import { FailoverComponents } from './failover.ts';
 import { GroupComponents } from './groups.ts';
 import { SiteComponents } from './site.ts';
@@ -100,6 +102,7 @@ export class TenantComponents {
   readonly site: SiteComponents;
   readonly failover: FailoverComponents;
   readonly groups: GroupComponents;
+  readonly cold: ColdComponents;
   /** what this server's own replicas do and tell */
   readonly local: TenantHandlers;
   /** null on a standalone server */
@@ -137,6 +140,7 @@ export class TenantComponents {
       siteLease: this.#lease,
       sightings: new SiteSightings(options.host.clock, askRoot),
       groups: () => this.groups,
+      cold: () => this.cold.local,
       dataDirectory: config.dataDirectory,
       takeovers: new TaskLimiter(takeoversAtOnceMax),
       returns: new TaskLimiter(returnsAtOnceMax),
@@ -172,7 +176,11 @@ export class TenantComponents {
           },
           caller,
           { logger: this.host.logger, record: event => this.events.record(event) },
-          () => openExport(this.host, staging, this.registry.get(name), until),
+          async () => {
+            await this.local.settled(name);
+            const tenant = this.registry.get(name);
+            return openExport(this.host, staging, tenant, until).finally(tenant.beginOperation());
+          },
         ),
     };
     this.replicas = new ReplicaSet({
@@ -186,6 +194,7 @@ export class TenantComponents {
           box: this.box,
           createUsers: engine => createSysUsers(engine, sysPassword),
           replicasOpened: this.#opened.promise,
+          continuesRun: () => this.cold.view.head !== null,
           work: parts => this.#leadRoot(parts),
         }),
     });
@@ -226,6 +235,7 @@ export class TenantComponents {
     const changeGroup = (request: GroupRequest): Promise<GroupOutcome> =>
       this.groups.control().change(request);
     this.site = new SiteComponents({
+      serveCold: (request, peer) => this.cold.serveSite(request, peer),
       changeGroup,
       host: this.host,
       registry: this.registry,
@@ -252,13 +262,23 @@ export class TenantComponents {
       site: () => this.site.control(),
       record: event => this.events.record(event),
     });
+    this.cold = new ColdComponents({
+      host,
+      registry,
+      node,
+      calls,
+      box: this.box,
+      site: this.site,
+      coolAfterMs: config.tenant.coolAfterMs,
+      table: () => this.#sysTables().cold,
+    });
     this.#rejoin = composeRejoin(this, calls);
     if (cluster !== null) {
       watchForReplacement(cluster.links, directory, host.onFatal);
       checkpointInMinority(cluster.links, registry, host.onFatal);
     }
     // These handlers stay until the links close. The new leaders of a stopping server's tenants need its sys tenant.
-    calls.onRequest('sys.store', body => this.#serveSysStore(body));
+    calls.onRequest('sys.store', async body => serveSysCall(this.#sysTables(), this.box, body));
     calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
     calls.onRequest(protectionProbeOp, () => Promise.resolve({}));
     calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body)));
@@ -299,7 +319,8 @@ export class TenantComponents {
     await this.registry.openAll();
     this.#opened.resolve();
     this.control.start();
-    if (cluster === null) await this.#rootLeads();
+    const coldRead = this.cold.start().catch(this.host.onFatal);
+    if (cluster === null) await Promise.all([coldRead, this.#rootLeads()]);
   }
 
   async #leadRoot(parts: Parameters<SysTenantOptions['work']>[0]): Promise<{ stop(): Promise<void> }> {
@@ -317,6 +338,7 @@ export class TenantComponents {
       stops.push(await this.failover.lead(parts.engine, leads));
       await parts.replicasOpened();
       stops.push(await this.site.lead(parts.engine));
+      stops.push(this.cold.lead(parts.store.cold));
       const root = await this.control.onLead(parts);
       stops.push(() => root.stop());
       return { stop };
@@ -359,6 +381,7 @@ export class TenantComponents {
   async close(): Promise<void> {
     this.#opened.resolve();
     this.site.stop();
+    this.cold.stop();
     this.control.stop();
     await Promise.all([
       this.control.jobs.stop(),
@@ -470,10 +493,10 @@ export class TenantComponents {
     }
   }
 
-  async #serveSysStore(body: unknown): Promise<unknown> {
+  #sysTables(): SysTables {
     const store = this.replicas.sys?.store ?? null;
     if (store === null) throw this.#sysElsewhere();
-    return serveSysCall(store, this.box, body);
+    return store;
   }
 
   async #serveSysRead(body: unknown): Promise<unknown> {

@@ -30,7 +30,12 @@ export abstract class SimSites {
   readonly #workers = new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
   readonly #trace: ((line: string) => void) | undefined;
 
-  constructor([a, b]: readonly [number, number], random: SimRandom, trace?: (line: string) => void) {
+  constructor(
+    [a, b]: readonly [number, number],
+    random: SimRandom,
+    trace?: (line: string) => void,
+    hasRoutes = false,
+  ) {
     this.#trace = trace;
     const surroundings = {
       directory: this.directory,
@@ -38,6 +43,7 @@ export abstract class SimSites {
       network: this.network,
       workers: this.#workers,
       random,
+      hasRoutes,
       log: (line: string) => trace?.(`${this.#time()}     ${line}`),
       reached: (server: Server, point: string) => this.reached(server, point.replace('role:', '')),
     };

@@ -1,0 +1,173 @@
+/** The root service's work for cold tenants: a beat for each paired site, a watermark for each location, and their audits. */
+import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
+import type { Topology } from '../../cluster/topology.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
+import {
+  auditAfterMs,
+  auditGapMs,
+  beatRefusedMs,
+  coldPollMs,
+  pendingMsMax,
+} from '../../replica/cold/limits.ts';
+import type { ColdView } from '../../replica/cold/view.ts';
+import type { TenantHost } from '../../replica/host.ts';
+import { destinationsOf } from '../../replica/host-store.ts';
+import type { ColdEntry } from '../../sys/cold-record.ts';
+import type { ColdTable } from '../../sys/cold-table.ts';
+import type { Pairing } from '../site/site-store.ts';
+import { Beat } from './beat.ts';
+import { coldVoters, speakerOf } from './placement.ts';
+import { ColdWatermark } from './watermark.ts';
+
+/** A login at a paired site. */
+interface SiteConnection {
+  readonly site: string;
+  ask(request: object): Promise<unknown>;
+  close(): void;
+}
+
+export interface ColdKeeperOptions {
+  readonly host: TenantHost;
+  readonly table: ColdTable;
+  readonly view: ColdView;
+  readonly topology: () => Topology | null;
+  readonly pairings: () => readonly Pairing[];
+  readonly connect: (from: string, secret: string) => Promise<SiteConnection>;
+}
+
+interface Link {
+  connection: SiteConnection | null;
+  /** It outlasts the connection, so that a reconnection reads only the changes. */
+  followed: { readonly site: string; readonly beat: Beat } | null;
+  /** Infinite while a round runs. */
+  dueAt: number;
+}
+
+export class ColdKeeper {
+  readonly #options: ColdKeeperOptions;
+  /** By the pairing's credential. */
+  readonly #links = new Map<string, Link>();
+  readonly #watermarks = new Map<string, ColdWatermark>();
+  readonly #ticks: Periodic;
+  #locations = { cursor: 0, keys: new Set<string | null>() };
+  #reviewed = { at: Number.NEGATIVE_INFINITY, servers: '' };
+
+  constructor(options: ColdKeeperOptions) {
+    const { clock, onFatal } = options.host;
+    this.#options = options;
+    this.#ticks = new Periodic(clock, coldPollMs, () => this.#tick(), onFatal).start({ runNow: true });
+  }
+
+  stop(): void {
+    this.#ticks.stop();
+    for (const { connection } of this.#links.values()) connection?.close();
+    this.#links.clear();
+    for (const watermark of this.#watermarks.values()) void watermark.close();
+  }
+
+  /** Sends a request on the beat's connection. Throws OBS_PEER_UNREACHABLE, and what that site throws. */
+  async askSite(site: string, request: object): Promise<unknown> {
+    for (const { connection } of this.#links.values())
+      if (connection?.site === site) return connection.ask(request);
+    throw new ObError('OBS_PEER_UNREACHABLE', { address: site, why: 'its beat is not connected' });
+  }
+
+  async #tick(): Promise<void> {
+    this.#startBeats();
+    if (this.#options.view.head === null) return;
+    this.#stepWatermarks();
+    await unlessFailed(this.#review());
+  }
+
+  #startBeats(): void {
+    const { host, pairings } = this.#options;
+    for (const [secret, { connection }] of this.#links) {
+      if (pairings().some(each => each.secret === secret)) continue;
+      connection?.close();
+      this.#links.delete(secret);
+    }
+    for (const { from, secret } of pairings()) {
+      if (from === null || secret === null) continue;
+      const link = this.#links.get(secret) ?? { connection: null, followed: null, dueAt: 0 };
+      this.#links.set(secret, link);
+      if (host.clock.now() >= link.dueAt) this.#beat(link, from, secret).catch(host.onFatal);
+    }
+  }
+
+  async #beat(link: Link, from: string, secret: string): Promise<void> {
+    const { host, table, view, connect } = this.#options;
+    const { clock } = host;
+    link.dueAt = Number.POSITIVE_INFINITY;
+    try {
+      link.connection ??= await connect(from, secret);
+      if (this.#links.get(secret) !== link) return link.connection.close();
+      const { site } = link.connection;
+      const ask = (after: number): Promise<unknown> => this.askSite(site, { kind: 'beat', after });
+      if (link.followed?.site !== site)
+        link.followed = { site, beat: new Beat({ clock, table, view, peer: site, ask }) };
+      await link.followed.beat.round();
+      link.dueAt = 0;
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      link.connection?.close();
+      link.connection = null;
+      const isRefused = /^OBS_(PEER_BAD_REQUEST|SITE_)/.test(error.code);
+      link.dueAt = clock.now() + (isRefused ? beatRefusedMs : coldPollMs);
+    }
+  }
+
+  #stepWatermarks(): void {
+    const { host, table, view } = this.#options;
+    if (view.cursor !== this.#locations.cursor)
+      this.#locations = {
+        cursor: view.cursor,
+        keys: new Set([...view.entries.values()].map(each => each.archive)),
+      };
+    for (const key of this.#locations.keys) {
+      if (key === null || this.#watermarks.has(key)) continue;
+      const open = async ({ id }: ColdEntry) => {
+        const location = (await host.store.startState(id)).archiveDest?.location ?? '';
+        return archiveKeyOf(location) === key ? destinationsOf(host).acquire(location, 'write') : null;
+      };
+      const writer = coldWriterOf(host.siteId, key);
+      this.#watermarks.set(key, new ColdWatermark({ clock: host.clock, table, view, key, writer, open }));
+    }
+    for (const [key, watermark] of this.#watermarks) {
+      if (this.#locations.keys.has(key) || !watermark.isEmpty) watermark.step().catch(host.onFatal);
+      else {
+        void watermark.close();
+        this.#watermarks.delete(key);
+        delete table.archives[key];
+      }
+    }
+  }
+
+  /** Wakes the tenants that may no longer be cold, and the one whose audit is due. Opening checks its pages and its archive. */
+  async #review(): Promise<void> {
+    const { host, table, view } = this.#options;
+    const topology = this.#options.topology();
+    const [at, wall] = [host.clock.now(), host.clock.wall()];
+    const servers = topology?.servers.map(({ status }) => status).join() ?? '';
+    if (topology === null || (at - this.#reviewed.at < auditGapMs && servers === this.#reviewed.servers))
+      return;
+    const isOlder = ({ time }: ColdEntry, ms: number): boolean => wall - time > ms * 1_000;
+    const entries = [...view.entries.values()];
+    // Another site may take a tenant without a majority for dead, so it loses its clearance.
+    await table.release(
+      entries.filter(
+        each => speakerOf(topology, each.id) === null || (each.isPending === true && each.isDue === true),
+      ),
+    );
+    const resting = entries.filter(({ isDue }) => isDue !== true);
+    const unfit = resting.filter(
+      each =>
+        coldVoters(topology, each.id) === null || (each.isPending === true && isOlder(each, pendingMsMax)),
+    );
+    const unaudited = resting
+      .filter(each => isOlder(each, auditAfterMs))
+      .sort((one, other) => one.time - other.time);
+    await table.flag([...unfit, ...unaudited.slice(0, 1)], { isDue: true });
+    this.#reviewed = { at, servers };
+  }
+}

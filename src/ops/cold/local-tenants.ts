@@ -1,0 +1,84 @@
+/** The cold replicas of this server: reports them without waking them, and wakes those whose records have gone or are due. */
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import type { TenantId } from '../../base/scalars.ts';
+import type { Topology } from '../../cluster/topology.ts';
+import {
+  asFollower,
+  type ColdStanding,
+  coldInfo,
+  isHeard,
+  owesStandbyCheck,
+} from '../../replica/cold/report.ts';
+import type { ColdView } from '../../replica/cold/view.ts';
+import type { ColdReports, TenantHost } from '../../replica/host.ts';
+import { withLease } from '../../replica/tenant-info.ts';
+import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import { speakerOf } from './placement.ts';
+
+export interface LocalColdTenantsOptions {
+  readonly host: TenantHost;
+  readonly registry: TenantRegistry;
+  readonly view: ColdView;
+  readonly topology: () => Topology | null;
+  readonly isEnabled: boolean;
+}
+
+export class LocalColdTenants implements ColdReports {
+  readonly #options: LocalColdTenantsOptions;
+  /** What the reports of all tenants depended on at the last review. */
+  #conditions = '';
+
+  constructor(options: LocalColdTenantsOptions) {
+    this.#options = options;
+  }
+
+  standing(id: TenantId): ColdStanding | null {
+    const { host, registry, view } = this.#options;
+    const entry = view.entries.get(id);
+    if (entry === undefined || entry.number !== registry.replica(id)?.cold?.number) return null;
+    const [{ head }, topology] = [view, this.#options.topology()];
+    const speaker = topology && speakerOf(topology, id);
+    if (head === null || speaker === null) return null;
+    const isAssured = entry.isDoubted !== true && host.siteLease?.held?.isAssured === true;
+    const isUnconfirmed =
+      host.settings.restartFencing === 'strict' && !isAssured && owesStandbyCheck(entry, head);
+    return { entry, head, speaker, isUnconfirmed, isHeard: isHeard(head, entry.peer, host.clock.wall()) };
+  }
+
+  info(id: TenantId, withFollowers: boolean): TenantInfo | undefined {
+    const { host, registry } = this.#options;
+    const standing = this.standing(id);
+    const speaks = standing?.speaker === host.self;
+    const snapshot = speaks || withFollowers ? registry.replica(id)?.snapshot : undefined;
+    if (standing === null || snapshot === undefined) return undefined;
+    const info = coldInfo(snapshot.info, standing, host.clock.wall());
+    return speaks ? withLease(host, info) : asFollower(info);
+  }
+
+  /** Looks at these tenants, or at all if something has changed that concerns them all. */
+  review(changed: Iterable<TenantId>): void {
+    const { host, registry, view, topology, isEnabled } = this.#options;
+    const { head } = view;
+    const conditions = JSON.stringify([
+      topology()?.servers.map(({ status, stopTime }) => [status, stopTime]),
+      head &&
+        Object.entries(head.contacts).map(([peer, { run, peerRun }]) => [
+          run,
+          peerRun,
+          isHeard(head, peer, host.clock.wall()),
+        ]),
+      head?.run,
+      host.siteLease?.held?.isAssured,
+    ]);
+    const ids = conditions === this.#conditions ? changed : registry.ids();
+    this.#conditions = conditions;
+    for (const id of ids) {
+      const mark = registry.replica(id)?.cold;
+      if (mark === undefined) continue;
+      const entry = view.entries.get(id);
+      const isOver = head !== null && (entry?.number !== mark.number || entry.isDue === true);
+      if (isOver || !isEnabled) registry.want(id, 'owed');
+      registry.announce(id);
+    }
+  }
+}

@@ -1,0 +1,24 @@
+/** What the topology says about a cold tenant: whether it may be cold, and which server reports it. Pure. */
+import type { NodeId, TenantId } from '../../base/scalars.ts';
+import { replicaPriority } from '../../cluster/root/root-state.ts';
+import type { Topology } from '../../cluster/topology.ts';
+import { tenantEntry } from '../../cluster/topology-copy.ts';
+
+/** Null if the tenant must be warm. A replica that does not vote could not wake the others, and older releases know no records. */
+export function coldVoters(topology: Topology | null, id: TenantId): NodeId[] | null {
+  const entry = tenantEntry(topology, id);
+  if (entry?.status !== 'NORMAL' || entry.previousLocality !== null || entry.arbitration !== 'DISABLED')
+    return null;
+  if (topology?.servers.some(({ version }) => /^0\.[123]\./.test(version)) === true) return null;
+  return entry.replicas.every(({ type }) => type === 'F') ? entry.replicas.map(({ node }) => node) : null;
+}
+
+/** The voter that would win an election among equal logs (`palf/standing.ts`), or null without a majority. */
+export function speakerOf(topology: Topology, id: TenantId): NodeId | null {
+  const voters = tenantEntry(topology, id)?.replicas.filter(({ type }) => type === 'F') ?? [];
+  const alive = topology.servers
+    .filter(({ nodeId, status }) => status !== 'INACTIVE' && voters.some(({ node }) => node === nodeId))
+    .map(({ nodeId }) => ({ nodeId, priority: replicaPriority(topology, nodeId, id) ?? 0 }))
+    .sort((one, other) => one.priority - other.priority || (one.nodeId < other.nodeId ? -1 : 1));
+  return alive.length * 2 > voters.length ? (alive[0]?.nodeId ?? null) : null;
+}

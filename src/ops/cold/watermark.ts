@@ -1,0 +1,177 @@
+/**
+ * The root service's watermark for the cold primaries of one archive location (`archive/watermark/core.ts`). Their
+ * tickets are the numbers of their records, so the next leader continues without a request for any tenant.
+ *
+ * Must never publish an SCN that was taken after the notices of claims were listed (H7), or one that the records of
+ * the open tickets were not standing at (Z5).
+ */
+import type { Destination } from '../../archive/destination-pool.ts';
+import { WriterLayout } from '../../archive/layout.ts';
+import {
+  archiverInterruptedMs,
+  crowdedPublishGapMs,
+  crowdedRenewRounds,
+  crowdedTenants,
+  deletedNoticesMax,
+  publishGapMs,
+  watermarkRetryMs,
+  watermarkRoundMs,
+} from '../../archive/limits.ts';
+import { listAll } from '../../archive/store/listing.ts';
+import { openTickets, runLengths } from '../../archive/watermark/core.ts';
+import { encodeWatermark, type Watermark } from '../../archive/watermark/format.ts';
+import { readWatermark } from '../../archive/watermark/quiet-markers.ts';
+import { isSurvivable } from '../../base/errors.ts';
+import { type Scn, scn } from '../../base/scalars.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { closedTicketMs, watermarkLostMs } from '../../replica/cold/limits.ts';
+import type { ColdView } from '../../replica/cold/view.ts';
+import type { ColdEntry } from '../../sys/cold-record.ts';
+import type { ColdTable } from '../../sys/cold-table.ts';
+
+export interface ColdWatermarkOptions {
+  readonly clock: Clock;
+  readonly table: ColdTable;
+  readonly view: ColdView;
+  /** The `archive` of its records. */
+  readonly key: string;
+  readonly writer: string;
+  /** Null if that tenant has woken and has another location by now. */
+  readonly open: (member: ColdEntry) => Promise<Destination | null>;
+}
+
+export class ColdWatermark {
+  readonly #options: ColdWatermarkOptions;
+  readonly #layout: WriterLayout;
+  #destination: Destination | null = null;
+  #published: Watermark | null = null;
+  #open: readonly number[] = [];
+  #scn = scn(0);
+  #upTo = 0;
+  #rounds = 0;
+  #roundAt = 0;
+  #stepAt = 0;
+  /** Since when requests have been failing or running. */
+  #troubledSince: number | null = null;
+  #trouble = '';
+  #work: Promise<void> | null = null;
+
+  constructor(options: ColdWatermarkOptions) {
+    this.#options = options;
+    this.#layout = new WriterLayout(options.writer);
+  }
+
+  /** No ticket is open, and no request is running. */
+  get isEmpty(): boolean {
+    return this.#open.length === 0 && this.#work === null;
+  }
+
+  /** Does what is due, unless the last call is still at work. */
+  async step(): Promise<void> {
+    const { clock, table, view, key } = this.#options;
+    const now = clock.now();
+    const problem = now - (this.#troubledSince ?? now) >= archiverInterruptedMs ? this.#trouble : null;
+    table.archives[key] = { scn: this.#published?.scn ?? scn(0), upTo: this.#upTo, problem };
+    if (this.#work !== null || now < this.#stepAt || (now < this.#roundAt && view.cursor === this.#upTo))
+      return;
+    if (this.#troubledSince === null)
+      [this.#troubledSince, this.#trouble] = [now, 'the store does not respond'];
+    try {
+      await (this.#work = this.#renew(now));
+      this.#troubledSince = null;
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      this.#trouble = error.message;
+      this.#stepAt = clock.now() + watermarkRetryMs;
+    } finally {
+      this.#work = null;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#work?.catch(() => undefined);
+    this.#destination?.release();
+  }
+
+  /** The tickets that the watermark vouches for, in ascending order. */
+  tickets(): number[] {
+    return this.#members()
+      .filter(
+        ({ role, isPending, isDoubted }) => role === 'PRIMARY' && isPending !== true && isDoubted !== true,
+      )
+      .map(({ number }) => number)
+      .sort((one, other) => one - other);
+  }
+
+  #members(): ColdEntry[] {
+    const { view, key } = this.#options;
+    return [...view.entries.values()].filter(({ archive }) => archive === key);
+  }
+
+  async #renew(now: number): Promise<void> {
+    const { view, open } = this.#options;
+    const members = this.#members();
+    if (members[0] !== undefined) this.#destination ??= await open(members[0]);
+    if (this.#destination === null) return;
+    const { store } = this.#destination;
+    const isCrowded = members.length >= crowdedTenants;
+    const rounds = isCrowded ? crowdedRenewRounds : 1;
+    if (now >= this.#roundAt) {
+      const closedScn = view.head?.scn ?? this.#scn;
+      await this.#checkStored(store);
+      await this.#heedNotices(store);
+      if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
+    }
+    await this.#publish(store, watermarkRoundMs * rounds);
+    if (now >= this.#roundAt) this.#roundAt = now + watermarkRoundMs;
+    this.#stepAt = now + (isCrowded ? crowdedPublishGapMs : publishGapMs);
+  }
+
+  /** If the archive was emptied or put back, its tenants wake, and their archivers repair it. */
+  async #checkStored(store: ObjectStore): Promise<void> {
+    const { clock, table, writer } = this.#options;
+    const stored = await readWatermark(store, writer);
+    const members = this.#members();
+    const margin = watermarkLostMs * 1_000;
+    const isLost =
+      this.#published === null
+        ? stored === null && members.some(({ time }) => time < clock.wall() - margin)
+        : (stored?.scn ?? 0) < this.#published.scn - margin;
+    if (isLost) await table.flag(members, { isDue: true });
+    if (this.#published !== null || stored === null) return;
+    this.#published = stored;
+    this.#open = members.map(({ number }) => number).filter(openTickets(stored));
+  }
+
+  /** A primary whose archive another site has claimed wakes, and its restart check fences it. */
+  async #heedNotices(store: ObjectStore): Promise<void> {
+    const { table, view } = this.#options;
+    const notices = await listAll(store, this.#layout.prefix);
+    if (notices.length === 0) return;
+    const claimed = new Set(notices.map(key => this.#layout.ticketOfNotice(key)));
+    await view.refresh();
+    await table.release(this.#members().filter(({ number }) => claimed.has(number)));
+    await view.refresh();
+    for (const key of notices.slice(0, deletedNoticesMax)) await store.delete(key);
+  }
+
+  async #publish(store: ObjectStore, renewMs: number): Promise<void> {
+    const { cursor } = this.#options.view;
+    const tickets = this.tickets();
+    const [open, cold] = [new Set(tickets), new Set(this.#members().map(({ number }) => number))];
+    const last = this.#published;
+    const closed = [
+      ...(last?.closed ?? []).filter(
+        ([ticket, at]) => cold.has(ticket) || this.#scn - at < closedTicketMs * 1_000,
+      ),
+      ...this.#open.map((ticket): [number, Scn] => [ticket, last?.scn ?? scn(0)]),
+    ].filter(([ticket]) => !open.has(ticket));
+    const watermark = { scn: this.#scn, renewMs, open: runLengths(tickets), closed };
+    if (JSON.stringify(watermark) !== JSON.stringify(last))
+      await store.put(this.#layout.watermark, encodeWatermark(watermark));
+    this.#published = watermark;
+    this.#open = tickets;
+    this.#upTo = cursor;
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * Cools the idle tenants that this server leads. A primary checks its replicas and its standby, stores a pending
+ * record, closes them all, marks its archive, and confirms the record. The standby's leader does the same at its
+ * site, where the beat confirms the record.
+ *
+ * A request may wake the tenant at any point: its next leader removes the record, and the confirmation then does
+ * nothing. Must never confirm unless the lease was held after the record was stored, and the log closed at its end (Z1).
+ */
+import { createHash } from 'node:crypto';
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import { ArchiveReader } from '../../archive/restore-reader.ts';
+import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
+import { unlessFailed } from '../../base/errors.ts';
+import type { LogPosition } from '../../base/log-access.ts';
+import { type NodeId, scn, type TenantId } from '../../base/scalars.ts';
+import { samePosition } from '../../codec/clog.ts';
+import type { ColdEntry, ColdIntent } from '../../sys/cold-record.ts';
+import type { TenantHost } from '../host.ts';
+import { destinationsOf } from '../host-store.ts';
+import type { TenantLeader } from '../leader/tenant-leader.ts';
+import { tenantInfo } from '../tenant-info.ts';
+import type { TenantRegistry } from '../tenant-registry.ts';
+import type { UserTenant } from '../user-tenant.ts';
+import { mayCool } from './eligibility.ts';
+import { coolingsAtOnceMax } from './limits.ts';
+import { type ColdSnapshot, isHeard } from './report.ts';
+import type { ColdView } from './view.ts';
+
+/** A leader's request to another replica. Without `close` it only asks whether that is idle and level. */
+export interface ReplicaRequest {
+  readonly id: TenantId;
+  readonly end: LogPosition;
+  readonly proposalId: number;
+  readonly close?: { readonly entry: ColdEntry; readonly info: TenantInfo };
+}
+
+/** A primary's request to its standby. Without a token it only asks whether that could cool. */
+export interface StandbyRequest {
+  readonly name: string;
+  readonly incarnation: string;
+  readonly epoch: number;
+  readonly end: LogPosition;
+  readonly token: string | null;
+}
+
+export interface CoolerOptions {
+  readonly host: TenantHost;
+  readonly registry: TenantRegistry;
+  readonly view: ColdView;
+  readonly coolAfterMs: number;
+  /** The tenant's voters, or null if its placement or a server's release keeps it warm. */
+  readonly votersOf: (id: TenantId) => readonly NodeId[] | null;
+  readonly propose: (intent: ColdIntent) => Promise<ColdEntry | null>;
+  readonly settle: (entry: ColdEntry, outcome: 'confirm' | 'release') => Promise<unknown>;
+  readonly askReplica: (node: NodeId, request: ReplicaRequest) => Promise<unknown>;
+  readonly askStandby: (site: string, request: StandbyRequest) => Promise<unknown>;
+  /** Called when a replica has become cold. */
+  readonly onCold: (id: TenantId) => void;
+}
+
+/** One attempt, within one term. */
+interface Attempt {
+  readonly tenant: UserTenant;
+  readonly leader: TenantLeader;
+  readonly request: ReplicaRequest;
+  readonly registered: readonly string[];
+  readonly peer: string | null;
+}
+
+/** The name under which a site's root service writes a watermark. Two locations may name one store. */
+export const coldWriterOf = (siteId: string, archiveKey: string): string => `cold-${siteId}-${archiveKey}`;
+
+/** A location may hold keys, which must not reach the record. */
+export const archiveKeyOf = (location: string): string =>
+  createHash('sha256').update(location).digest('hex').slice(0, 16);
+
+export class Cooler {
+  readonly #options: CoolerOptions;
+  readonly #retryAt = new WeakMap<UserTenant, number>();
+
+  constructor(options: CoolerOptions) {
+    this.#options = options;
+  }
+
+  async sweep(): Promise<void> {
+    const { host, registry, coolAfterMs } = this.#options;
+    const due = registry.userTenants.filter(
+      tenant =>
+        tenant.idleMs >= coolAfterMs &&
+        tenant.leadership?.serves === true &&
+        host.clock.now() >= (this.#retryAt.get(tenant) ?? 0),
+    );
+    const work = async (): Promise<void> => {
+      for (let tenant = due.pop(); tenant !== undefined; tenant = due.pop()) {
+        await succeeds(this.#coolPrimary(tenant));
+        this.#retryAt.set(tenant, host.clock.now() + coolAfterMs / 4);
+      }
+    };
+    await Promise.all(Array.from({ length: coolingsAtOnceMax }, work));
+  }
+
+  async serveReplica(request: ReplicaRequest): Promise<boolean> {
+    const tenant = this.#options.registry.replica(request.id)?.userTenant;
+    if (tenant === undefined || tenant.replica.leads || !this.#isStill(tenant, request)) return false;
+    return request.close === undefined || this.#close(tenant, request.close, Promise.resolve());
+  }
+
+  /** Throws OBS_TENANT_NOT_LEADER. */
+  async serveStandby(
+    peer: string,
+    { name, incarnation, epoch, end, token }: StandbyRequest,
+  ): Promise<boolean> {
+    const tenant = this.#options.registry.find(name);
+    if (tenant?.record.incarnation !== incarnation) return false;
+    const { row } = tenant.role.view();
+    if (row.role !== 'STANDBY' || row.epoch !== epoch) return false;
+    if (tenant.pull.session.connection?.peer.site !== peer) return false;
+    const attempt = await this.#prepare(tenant, end, peer);
+    if (attempt === null || token === null) return attempt !== null;
+    return this.#cool(
+      attempt,
+      { token, archive: null },
+      { before: async () => true, after: async () => true },
+    );
+  }
+
+  async #coolPrimary(tenant: UserTenant): Promise<boolean> {
+    const { host, askStandby, settle } = this.#options;
+    const { name, incarnation } = tenant.record;
+    const [standby] = host.followers(incarnation);
+    const { end } = tenant.log.state();
+    const attempt = await this.#prepare(tenant, end, standby?.site ?? null);
+    if (attempt?.leader.serves !== true) return false;
+    const { epoch } = attempt.leader.role.view().row;
+    const coolStandby = async (token: string | null): Promise<boolean> =>
+      standby === undefined ||
+      (standby.localTenant === name &&
+        succeeds(askStandby(standby.site, { name, incarnation, epoch, end, token })));
+    if (!(await coolStandby(null))) return false;
+    const { dest } = attempt.leader.archive;
+    const location = dest?.enabled === true ? dest.location : null;
+    const token = host.random.uuid();
+    return this.#cool(
+      attempt,
+      { token, archive: location && archiveKeyOf(location) },
+      {
+        // The standby closes first, or its next login would wake this site again.
+        before: () => coolStandby(token),
+        after: async entry => {
+          if (location !== null && !(await this.#markArchive(tenant, entry, location))) return false;
+          await settle(entry, 'confirm');
+          return true;
+        },
+      },
+    );
+  }
+
+  /** Null unless the tenant may cool, and all its replicas at this site are idle at `end`. */
+  async #prepare(tenant: UserTenant, end: LogPosition, peer: string | null): Promise<Attempt | null> {
+    const { id } = tenant.record;
+    const request = { id, end, proposalId: tenant.log.state().proposalId };
+    const draft = { tenant, leader: tenant.lead(), request, peer, registered: [] };
+    if (this.#judge(draft) === null) return null;
+    const registered = (await this.#options.host.store.followers(id)).map(({ site }) => site);
+    const attempt = { ...draft, registered };
+    return this.#judge(attempt) !== null && (await this.#askReplicas(tenant, request)) ? attempt : null;
+  }
+
+  /** The leader's status, or null if the tenant stays warm. */
+  #judge(attempt: Attempt): TenantInfo | null {
+    const { host, view, votersOf } = this.#options;
+    const { tenant, leader, registered, peer } = attempt;
+    const { head } = view;
+    if (head === null || (peer !== null && !isHeard(head, peer, host.clock.wall()))) return null;
+    const { members, learners, degraded, arbiter } = tenant.log.state().config;
+    const isPlaced = votersOf(tenant.record.id)?.toSorted().join() === members.toSorted().join();
+    if (!isPlaced || learners.length + degraded.length > 0 || arbiter !== null) return null;
+    if (!this.#isUndisturbed(attempt)) return null;
+    const info = tenantInfo(host, tenant);
+    if (!mayCool({ view: leader.role.view(), info, registered, peer })) return null;
+    return tenant.engine.state().mayHaveFamilies ? info : { ...info, lacksFamilies: true };
+  }
+
+  #isUndisturbed({ tenant, leader, request }: Attempt): boolean {
+    return tenant.leadership === leader && tenant.log.holdsLease() && this.#isStill(tenant, request);
+  }
+
+  /** A suspended database has had its checkpoint and its page check. */
+  #isStill({ replica, log, idleMs }: UserTenant, { end, proposalId }: ReplicaRequest): boolean {
+    const { coolAfterMs } = this.#options;
+    if (coolAfterMs === 0 || idleMs < coolAfterMs || !replica.hasEngine || replica.problem !== null)
+      return false;
+    const [state, { isSuspended, appliedLsn }] = [log.state(), replica.engine.state()];
+    const isLevel = samePosition(state.end, end) && state.maxLsn === end.lsn;
+    const isApplied = replica.engine.leads || appliedLsn === end.lsn;
+    return isLevel && isApplied && isSuspended && state.proposalId === proposalId && !state.isImpaired;
+  }
+
+  /** `before` runs while the tenant still serves, and `after` once its replicas have closed. */
+  async #cool(
+    attempt: Attempt,
+    intent: Pick<ColdIntent, 'token' | 'archive'>,
+    { before, after }: Record<'before' | 'after', (entry: ColdEntry) => Promise<boolean>>,
+  ): Promise<boolean> {
+    const { host, registry, propose, settle } = this.#options;
+    const { tenant, leader, request, peer } = attempt;
+    const { id, end } = request;
+    const info = this.#judge(attempt);
+    if (info === null) return false;
+    const entry = await propose({ ...intent, id, end, peer, revision: leader.role.view().row.revision });
+    if (entry === null) return false;
+    host.reached(`cold:proposed ${tenant.record.name}`);
+    const isReady = (await before(entry)) && this.#isUndisturbed(attempt);
+    if (!isReady || leader.role.view().writesRefused !== null) {
+      await settle(entry, 'release');
+      return false;
+    }
+    const close = { entry, info };
+    // The followers close first, or they would elect another leader.
+    const others = this.#askReplicas(tenant, { ...request, close });
+    const closing = this.#close(tenant, close, others);
+    host.reached(`cold:closing ${tenant.record.name}`);
+    const isClosed = (await succeeds(closing)) && (await others);
+    host.reached(`cold:closed ${tenant.record.name}`);
+    const isCold = isClosed && tenant.log.state().maxLsn === end.lsn && (await succeeds(after(entry)));
+    if (isCold) host.logger.info({ tenant: tenant.record.name }, 'tenant became cold');
+    else registry.want(id, 'owed');
+    return isCold;
+  }
+
+  async #askReplicas({ replica }: UserTenant, request: ReplicaRequest): Promise<boolean> {
+    const asks = replica.otherMembers.map(node => succeeds(this.#options.askReplica(node, request)));
+    return (await Promise.all(asks)).every(Boolean);
+  }
+
+  async #close(
+    { log }: UserTenant,
+    { entry, info }: NonNullable<ReplicaRequest['close']>,
+    after: Promise<unknown>,
+  ): Promise<boolean> {
+    const { registry, view, onCold } = this.#options;
+    const state: ColdSnapshot['log'] = { ...log.state(), role: 'follower', leader: null, isActive: false };
+    const snapshot = JSON.stringify({ info, log: state } satisfies ColdSnapshot);
+    view.learn(entry);
+    await registry.cool(entry.id, { number: entry.number, proposalId: state.proposalId, snapshot }, after);
+    onCold(entry.id);
+    return true;
+  }
+
+  /** Hands the archive's idle period to the root service. A claim either finds this marker, or is found here (H7). */
+  async #markArchive({ log, record }: UserTenant, entry: ColdEntry, location: string): Promise<boolean> {
+    const { host } = this.#options;
+    const { epoch, end, number } = entry;
+    const { incarnation } = record;
+    const { store, release } = await destinationsOf(host).acquire(location, 'write');
+    try {
+      const ticket = { writer: coldWriterOf(host.siteId, archiveKeyOf(location)), number };
+      // The archiver's last marker may still be on its way, and deletes those that sort before it.
+      await new QuietMarkers(store, incarnation).write({ epoch, end, scn: scn(log.closedScn() + 1), ticket });
+      const head = await new ArchiveReader({ store, clock: host.clock, identity: { incarnation } }).head();
+      return head.epoch === epoch;
+    } finally {
+      release();
+    }
+  }
+}
+
+/** A failure only keeps the tenant warm. */
+const succeeds = async (work: Promise<unknown>): Promise<boolean> => (await unlessFailed(work)) === true;

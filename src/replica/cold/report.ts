@@ -1,0 +1,121 @@
+/**
+ * The status of a cold tenant: what its leader reported last, brought up to date with what the root service has
+ * said on its behalf since. Pure. Must never advance an SCN for a record that is only pending.
+ */
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import type { LogState } from '../../base/log-access.ts';
+import { type NodeId, roleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
+import { type ColdEntry, type ColdHead, clearanceOf } from '../../sys/cold-record.ts';
+import { beatSilenceMs } from './limits.ts';
+
+/** What each replica keeps from the moment at which it closed. */
+export interface ColdSnapshot {
+  readonly info: TenantInfo;
+  readonly log: LogState;
+}
+
+export interface ColdStanding {
+  readonly entry: ColdEntry;
+  readonly head: ColdHead;
+  /** The server that would be elected. It reports the tenant as a leader does. */
+  readonly speaker: NodeId;
+  /** A primary that would not open, because its standby has not responded since the site restarted. */
+  readonly isUnconfirmed: boolean;
+  /** The paired site's beats arrive. */
+  readonly isHeard: boolean;
+}
+
+export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
+  const { hasServed, confirmedBy } = clearanceOf(entry, head);
+  return entry.role === 'PRIMARY' && entry.peer !== null && !hasServed && confirmedBy === null;
+}
+
+export const isHeard = ({ contacts }: ColdHead, peer: string | null, now: WallMicros): boolean =>
+  now - (contacts[peer ?? '']?.time ?? 0) <= beatSilenceMs * 1_000;
+
+export function coldInfo(last: TenantInfo, standing: ColdStanding, now: WallMicros): TenantInfo {
+  const { role, epoch } = standing.entry;
+  const info = role === 'PRIMARY' ? primaryInfo(last, standing) : standbyInfo(last, standing, now);
+  return {
+    ...info,
+    role,
+    roleEpoch: epoch,
+    replayableScn: info.syncScn,
+    readableScn: info.syncScn,
+    cold: true,
+  };
+}
+
+/** The other replicas report what followers do, so that a sum over servers counts the tenant once. */
+export const asFollower = ({ protection: _protection, ...info }: TenantInfo): TenantInfo => ({
+  ...info,
+  roleEpoch: roleEpoch(0),
+  logMode: 'NOARCHIVELOG',
+  writesRefused: info.role === 'PRIMARY' ? 'another server leads the tenant when it wakes' : null,
+  nextStep: null,
+  settling: true,
+  standby: null,
+  archive: null,
+  followers: [],
+});
+
+const advanced = (from: Scn, { isPending }: ColdEntry, to = 0): Scn =>
+  isPending === true ? from : scn(Math.max(from, to));
+
+function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
+  const { entry, head, isUnconfirmed } = standing;
+  const { peer, end } = entry;
+  const watermark = head.archives[entry.archive ?? ''];
+  const isCovered = watermark !== undefined && watermark.upTo >= entry.change;
+  const problem = watermark?.problem ?? null;
+  const follower = (site: string): TenantInfo['followers'][number] => ({
+    address: last.followers[0]?.address ?? '',
+    site,
+    connected: standing.isHeard,
+    ackedLsn: end.lsn,
+    ackedScn: end.scn,
+    appliedLsn: end.lsn,
+    appliedScn: end.scn,
+    ackedTime: head.contacts[site]?.time ?? null,
+  });
+  return {
+    ...last,
+    syncScn: advanced(last.syncScn, entry, isUnconfirmed ? 0 : head.scn),
+    standby: null,
+    followers: peer === null ? [] : [follower(peer)],
+    archive: last.archive && {
+      ...last.archive,
+      checkpointScn: advanced(last.archive.checkpointScn, entry, isCovered ? watermark.scn : 0),
+      ...(problem !== null && { state: 'INTERRUPTED', comment: problem, fault: 'unavailable' }),
+    },
+    ...(isUnconfirmed && {
+      writesRefused: `the restart check waits for site ${peer}`,
+      nextStep: `Bring that site back. If it is lost and was not promoted: obstandby tenant open ${last.name}`,
+    }),
+  };
+}
+
+function standbyInfo(last: TenantInfo, standing: ColdStanding, now: WallMicros): TenantInfo {
+  const { entry, head } = standing;
+  const contact = entry.isPending === true ? undefined : head.contacts[entry.peer ?? ''];
+  const datumTime = contact !== undefined && contact.time > entry.time ? contact.time : entry.time;
+  const lag = { bytes: 0, seconds: Math.max(0, now - datumTime) / 1e6 };
+  return {
+    ...last,
+    syncScn: advanced(last.syncScn, entry, contact?.scn),
+    followers: [],
+    standby: {
+      source: null,
+      applyDelayMs: 0,
+      ...last.standby,
+      sourceSite: entry.peer ?? undefined,
+      transport: 'network',
+      syncStatus: standing.isHeard ? 'NORMAL' : 'CHECK NETWORK',
+      comment: standing.isHeard ? '' : 'the site of its primary does not respond',
+      lag: { transport: lag, flush: lag, apply: lag, datumTime },
+    },
+    nextStep: standing.isHeard
+      ? null
+      : `Check the primary's site and the network. If that site is lost: obstandby failover ${last.name}`,
+  };
+}

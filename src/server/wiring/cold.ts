@@ -1,0 +1,191 @@
+/** Connects the parts of cold tenants to the sys tenant, to the other servers and to paired sites. */
+import { z } from 'zod';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { lsn, scn, sysTenantId, type TenantId } from '../../base/scalars.ts';
+import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { beatPageOf } from '../../ops/cold/beat.ts';
+import { ColdKeeper } from '../../ops/cold/keeper.ts';
+import { LocalColdTenants } from '../../ops/cold/local-tenants.ts';
+import { coldVoters } from '../../ops/cold/placement.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import { Cooler, type ReplicaRequest, type StandbyRequest } from '../../replica/cold/cooler.ts';
+import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
+import { ColdView } from '../../replica/cold/view.ts';
+import type { TenantHost } from '../../replica/host.ts';
+import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
+import { parseBody } from '../../rpc/node-body.ts';
+import type { NodeCalls } from '../../rpc/node-calls.ts';
+import type { SecretBox } from '../../rpc/secret-box.ts';
+import type { PeerIdentity } from '../../standby/network/peer-tenant.ts';
+import type { ColdEntry, ColdIntent, ColdPage } from '../../sys/cold-record.ts';
+import type { ColdTable } from '../../sys/cold-table.ts';
+import { coldOp, connectPairedSite, type SiteComponents } from './site.ts';
+
+export interface ColdComponentsOptions {
+  readonly host: TenantHost;
+  readonly registry: TenantRegistry;
+  readonly node: ClusterNode;
+  readonly calls: NodeCalls;
+  readonly box: SecretBox;
+  readonly site: SiteComponents;
+  readonly coolAfterMs: number;
+  /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the sys tenant. */
+  readonly table: () => ColdTable;
+}
+
+const sealedBody = z.object({ sealed: z.string() });
+const whole = z.int().min(0);
+const text = z.string().max(128);
+const siteRequest = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('beat'), after: whole }),
+  z.object({ kind: z.literal('routes'), name: text, message: z.unknown() }),
+  z.object({
+    kind: z.literal('cool'),
+    name: text,
+    incarnation: text,
+    epoch: whole,
+    end: z.object({ lsn: whole.transform(lsn), scn: whole.transform(scn), checksum: whole }),
+    token: z.string().max(64).nullable(),
+  }),
+]);
+
+export class ColdComponents {
+  readonly view: ColdView;
+  readonly local: LocalColdTenants;
+  /** The config server sets this. It takes a paired site's routes of a tenant, and returns this site's. */
+  exchangeRoutes: ((id: TenantId, message: unknown) => object) | null = null;
+  readonly #options: ColdComponentsOptions;
+  readonly #loops: readonly Periodic[];
+  #keeper: ColdKeeper | null = null;
+  #isStarted = false;
+
+  constructor(options: ColdComponentsOptions) {
+    const { host, registry, node, calls, coolAfterMs, table } = options;
+    const { clock, onFatal } = host;
+    this.#options = options;
+    const view = new ColdView({
+      clock,
+      read: after => this.#changes(after),
+      onRefresh: changed => this.#review(changed),
+    });
+    this.view = view;
+    const topology = () => node.topology;
+    this.local = new LocalColdTenants({ host, registry, view, topology, isEnabled: coolAfterMs > 0 });
+    const cooler = new Cooler({
+      ...options,
+      view,
+      votersOf: id => coldVoters(node.topology, id),
+      propose: intent => this.#ask(sysTenantId, 'cold.propose', intent) as Promise<ColdEntry | null>,
+      settle: (entry, outcome) => this.#ask(sysTenantId, `cold.${outcome}`, entry),
+      askReplica: async (to, request) =>
+        this.#open(await calls.request(to, 'cold.replica', this.#seal(request), { timeoutMs: coldCallMs })),
+      askStandby: (site, request) => this.askSite(site, { kind: 'cool', ...request }),
+      onCold: id => this.#review([id]),
+    });
+    this.#loops = [
+      new Periodic(clock, coldPollMs, () => this.#poll(), onFatal),
+      new Periodic(clock, coolSweepMs, () => cooler.sweep(), onFatal),
+    ];
+    // Only a holder of the cluster's key can make these bodies, some of which carry proxy keys.
+    const handlers: Record<string, (body: never) => Promise<unknown>> = {
+      'cold.changes': (after: number) => table().changes(after),
+      'cold.propose': (intent: ColdIntent) => table().propose(intent),
+      'cold.confirm': (entry: ColdEntry) => table().confirm([entry]),
+      'cold.release': (entry: ColdEntry) => table().release([entry]),
+      'cold.replica': (request: ReplicaRequest) => cooler.serveReplica(request),
+      'cold.standby': ([site, request]: [string, StandbyRequest]) => cooler.serveStandby(site, request),
+      'cold.site': async ([site, request]: [string, object]) => {
+        options.site.control();
+        return this.#keeper?.askSite(site, request);
+      },
+    };
+    for (const [op, handle] of Object.entries(handlers))
+      calls.onRequest(op, async body => this.#seal(await handle(this.#open(body) as never)));
+  }
+
+  /** Call once the local replicas are known. Resolves after the first attempt to read the records. */
+  async start(): Promise<void> {
+    this.#isStarted = true;
+    if (this.#options.coolAfterMs === 0) return this.#review([]);
+    for (const loop of this.#loops) loop.start();
+    await this.#poll();
+  }
+
+  stop(): void {
+    for (const loop of this.#loops) loop.stop();
+  }
+
+  /** Speaks for the cold tenants until the returned function is called. */
+  lead(table: ColdTable): () => Promise<void> {
+    const { host, node, site, coolAfterMs } = this.#options;
+    const control = site.control();
+    const connect = async (from: string, secret: string) => {
+      const connection = await connectPairedSite(host, from, secret, coldCallMs);
+      return {
+        site: connection.peer.site,
+        ask: (request: object) => connection.control(coldOp, request, coldCallMs),
+        close: () => connection.close(),
+      };
+    };
+    const [topology, pairings] = [() => node.topology, () => control.pairings];
+    if (coolAfterMs > 0)
+      this.#keeper = new ColdKeeper({ host, table, view: this.view, topology, pairings, connect });
+    return async () => {
+      this.#keeper?.stop();
+      this.#keeper = null;
+    };
+  }
+
+  /** Sends a request to a paired site on the root service's connection, so it needs no login. */
+  askSite(site: string, request: object): Promise<unknown> {
+    return this.#ask(sysTenantId, 'cold.site', [site, request]);
+  }
+
+  /** Answers a paired site. Throws OBS_PEER_BAD_REQUEST. */
+  async serveSite(body: unknown, peer: PeerIdentity): Promise<unknown> {
+    const { node, site } = this.#options;
+    const request = siteRequest.safeParse(body).data;
+    if (request === undefined || !(await site.isPaired(peer.user)))
+      throw new ObError('OBS_PEER_BAD_REQUEST', {
+        what: 'the request about cold tenants is malformed, or its credential was revoked',
+      });
+    if (request.kind === 'beat') return beatPageOf(await this.#changes(request.after), peer.site);
+    const id = await node.tenantId(request.name);
+    if (id === sysTenantId) return false;
+    if (request.kind === 'routes') return this.exchangeRoutes?.(id, request.message) ?? { links: [] };
+    return this.#ask(id, 'cold.standby', [peer.site, request]);
+  }
+
+  #review(changed: Iterable<TenantId>): void {
+    if (this.#isStarted) this.local.review(changed);
+  }
+
+  async #poll(): Promise<void> {
+    try {
+      await this.view.refresh();
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      this.#review([]);
+    }
+  }
+
+  #changes(after: number): Promise<ColdPage> {
+    return this.#ask(sysTenantId, 'cold.changes', after) as Promise<ColdPage>;
+  }
+
+  async #ask(id: TenantId, op: string, value: unknown): Promise<unknown> {
+    const options = { findMs: coldPollMs, timeoutMs: coldCallMs, repeatable: true };
+    const what = id === sysTenantId ? 'the root service' : `tenant ${id}`;
+    return this.#open(await this.#options.node.leaders.ask(id, what, op, this.#seal(value), options));
+  }
+
+  #seal(value: unknown): object {
+    return { sealed: encryptJson(this.#options.box, 'cold', { value }) };
+  }
+
+  #open(body: unknown): unknown {
+    const { sealed } = parseBody(sealedBody, body);
+    return (decryptJson(this.#options.box, 'cold', sealed) as { value: unknown }).value;
+  }
+}

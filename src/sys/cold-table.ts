@@ -1,0 +1,286 @@
+/**
+ * The records of cold tenants, on the sys tenant's leader. Every change has a number, and a woken tenant keeps an
+ * empty row, so readers follow the table with a cursor that outlasts a change of leader. Row 0 has the `ColdSite`.
+ *
+ * Every leadership of a tenant begins with `thaw`. A record is first stored as pending, and confirmed only if its
+ * leader still held the lease after that. Any later leader therefore finds it, however late a write arrives (Z1).
+ */
+import { closedScnMarginMs } from '../base/limits.ts';
+import { type Scn, scn, type TenantId, tenantId } from '../base/scalars.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { RoleRow } from '../role/row.ts';
+import {
+  type ColdArchive,
+  type ColdClearance,
+  type ColdContact,
+  type ColdEntry,
+  type ColdFlags,
+  type ColdIntent,
+  type ColdPage,
+  type ColdRecord,
+  type ColdSite,
+  clearanceOf,
+  coldRoleOf,
+  type Thaw,
+} from './cold-record.ts';
+import { storeRole } from './role-store.ts';
+import { coldVersion } from './sys-schema.ts';
+import type { Statements, SysRow, SysSession } from './sys-session.ts';
+
+/** Records in one page, and in one transaction. */
+const pageRecordsMax = 500;
+/** A clearance outlasts a first leader that does not get to serve, for as long as a leader's restart check would. */
+const clearanceMs = 10_000;
+const contactSaveMs = 10_000;
+const siteRow = 0;
+
+const withRoles = 'SELECT c.*, r.row FROM __obs_cold c LEFT JOIN __obs_role r USING (tenant_id)';
+
+type Named = Pick<ColdRecord, 'id' | 'number'>;
+
+interface Stored {
+  readonly record: ColdRecord;
+  readonly row: RoleRow;
+}
+
+/** The note of a woken tenant's row. */
+interface Woken extends ColdClearance {
+  readonly time: number;
+}
+
+export class ColdTable {
+  /** The root service keeps this current. It is not stored. */
+  readonly archives: Record<string, ColdArchive> = {};
+  readonly #session: SysSession;
+  readonly #clock: Clock;
+  /** Numbers begin here, so that a sys tenant that was put back does not use any twice. */
+  readonly #firstNumber: number;
+  #site: ColdSite = { run: 0, contacts: {} };
+  #savedAt = Number.NEGATIVE_INFINITY;
+  #closedScn = scn(0);
+
+  constructor(session: SysSession, clock: Clock) {
+    this.#session = session;
+    this.#clock = clock;
+    this.#firstNumber = Math.floor(clock.wall() / 100);
+  }
+
+  /** Call before any other method. Begins a new run, unless the previous leader is known to have served just now. */
+  async load(continuesRun: boolean): Promise<void> {
+    const [first] = await this.#session.query('SELECT * FROM __obs_cold ORDER BY tenant_id LIMIT 1');
+    if (first === undefined) return;
+    if (Number(first['tenant_id']) === siteRow) this.#site = parsed<ColdSite>(first, 'note') ?? this.#site;
+    if (continuesRun) return;
+    await this.#session.transaction(async statements => {
+      this.#site = { ...this.#site, run: await this.#nextNumber(statements) };
+      await this.#saveSite(statements);
+    });
+  }
+
+  get site(): ColdSite {
+    return this.#site;
+  }
+
+  /** The head is taken first. The query succeeds only within the lease, so whatever it shows cold was cold then. */
+  async changes(after: number): Promise<ColdPage> {
+    const head = { ...this.#site, scn: this.#close(), archives: { ...this.archives } };
+    const sql = `${withRoles} WHERE change > ? ORDER BY change LIMIT ?`;
+    const rows = await this.#session.query(sql, after, pageRecordsMax);
+    const entries: ColdEntry[] = [];
+    const gone: TenantId[] = [];
+    for (const each of rows) {
+      const [stored, id] = [storedOf(each), Number(each['tenant_id'])];
+      if (stored !== null) entries.push(entryOf(stored, Number(each['change'])));
+      else if (id !== siteRow) gone.push(tenantId(id));
+    }
+    const cursor = Number(rows.at(-1)?.['change'] ?? after);
+    return { entries, gone, cursor, head: rows.length < pageRecordsMax ? head : null };
+  }
+
+  /** Stores a pending record. Null if the role row has changed, or if the tenant has a record. */
+  propose(intent: ColdIntent): Promise<ColdEntry | null> {
+    return this.#session.transaction(async statements => {
+      const { id, revision } = intent;
+      const [role] = await statements.query('SELECT row FROM __obs_role WHERE tenant_id = ?', id);
+      const row = parsed<RoleRow>(role, 'row');
+      if (row?.revision !== revision || (await read(statements, [id])).length > 0) return null;
+      const number = await this.#nextNumber(statements);
+      const record = { ...intent, number, time: this.#clock.wall(), isPending: true };
+      await put(statements, id, number, record);
+      await statements.run(
+        'INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version',
+        coldVersion,
+      );
+      return entryOf({ record, row }, number);
+    });
+  }
+
+  /** Makes pending records stand. One whose role row has changed meanwhile is removed instead. */
+  confirm(records: readonly Named[]): Promise<void> {
+    return this.#change(records, ({ record, row }) =>
+      record.isPending === true && row.revision !== record.revision ? null : { ...record, isPending: false },
+    );
+  }
+
+  flag(records: readonly Named[], flags: Omit<ColdFlags, 'isPending'>): Promise<void> {
+    return this.#change(records, ({ record }) => ({ ...record, ...flags }));
+  }
+
+  /** Removes records. Their tenants wake, with the whole restart check. */
+  release(records: readonly Named[]): Promise<void> {
+    return this.#change(records, () => null);
+  }
+
+  /** Changes the role rows of those tenants whose records stand, in one transaction. Returns the new rows. */
+  rewrite(
+    ids: readonly TenantId[],
+    change: (row: RoleRow, record: ColdRecord) => RoleRow | null,
+  ): Promise<RoleRow[]> {
+    return this.#session.transaction(async statements => {
+      const rows: RoleRow[] = [];
+      for (const { record, row } of await read(statements, ids)) {
+        const changed = record.isPending === true ? null : change(row, record);
+        if (changed === null) continue;
+        const next = { ...changed, revision: row.revision + 1 };
+        if (await storeRole(statements, record.id, { expected: row, next, journal: [] })) rows.push(next);
+      }
+      return rows;
+    });
+  }
+
+  async has(id: TenantId): Promise<boolean> {
+    const [row] = await this.#session.rowsOf('__obs_cold', id);
+    return typeof row?.['record'] === 'string';
+  }
+
+  /** Removes the tenant's record, if it has one. Null if it has never been cold. */
+  async thaw(id: TenantId): Promise<Thaw | null> {
+    const [row] = await this.#session.rowsOf('__obs_cold', id);
+    if (row === undefined) return null;
+    const woken =
+      row['record'] === null
+        ? Number(row['change']) > this.#site.run && parsed<Woken>(row, 'note')
+        : await this.#session.transaction(statements => this.#wake(statements, id));
+    const isValid = woken && Math.abs(this.#clock.wall() - woken.time) <= clearanceMs * 1_000;
+    return { floor: this.#close(), clearance: isValid ? woken : null };
+  }
+
+  /** Call in the transaction that removes the tenant, before its rows go. */
+  async forget(statements: Statements, id: TenantId): Promise<void> {
+    await this.#wake(statements, id);
+  }
+
+  /** Call once the records that this beat does not cover are removed or doubted. */
+  async heard(peer: string, beat: Omit<ColdContact, 'run'>, hasRecords: boolean): Promise<void> {
+    const { run, contacts } = this.#site;
+    this.#site = { run, contacts: { ...contacts, [peer]: { ...beat, run } } };
+    const now = this.#clock.now();
+    if (!hasRecords || now - this.#savedAt < contactSaveMs) return;
+    this.#savedAt = now;
+    await this.#session.transaction(statements => this.#saveSite(statements));
+  }
+
+  #close(): Scn {
+    this.#closedScn = scn(Math.max(this.#closedScn, this.#clock.wall() - closedScnMarginMs * 1_000));
+    return this.#closedScn;
+  }
+
+  async #wake(statements: Statements, id: TenantId): Promise<Woken | null> {
+    const [stored] = await read(statements, [id]);
+    if (stored === undefined) return null;
+    const { record, row } = stored;
+    const clearance = clearanceOf(record, this.#site);
+    // It has not served in a role that it was given while it was cold.
+    const hasServed = clearance.hasServed && row.revision === record.revision;
+    const woken = row.role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
+    await this.#remove(statements, stored, woken);
+    return woken;
+  }
+
+  /** Skips a record that is gone, or was replaced by that of a later cold period. */
+  async #change(records: readonly Named[], change: (stored: Stored) => ColdRecord | null): Promise<void> {
+    for (let start = 0; start < records.length; start += pageRecordsMax) {
+      const numbers = new Map(
+        records.slice(start, start + pageRecordsMax).map(each => [each.id, each.number]),
+      );
+      await this.#session.transaction(async statements => {
+        for (const stored of await read(statements, [...numbers.keys()])) {
+          if (numbers.get(stored.record.id) !== stored.record.number) continue;
+          const next = change(stored);
+          if (next === null) await this.#remove(statements, stored, null);
+          else await put(statements, next.id, await this.#nextNumber(statements), next);
+        }
+      });
+    }
+  }
+
+  /** A standby keeps the last beat that covered it as its last contact. Earlier releases may lead once no record is left. */
+  async #remove(statements: Statements, { record, row }: Stored, note: Woken | null): Promise<void> {
+    const { id, peer, end, isPending } = record;
+    const contact =
+      row.role === 'STANDBY' && isPending !== true ? this.#site.contacts[peer ?? ''] : undefined;
+    if (contact !== undefined)
+      await statements.run(
+        `INSERT INTO __obs_source_end VALUES (?, ?) ON CONFLICT DO UPDATE
+         SET source_end = json_patch(source_end, excluded.source_end)
+         WHERE source_end ->> 'wall' < excluded.source_end ->> 'wall'`,
+        id,
+        JSON.stringify({
+          lsn: end.lsn,
+          scn: Math.max(end.scn, contact.scn),
+          wall: contact.time,
+          epoch: row.epoch,
+        }),
+      );
+    await put(statements, id, await this.#nextNumber(statements), null, note);
+    await statements.run(
+      'DELETE FROM __obs_version WHERE version = ? AND NOT EXISTS (SELECT 1 FROM __obs_cold WHERE record IS NOT NULL)',
+      coldVersion,
+    );
+  }
+
+  #saveSite(statements: Statements): Promise<void> {
+    return put(statements, siteRow, this.#site.run, null, this.#site);
+  }
+
+  async #nextNumber({ query }: Statements): Promise<number> {
+    const [last] = await query('SELECT max(change) AS change FROM __obs_cold');
+    return Math.max(this.#firstNumber, Number(last?.['change'] ?? 0) + 1);
+  }
+}
+
+function parsed<Value>(row: SysRow | undefined, column: string): Value | null {
+  const text = row?.[column];
+  return typeof text === 'string' ? (JSON.parse(text) as Value) : null;
+}
+
+function storedOf(joined: SysRow): Stored | null {
+  const record = parsed<ColdRecord>(joined, 'record');
+  const row = record && parsed<RoleRow>(joined, 'row');
+  return record && row && { record, row };
+}
+
+const entryOf = ({ record, row }: Stored, change: number): ColdEntry => ({
+  ...record,
+  ...coldRoleOf(row),
+  change,
+});
+
+async function read({ query }: Statements, ids: readonly TenantId[]): Promise<Stored[]> {
+  const rows = await query(
+    `${withRoles} WHERE tenant_id IN (SELECT value FROM json_each(?))`,
+    JSON.stringify(ids),
+  );
+  return rows.flatMap(row => storedOf(row) ?? []);
+}
+
+async function put(
+  { run }: Statements,
+  id: number,
+  change: number,
+  record: ColdRecord | null,
+  note: ColdSite | Woken | null = null,
+): Promise<void> {
+  const texts = [record, note].map(value => value && JSON.stringify(value));
+  await run('INSERT OR REPLACE INTO __obs_cold VALUES (?, ?, ?, ?)', id, change, ...texts);
+}
