@@ -8,7 +8,7 @@ import { repairMutants } from './group/mutants/repair.ts';
 import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
-import { manualMutants, observerMutants } from './observer/mutants.ts';
+import { manualMutants, observerMutants, rearmingMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import { absentMutants } from './role/absent-mutants.ts';
@@ -31,6 +31,7 @@ export const allMutants = [
   ...inSwarm('absent', absentMutants),
   ...inSwarm('observer', observerMutants),
   ...inSwarm('manual', manualMutants),
+  ...inSwarm('rearming', rearmingMutants),
   ...inSwarm('tenant-groups', tenantGroupMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),
   // Last, because these simulators leave the process changed.

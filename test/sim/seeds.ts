@@ -16,6 +16,7 @@ export const seedCounts = {
   protection: { quick: 30, long: 300 },
   observer: { quick: 200, long: 2_000 },
   manual: { quick: 20, long: 200 },
+  rearming: { quick: 20, long: 0 },
   'tenant-groups': { quick: 20, long: 300 },
   quiet: { quick: 2, long: 20 },
   clusters: { quick: 2, long: 33 },

@@ -50,6 +50,8 @@ export const simulators = {
     (await import('./role/protection-run.ts')).runProtection({ seed, trace }),
   observer: async (seed, { trace } = {}) => (await import('./observer/random-run.ts')).runRandom(seed, trace),
   manual: async (seed, { trace } = {}) => (await import('./observer/manual-run.ts')).runManual(seed, trace),
+  rearming: async (seed, { trace } = {}) =>
+    (await import('./observer/second-run.ts')).runSecondDisaster(seed, trace),
   'tenant-groups': async seed => (await import('./tenant-groups/runs.ts')).runRandom(seed),
   overload: async (seed, { trace } = {}) =>
     new (await import('./overload/world.ts')).OverloadWorld(seed, trace).run(),
