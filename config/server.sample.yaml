@@ -139,6 +139,8 @@ tenant:
   closeAfterMs: 60000
   # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 86400000)
   coolAfterMs: 0
+  # Size beyond which a database refuses to grow, unless obstandby tenant limit gave it its own. 0: no limit. (0 … 17592186044416)
+  sizeBytesMax: 0
   # SQLite page size of new tenants: a power of two from 512 to 65536. (512 | 1024 | 2048 | 4096 | 8192 | 16384 | 32768 | 65536)
   pageBytes: 4096
   # Default collation of tenants that are created empty and name none, such as utf8mb4_0900_ai_ci. Unset: text compares as bytes. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci)

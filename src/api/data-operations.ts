@@ -9,13 +9,70 @@ export interface RewindOutcome {
   readonly warnings: readonly string[];
 }
 
-export interface DataOperations {
+export interface ScriptRequest {
+  readonly sql: string;
+  /** With a name, the script runs in one transaction, and only if the tenant has not applied it yet. */
+  readonly migration: string | null;
+}
+
+export interface ScriptOutcome {
+  /** The tenant had already applied the migration. */
+  readonly wasApplied: boolean;
+  readonly changes: number;
+  /** One for each query. Decimals and large integers are strings, and bytes are written as x'00ff'. */
+  readonly results: readonly {
+    readonly columns: readonly string[];
+    readonly rows: readonly (readonly (string | number | null)[])[];
+  }[];
+}
+
+export interface SqlOperations {
+  runScript(name: string, request: ScriptRequest): Promise<ScriptOutcome>;
+  /** 0 bytes stand for no limit. */
+  sizeLimit(name: string): Promise<{ readonly bytes: number; readonly isDefault: boolean }>;
+  /** Null returns to the server's limit. */
+  setSizeLimit(name: string, bytes: number | null): Promise<void>;
+}
+
+export interface DataOperations extends SqlOperations {
   rewindTenant(name: string, options: { untilScn: Scn }): Promise<RewindOutcome>;
 }
 
 const name = z.string().min(1).max(64);
+/** A forwarded call carries the script in one message. */
+const script = z
+  .string()
+  .refine(sql => new TextEncoder().encode(JSON.stringify(sql)).length <= 524_288, 'must be at most 512 KiB');
 
 export const dataOperations = {
+  'tenant-sql': operation({
+    summary: 'Run a script on a tenant as its root user; a named migration is applied exactly once.',
+    input: z.strictObject({
+      name,
+      sql: script,
+      migration: z.string().min(1).max(255).nullable().default(null),
+    }),
+    changes: true,
+    method: 'runScript',
+    parameters: ({ name, ...request }) => [name, request],
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+  }),
+  'tenant-limit': operation({
+    summary: 'Show the size limit of a tenant.',
+    input: z.strictObject({ name }),
+    changes: false,
+    method: 'sizeLimit',
+    parameters: input => [input.name],
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+  }),
+  'tenant-limit-set': operation({
+    summary: "Set the size limit of a tenant: 0 for none, or null for the server's.",
+    input: z.strictObject({ name, bytes: z.int().min(0).nullable() }),
+    changes: true,
+    method: 'setSizeLimit',
+    parameters: input => [input.name, input.bytes],
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+  }),
   'tenant-rewind': operation({
     summary: 'Give a primary tenant the tables and rows that it had at an earlier time.',
     input: z.strictObject({ name, untilScn: z.int().min(0) }),

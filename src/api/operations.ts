@@ -14,6 +14,7 @@ import { scn } from '../base/scalars.ts';
 import { tenantTokenName } from '../base/tenant-token.ts';
 import type { CommandResult, RoleCommand } from '../role/commands.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster-types.ts';
+import { balanceOperations } from './balance-operations.ts';
 import { dataOperations } from './data-operations.ts';
 import { eventModules } from './event-types.ts';
 import { fleetOperations } from './fleet-operations.ts';
@@ -677,6 +678,7 @@ export const operations = {
   ...fleetOperations,
   ...groupOperations,
   ...dataOperations,
+  ...balanceOperations,
 };
 
 /** Calls that only servers make, as part of an operation that runs `here`. */

@@ -29,6 +29,7 @@ export interface TenantSummary {
   readonly nextStep: string | null;
   /** the log that would be lost with the primary's site; null if unknown, or if there is no copy elsewhere */
   readonly atRisk: Lag | null;
+  readonly databaseBytes: number | null;
   readonly archiveLag: Lag | null;
   /** of the newest base backup; null if there is none, or none is known at this site */
   readonly backupAgeSeconds: number | null;

@@ -14,6 +14,7 @@ import type {
   TenantJob,
   TenantPlacement,
 } from './cluster-types.ts';
+import type { BalanceOperations } from './balance-operations.ts';
 import type { DataOperations } from './data-operations.ts';
 import type { ClusterEvent, EventFilter } from './event-types.ts';
 import type { FleetOperations } from './fleet-operations.ts';
@@ -59,6 +60,7 @@ import type { Verification } from './verify-types.ts';
 
 export interface ServerOperations
   extends SiteOperations,
+    BalanceOperations,
     DataOperations,
     FleetOperations,
     AutoFailoverOperations,

@@ -76,6 +76,8 @@ export interface TenantInfo {
   readonly cold?: true;
   /** Present if a cold tenant is known to have no column families. */
   readonly lacksFamilies?: true;
+  /** The size of the database, free pages included. Absent if it is not known. */
+  readonly databaseBytes?: number | undefined;
   readonly log: {
     readonly accessMode: AccessMode;
     readonly proposalId: number;

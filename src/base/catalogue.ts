@@ -10,6 +10,7 @@ import { clientErrors } from './catalogue/client.ts';
 import { clusterErrors } from './catalogue/cluster.ts';
 import { columnstoreErrors } from './catalogue/columnstore.ts';
 import { configErrors } from './catalogue/config.ts';
+import { dataErrors } from './catalogue/data.ts';
 import { fleetErrors } from './catalogue/fleet.ts';
 import { generalErrors } from './catalogue/general.ts';
 import { groupErrors } from './catalogue/group.ts';
@@ -48,6 +49,7 @@ const rows = {
   ...standbyErrors,
   ...verifyErrors,
   ...transferErrors,
+  ...dataErrors,
   ...columnstoreErrors,
   ...roleErrors,
   ...protectionErrors,

@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { TenantSummary } from '../api/overview-types.ts';
 import { type Question, questions, questionText } from '../api/survival-types.ts';
-import { ageText, secondsText } from '../base/quantities.ts';
+import { ageText, bytesText, secondsText } from '../base/quantities.ts';
 import { VerdictMark } from './answers.tsx';
 import { api, pageRows, useLoaded } from './live.ts';
 import {
@@ -71,6 +71,7 @@ export function TenantTable({ overview, isStale, lacking, onListAll }: TableProp
           'Data at risk': 'number wide',
           'Last 5 minutes': 'wide',
           'Last backup': 'wide',
+          Size: 'number wide',
         }}
       >
         {tenants.map(tenant => (
@@ -96,7 +97,7 @@ export function TenantTable({ overview, isStale, lacking, onListAll }: TableProp
 }
 
 function Row({ tenant, isStale }: { tenant: TenantSummary; isStale: boolean }): JSX.Element {
-  const { name, role, health, problem, survival, backupAgeSeconds, trend } = tenant;
+  const { name, role, health, problem, survival, backupAgeSeconds, databaseBytes, trend } = tenant;
   return (
     <tr>
       <th class="grow">
@@ -123,6 +124,9 @@ function Row({ tenant, isStale }: { tenant: TenantSummary; isStale: boolean }): 
       </td>
       <td class="wide">
         {backupAgeSeconds === null ? <span class="muted">–</span> : ageText(backupAgeSeconds)}
+      </td>
+      <td class="number wide">
+        {databaseBytes === null ? <span class="muted">–</span> : bytesText(databaseBytes)}
       </td>
     </tr>
   );

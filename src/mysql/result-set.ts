@@ -95,6 +95,15 @@ function encodeRows(
   }
 }
 
+/** The values that a client would be sent. */
+export function shownRows(
+  { columns, rows }: ResultSet,
+  localTime: ResultFrame['localTime'],
+): ResultSet['rows'] {
+  const types = columns.map((column, position) => columnTypeOf(column, rows, position));
+  return rows.map(row => formatted(row, types, localTime));
+}
+
 /** Decimals at their scale, and timestamps in the session's time zone. */
 const formatted = (
   row: readonly Cell[],

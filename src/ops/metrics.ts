@@ -87,6 +87,12 @@ const tenantGauges: readonly TenantGauge[] = [
     value: info => ofRole(info, info.roleEpoch),
   },
   {
+    name: 'obstandby_tenant_database_bytes',
+    help: 'Size of the database on this server, free pages included.',
+    value: info => info.databaseBytes,
+    isAlwaysKnown: true,
+  },
+  {
     name: 'obstandby_tenant_log_end_bytes',
     help: 'LSN of the end of the committed log.',
     value: info => info.log.endLsn,

@@ -209,6 +209,10 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations 
     return this.#root.servers.transferLeader(name, server);
   }
 
+  readonly balance: RootOperations['balance'] = (...all) => this.#root.balancer.balance(...all);
+  readonly scheduleBalance: RootOperations['scheduleBalance'] = schedule =>
+    this.#root.balancer.scheduleBalance(schedule);
+
   addArbiter(address: string, progress: Progress): Promise<void> {
     return this.#root.arbitration.add(address, progress);
   }

@@ -4,7 +4,7 @@
  * other server they throw OBS_TENANT_NOT_LEADER, which names the leader.
  */
 
-import type { RewindOutcome } from '../api/data-operations.ts';
+import type { RewindOutcome, SqlOperations } from '../api/data-operations.ts';
 import type { ArchiveListing, BackupOutcome, BackupReuse, RestoreTestOutcome } from '../api/job-types.ts';
 import type { ProtectionInfo, ProtectionOrder } from '../api/protection-types.ts';
 import type { DrillOutcome } from '../api/rejoin-types.ts';
@@ -90,6 +90,8 @@ export class TenantHandlers implements LocalOperations {
   readonly restoreTests: RestoreTests;
   readonly drills: Drills;
   readonly rewinds: ScratchWork;
+  /** Set when the SQL listener starts. */
+  sql: SqlOperations | undefined;
   readonly #host: TenantHost;
   readonly #registry: TenantRegistry;
   readonly #tokens: TenantTokenStore | undefined;
@@ -149,6 +151,17 @@ export class TenantHandlers implements LocalOperations {
 
   beginOperation(name: string): () => void {
     return this.#registry.get(name).beginOperation();
+  }
+
+  // --- SQL ---
+
+  readonly runScript: SqlOperations['runScript'] = (...all) => this.#sql().runScript(...all);
+  readonly sizeLimit: SqlOperations['sizeLimit'] = name => this.#sql().sizeLimit(name);
+  readonly setSizeLimit: SqlOperations['setSizeLimit'] = (...all) => this.#sql().setSizeLimit(...all);
+
+  #sql(): SqlOperations {
+    if (this.sql === undefined) throw new ObError('OBS_SERVER_STARTING');
+    return this.sql;
   }
 
   // --- tokens ---

@@ -49,6 +49,8 @@ export interface Disk {
   freeBytes(path: string): Promise<number>;
   /** When a file was last written, in milliseconds since 1970. Only a hint, so a disk need not know it. */
   modifiedMs?(path: string): Promise<number>;
+  /** Opens no descriptor, whose closing would drop SQLite's locks. Only a hint too. */
+  fileBytes?(path: string): Promise<number>;
 }
 
 /** Files of the operating system. Durable writes go through an O_DSYNC descriptor: one hop to the thread pool each. */
@@ -126,6 +128,7 @@ export const nodeDisk: Disk = {
     const { bavail, bsize } = await fs.promises.statfs(path);
     return bavail * bsize;
   },
+  fileBytes: async path => (await fs.promises.stat(path)).size,
   modifiedMs: async path => (await fs.promises.stat(path)).mtimeMs,
 };
 

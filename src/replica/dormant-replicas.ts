@@ -121,7 +121,7 @@ export class DormantReplicas {
 
   /** The server that opens a tenant first usually wins its election, so each begins with the idle tenants that it should lead. */
   async #openInBackground(ids: readonly TenantId[]): Promise<void> {
-    const withTime = async (id: TenantId) => ({ id, writtenMs: await this.#writtenMs(id) });
+    const withTime = async (id: TenantId) => ({ id, writtenMs: await this.#inspect(id) });
     const all = [];
     for await (const each of pipelined(ids, startFileReadsMax, withTime)) all.push(each);
     all.sort((one, other) => other.writtenMs - one.writtenMs);
@@ -132,10 +132,15 @@ export class DormantReplicas {
     this.#queue.openInBackground([...inUse, ...idle].map(({ id }) => id));
   }
 
-  /** When the last log block was written. A replica that cannot be read goes first, so that its failure is reported soon. */
-  async #writtenMs(id: TenantId): Promise<number> {
+  /**
+   * Notes the size of the database, and returns when the last log block was written. A replica that cannot be
+   * read goes first, so that its failure is reported soon.
+   */
+  async #inspect(id: TenantId): Promise<number> {
     const { disk, dataDirectory } = this.#options.host;
-    const { log } = tenantPaths(dataDirectory, id);
+    const { log, databaseFile } = tenantPaths(dataDirectory, id);
+    const dormancy = this.#dormancyOf(id);
+    if (dormancy) dormancy.databaseBytes = await disk.fileBytes?.(databaseFile).catch(() => undefined);
     try {
       const last = (await disk.list(log)).findLast(name => blockIdOfFileName(name) !== undefined);
       return (await disk.modifiedMs?.(join(log, last ?? ''))) ?? 0;

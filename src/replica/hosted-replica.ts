@@ -18,6 +18,8 @@ export interface Dormancy {
   priority: number;
   /** Null until the sys tenant has been read. */
   role: RoleSummary | null;
+  /** The size of its database file, once that has been read. */
+  databaseBytes?: number | undefined;
   /** The highest demand for its leader. */
   demand: Demand | null;
   /** It has granted no lease since this time (E4). */

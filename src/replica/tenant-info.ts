@@ -40,7 +40,11 @@ export const withLease = ({ siteLease }: TenantHost, info: TenantInfo): TenantIn
 /** A replica that does not lead reports only its own state, without the role row or the leader's standbys. */
 export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo {
   const { leadership, replica } = userTenant;
-  const known = leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership);
+  const storage = replica.hasEngine ? replica.engine.state() : undefined;
+  const known = {
+    ...(leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership)),
+    databaseBytes: storage && storage.databasePages * storage.pageBytes,
+  };
   const info: TenantInfo = replica.log.isDormant ? { ...known, dormant: 'unelected' } : known;
   const { damageInfo: damage, damagesFound } = replica;
   if (damage === null) return withLease(host, { ...info, damagesFound });

@@ -71,6 +71,7 @@ import { Shutdown } from './shutdown.ts';
 import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
 import { SystemdNotifier } from './systemd.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
+import { sqlOperations } from './tenant-sql.ts';
 
 export interface ServerAddresses {
   readonly sqlAddress: string;
@@ -486,6 +487,7 @@ async function listenForSql(
     onFatal,
   });
   context.listeners.sql = frontEnd;
+  parts.local.sql = sqlOperations(frontEnd, tenants, config.tenant.sizeBytesMax);
   const sqlPort = (await listening('SQL', config.sql, () => frontEnd.start())).port;
   context.addresses.sqlAddress = addressText({ host: reachable(config.sql.host, cluster), port: sqlPort });
   shutdown.add('SQL listener', () => frontEnd.stop());

@@ -92,3 +92,5 @@ export const viewQueriesWaitingMax = 256;
 export const viewIdleMs = 60_000;
 /** The users of a closed database are remembered, so that a login does not reopen it, if it has at most this many. */
 export const rememberedUsersMax = 16;
+/** The rows that a script returns for one tenant, as JSON. */
+export const scriptResultBytesMax = 1_048_576;

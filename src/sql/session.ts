@@ -452,8 +452,7 @@ export class Session {
       return answer;
     } catch (error) {
       // Also after a COMMIT that was refused: the client knows of no transaction, and would never end it.
-      if (ends && this.#transaction.engine.inTransaction)
-        await this.#transaction.call(engine => engine.rollback());
+      if (ends && this.#transaction.isOpen) await this.#transaction.call(engine => engine.rollback());
       throw error;
     }
   }

@@ -40,6 +40,8 @@ export interface EngineLimits {
   readonly restAfterMs: number;
   /** The database is closed after this long without a statement or new log; 0 means never. */
   readonly closeAfterMs: number;
+  /** Clients cannot grow the database beyond this, unless it has a limit of its own; 0 means no limit. */
+  readonly sizeBytesMax: number;
 }
 
 export const engineLimitsDefault: EngineLimits = {
@@ -57,4 +59,5 @@ export const engineLimitsDefault: EngineLimits = {
   readersWaitMs: 20,
   restAfterMs: 2_000,
   closeAfterMs: 60_000,
+  sizeBytesMax: 0,
 };

@@ -50,6 +50,8 @@ export interface StatementRequest {
   readonly rowsMax: number;
   /** On any other schema it fails with OBS_TENANT_SCHEMA_CHANGED, and has no effect. */
   readonly plannedFor?: PlannedSchema | undefined;
+  /** The server's own statement in a client's transaction. Defaults to the session's setting. */
+  readonly internal?: boolean;
   /** A weak read may be stale and needs no lease. Defaults to the session's setting. */
   readonly weak?: boolean;
   /** If set, a potentially unbounded read outside a transaction runs in a separate process with this timeout. */

@@ -127,6 +127,8 @@ export const busyWindowCommits = 1_024;
 export const busyTenantsMax = 8;
 /** Undo marks of captured commits kept in a worker; older commits are undone by recovery. */
 export const undoMarksMax = 4_096;
+/** With less free space than this, SQLITE_FULL means a full disk instead of a size limit. */
+export const fullDiskBytes = 1_048_576;
 
 // --- rewind ---
 /** Bytes of pages that a worker compares in one request, or writes in one entry ahead of the last. */

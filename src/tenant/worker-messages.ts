@@ -124,7 +124,7 @@ export interface WorkerOperations {
   redo: { request: { chunk: LogChunk }; answer: null };
   /** Ends recovery; opens connections. */
   start: {
-    request: { mode: 'leader' | 'follower'; pageBytes: number };
+    request: { mode: 'leader' | 'follower'; pageBytes: number; sizeBytesMax: number };
     answer: AppliedState;
   };
   /**
@@ -232,8 +232,10 @@ export interface WorkerOperations {
   close: { request: Record<never, never>; answer: null };
 }
 
-/** By page number, 1 if the page is in use. */
 export interface PageUse {
+  /** The root pages of the past state's tables and indexes; none if it uses auto-vacuum, so that no page may move. */
+  readonly roots: readonly number[];
+  /** By page number, 1 if the page is in use. */
   readonly now: Uint8Array;
   readonly past: Uint8Array;
 }
@@ -258,6 +260,7 @@ export interface SuspendedDatabase {
   /** The LSN of the last record in the checksum file. */
   readonly checksumsLsn: Lsn;
   readonly fileVersion: string;
+  readonly sizeBytesMax: number;
   /** False if the database is known to have no column families. */
   readonly mayHaveFamilies: boolean;
   readonly storage: StorageState;

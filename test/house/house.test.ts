@@ -26,6 +26,9 @@ const longFiles: Readonly<Record<string, string>> = {
   'src/archive/archiver/core.ts': 'one state machine',
   'src/standby/puller-core.ts': 'one state machine',
   'src/role/core.ts': 'one state machine',
+  'src/tenant/main/sqlite-engine.ts': 'implements the whole engine port',
+  'src/tenant/worker/tenant-core.ts': "the sole owner of a database's connections and descriptors",
+  'src/server/compose.ts': 'the order in which a server starts',
   'src/sql/session.ts': 'statement execution and transaction state depend on each other',
 };
 

@@ -9,6 +9,9 @@ import type { NodeId } from '../../src/base/scalars.ts';
 import { ReplicaStore } from '../../src/columnstore/replica-store.ts';
 import { tailBytesMax } from '../../src/logstream/limits.ts';
 import { tenantPaths } from '../../src/replica/tenant-paths.ts';
+import { copyApplied } from '../../src/replica/transfer/database-copy.ts';
+import { withInternalSession } from '../../src/sql/internal-session.ts';
+import { createInitialUsers } from '../../src/sql/users.ts';
 import { rows, run, TenantNodes } from '../support/tenant-nodes.ts';
 
 const opened: { close(): Promise<void> }[] = [];
@@ -72,6 +75,26 @@ test('a flashback takes the rows that it removes out of the columnstore', async 
       [2, 'kept'],
     ]);
   expect(store.info()).toMatchObject({ tables: 1, problem: null });
+});
+
+test('a columnstore follows a rewind', async () => {
+  const site = await start(withLearner);
+  const { store, query } = storeOn(site, learnerOf(site));
+  const leader = await site.writable();
+  const { engine } = leader.userTenant;
+  await withInternalSession(engine, {}, session => createInitialUsers(session, '', leader.host.random));
+  await run(
+    leader,
+    'CREATE TABLE t AS WITH s(a) AS (SELECT 1 UNION SELECT a + 1 FROM s LIMIT 5000) SELECT a FROM s',
+  );
+  const path = join(leader.directory, 'past.db');
+  await copyApplied(leader.userTenant, { path });
+  await run(leader, 'DELETE FROM t WHERE a > 9');
+  await run(leader, 'CREATE TABLE later AS SELECT 1 AS b');
+  await expect.poll(() => query('SELECT count(*) FROM t, later')).toEqual([[9]]);
+  await engine.rewindTo(path);
+  await expect.poll(() => query('SELECT count(*) FROM t')).toEqual([[5000]]);
+  expect(await store.verify()).toMatchObject({ tables: 1, different: [] });
 });
 
 test('a rebuild of the replica brings the columnstore up to date without loading it again', async () => {

@@ -176,6 +176,11 @@ export const rootErrors = {
     message: "tenant '{tenant}' has not reached locality {target} yet: {why}",
     hint: 'The change continues in the background; obstandby tenant jobs shows its progress. To roll it back, set the locality to {previous} again.',
   },
+  OBS_BALANCE_STOPPED: {
+    kind: 'unavailable',
+    message: 'the cluster is not balanced further: {why}',
+    hint: 'Moves that have begun continue. Check obstandby cluster status and obstandby tenant jobs, then run the command again.',
+  },
   OBS_PRIMARY_ZONE_INVALID: {
     message: 'invalid primary zone: {why}',
     hint: "Example: 'zone1;zone2,zone3'. ';' separates zones in descending priority and ',' separates zones of equal priority. RANDOM sets no preference.",

@@ -7,8 +7,10 @@ import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation, verifyLocation } from '../../server/entry.ts';
 import { awakeTenant } from '../awake-tenant.ts';
+import { type SelectionOptions, withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
+import { onEachTenant } from '../each-tenant.ts';
 import { exitCodeOf, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { connectTarget } from '../target.ts';
@@ -19,9 +21,8 @@ export function addArchive(program: CliCommand): void {
     .command('archive')
     .description('Archive the log of a tenant to a directory or an S3 bucket');
 
-  withTarget(archive.command('dest'))
-    .argument('<tenant>')
-    .argument('<uri>', "file:///dir or s3://bucket/prefix; '' clears the destination")
+  withSelection(withTarget(archive.command('dest')))
+    .argument('[uri]', "file:///dir or s3://bucket/prefix; '' clears the destination")
     .option(
       '--binding <kind>',
       'Optional never blocks writes; Mandatory blocks writes rather than lose unarchived log',
@@ -32,22 +33,28 @@ export function addArchive(program: CliCommand): void {
     .examples('archive dest orders file:///mnt/archive/orders --config site-a.yaml')
     .runOnServer(
       async (
-        { api, output },
-        name: string,
-        uri: string,
-        options: { binding: string; pieceSwitchInterval: string },
+        context,
+        first: string | undefined,
+        second: string | undefined,
+        options: SelectionOptions & { binding: string; pieceSwitchInterval: string },
       ) => {
+        const [given, uri] =
+          options.all === true && second === undefined ? [undefined, first] : [first, second];
+        if (uri === undefined) throw usageError('specify a tenant, a pattern or --all, and the destination');
         const destAt = (location: string): string =>
           uri === ''
             ? ''
             : `LOCATION=${location} BINDING=${options.binding} PIECE_SWITCH_INTERVAL=${options.pieceSwitchInterval}`;
-        await api.call('archive-dest', { name, dest: destAt(uri) });
-        output.result(
-          { ok: true, tenant: name, dest: destAt(publicLocation(uri)) },
-          uri === ''
-            ? `Archive destination of ${name} cleared`
-            : `Archive destination of ${name} set. To start archiving: obstandby archive start ${name}`,
-        );
+        const setDest = onEachTenant(async ({ api, output }, name) => {
+          await api.call('archive-dest', { name, dest: destAt(uri) });
+          output.result(
+            { ok: true, tenant: name, dest: destAt(publicLocation(uri)) },
+            uri === ''
+              ? `Archive destination of ${name} cleared`
+              : `Archive destination of ${name} set. To start archiving: obstandby archive start ${name}`,
+          );
+        });
+        return setDest(context, given, options);
       },
     );
 
@@ -57,14 +64,18 @@ export function addArchive(program: CliCommand): void {
     description: string,
     done: string,
   ): void => {
-    withTarget(archive.command(command))
-      .argument('<tenant>')
+    withSelection(withTarget(archive.command(command)))
       .description(description)
       .examples(`archive ${command} orders --config site-a.yaml`)
-      .runOnServer(async ({ api, output }, name: string) => {
-        await run(api, name);
-        output.result({ ok: true, tenant: name }, `${name}: ${done.replace('TENANT', name)}`);
-      });
+      .runOnServer(
+        onEachTenant(
+          async ({ api, output }, name) => {
+            await run(api, name);
+            output.result({ ok: true, tenant: name }, `${name}: ${done.replace('TENANT', name)}`);
+          },
+          { skips: ['OBS_ARCHIVE_ALREADY_ON', 'OBS_ARCHIVE_ALREADY_OFF'] },
+        ),
+      );
   };
   simple(
     'start',
@@ -91,58 +102,70 @@ export function addArchive(program: CliCommand): void {
     'archiving resumed',
   );
 
-  withTarget(archive.command('status'))
-    .argument('<tenant>')
+  withSelection(withTarget(archive.command('status')))
     .description('Show the archive state, round, piece and lag')
     .examples('archive status orders --config site-a.yaml')
-    .runOnServer(async ({ api, output }, name: string) => {
-      const info = await awakeTenant(api, name);
-      output.result(info.archive, archiveText(info));
-    });
+    .runOnServer(
+      onEachTenant(async ({ api, output }, name) => {
+        const info = await awakeTenant(api, name);
+        output.result(info.archive, archiveText(info));
+      }),
+    );
 
-  withTarget(archive.command('list'))
-    .argument('<tenant>')
+  withSelection(withTarget(archive.command('list')))
     .description('Show the base backups and the time ranges that can be restored')
     .examples('archive list orders --config site-a.yaml')
-    .runOnServer(async ({ api, output }, name: string) => {
-      output.nameSites(await api.about());
-      const listing = await api.call('archive-list', { name });
-      output.result({ tenant: name, ...listing }, listingText(name, listing));
-    });
+    .runOnServer(
+      onEachTenant(
+        async ({ api, output }, name) => {
+          output.nameSites(await api.about());
+          const listing = await api.call('archive-list', { name });
+          output.result({ tenant: name, ...listing }, listingText(name, listing));
+        },
+        { lines: /^(Restorable|Nothing|No base) / },
+      ),
+    );
 
-  withTarget(archive.command('verify'))
-    .argument('[tenant]')
+  withSelection(withTarget(archive.command('verify')))
     .option('--from <uri>', 'verify this archive without a server: file:///dir or s3://bucket/prefix')
     .description('Read a whole archive and report gaps and damage')
     .examples(
       'archive verify orders --config site-a.yaml',
       'archive verify --from file:///mnt/archive/orders',
     )
-    .run(async (output, name: string | undefined, options: CommonOptions & { from?: string }) => {
-      const { from } = options;
-      if (name !== undefined && from === undefined)
-        return printAudit(
-          output,
-          await connectTarget(options).call('archive-verify', { name }, output.progress),
-        );
-      if (name === undefined && from !== undefined)
-        return printAudit(output, await verifyLocation(from, output.note));
-      throw usageError('specify either a tenant or --from URI');
-    });
+    .run(
+      async (
+        output,
+        name: string | undefined,
+        options: CommonOptions & SelectionOptions & { from?: string },
+      ) => {
+        const { from } = options;
+        if ((name !== undefined || options.all === true) && from === undefined)
+          return verifyOnServer({ api: connectTarget(options), output }, name, options);
+        if (name === undefined && from !== undefined)
+          return printAudit(output, await verifyLocation(from, output.note));
+        throw usageError('specify either a tenant or --from URI');
+      },
+    );
 
-  withTarget(archive.command('purge'))
-    .argument('<tenant>')
+  withSelection(withTarget(archive.command('purge')))
     .requiredOption('--keep <time>', 'retention window: any point within it stays restorable, e.g. 7d')
     .option('--plan', 'show what would be deleted without deleting it')
     .description('Delete base backups and log outside the retention window')
     .examples('archive purge orders --keep 7d --plan --config site-a.yaml')
-    .runOnServer(async ({ api, output }, name: string, options: { keep: string; plan?: boolean }) => {
-      const planOnly = options.plan === true;
-      const value = { name, keepMs: durationMs(options.keep), planOnly };
-      const purge = await api.call('archive-purge', value);
-      output.result({ ok: true, tenant: name, planOnly, ...purge }, purgeText(name, purge, planOnly));
-    });
+    .runOnServer(
+      onEachTenant(async ({ api, output }, name, options: { keep: string; plan?: boolean }) => {
+        const planOnly = options.plan === true;
+        const value = { name, keepMs: durationMs(options.keep), planOnly };
+        const purge = await api.call('archive-purge', value);
+        output.result({ ok: true, tenant: name, planOnly, ...purge }, purgeText(name, purge, planOnly));
+      }),
+    );
 }
+
+const verifyOnServer = onEachTenant(async ({ api, output }, name) =>
+  printAudit(output, await api.call('archive-verify', { name }, output.progress)),
+);
 
 /** Prints an audit. Damage is reported as OBS_ARCHIVE_UNSOUND, on the same line in JSON. */
 function printAudit(output: Output, audit: OperationResult<'archive-verify'>): number {

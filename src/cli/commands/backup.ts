@@ -1,25 +1,28 @@
 /** `obstandby backup|restore`: base backups and point-in-time restore. */
 import type { TenantPlacement } from '../../api/cluster-types.ts';
+import { withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
+import { onEachTenant } from '../each-tenant.ts';
 import { placementOf, withPlacement } from '../placement.ts';
 import { restoreWarnings } from '../restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
 
 export function addBackup(program: CliCommand): void {
-  withTarget(program.command('backup'))
-    .argument('<tenant>')
+  withSelection(withTarget(program.command('backup')))
     .option('--to <uri>', "backup location (default: the tenant's archive destination)")
     .description('Take a base backup of a running tenant')
     .examples('backup orders --config site-a.yaml')
-    .runOnServer(async ({ api, output }, name: string, options: { to?: string }) => {
-      const value = { name, ...(options.to === undefined ? {} : { dest: options.to }) };
-      const backup = await api.call('backup', value, output.progress);
-      output.result(
-        { ok: true, tenant: name, ...backup },
-        `Backup ${backup.backupId} completed; restorable from SCN ${backup.minimumScn}`,
-      );
-    });
+    .runOnServer(
+      onEachTenant(async ({ api, output }, name, options: { to?: string }) => {
+        const value = { name, ...(options.to === undefined ? {} : { dest: options.to }) };
+        const backup = await api.call('backup', value, output.progress);
+        output.result(
+          { ok: true, tenant: name, ...backup },
+          `Backup ${backup.backupId} completed; restorable from SCN ${backup.minimumScn}`,
+        );
+      }),
+    );
 
   withPlacement(withTarget(program.command('restore')))
     .argument('<tenant>', 'name of the new tenant')

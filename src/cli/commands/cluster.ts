@@ -11,6 +11,7 @@ import { exitCodes } from '../exit-codes.ts';
 import { connectTarget } from '../target.ts';
 import { durationMs } from '../times.ts';
 import { addArbiterOf } from './cluster-arbiter.ts';
+import { addBalance } from './cluster-balance.ts';
 import { addRecover } from './cluster-recover.ts';
 
 const pollMs = 100;
@@ -84,6 +85,7 @@ export function addCluster(program: CliCommand): void {
   addArbiterOf(cluster);
   addRecover(cluster);
   addSet(cluster);
+  addBalance(cluster);
   addAcceptClock(cluster);
 
   for (const [name, description, done] of [

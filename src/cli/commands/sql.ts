@@ -6,13 +6,16 @@ import { ObError } from '../../base/errors.ts';
 import { firstToken, splitScript } from '../../base/sqlite-script.ts';
 import { openMysqlSocket } from '../../client/mysql-socket.ts';
 import { awakeTenant } from '../awake-tenant.ts';
+import { type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
+import { runOnTenants } from '../sql-batch.ts';
 import { connectTarget, trustAuthorities } from '../target.ts';
 
-interface SqlOptions extends CommonOptions {
+interface SqlOptions extends CommonOptions, SelectionOptions {
+  readonly migration?: string;
   readonly execute?: string;
   readonly address?: string;
   readonly tls?: boolean;
@@ -101,17 +104,32 @@ async function endpointOf(
 }
 
 export function addSql(program: CliCommand): void {
-  withTarget(program.command('sql'))
-    .argument('<tenant>')
+  withSelection(withTarget(program.command('sql')))
     .option('-e, --execute <sql>', 'run these statements instead of reading standard input')
+    .option(
+      '--migration <name>',
+      'run the statements in one transaction, unless the tenant has applied this name',
+    )
     .option('--address <host:port>', 'SQL address of a server or a proxy (default: the leader)')
     .option('--tls', 'use TLS (default: if the API does)')
     .option('--no-tls', 'do not use TLS')
     .option('--user <name>', 'user of the tenant', 'root')
     .option('--password-file <file>', "file containing the user's password (default: $OBSTANDBY_PASSWORD)")
-    .description('Run SQL statements on a tenant')
-    .examples("sql orders -e 'SELECT 1' --config site-a.yaml")
-    .run(async (output, name: string, options: SqlOptions) => {
+    .description('Run SQL statements on one tenant or on many')
+    .examples(
+      "sql orders -e 'SELECT 1' --config site-a.yaml",
+      "sql --all --migration add-notes -e 'ALTER TABLE orders ADD note TEXT'",
+    )
+    .run(async (output, given: string | undefined, options: SqlOptions) => {
+      const selection = selectionOf(given, options);
+      if (selection.kind === 'many' || options.migration !== undefined) {
+        if (options.user !== 'root' || options.address !== undefined)
+          throw usageError(
+            '--all, a pattern and --migration run as root through the API, without --user or --address',
+          );
+        return runOnTenants({ api: connectTarget(options), output }, selection, options);
+      }
+      const { name } = selection;
       const { createConnection } = await import('mysql2/promise');
       const { tls, ...address } = await endpointOf(name, options);
       const password = passwordFrom(options) ?? '';

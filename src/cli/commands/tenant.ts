@@ -3,6 +3,7 @@ import { Option } from 'commander';
 import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { must } from '../../base/assert.ts';
 import { tenantCollations } from '../../base/collations.ts';
+import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -11,7 +12,7 @@ import { exitCodes, usageError } from '../exit-codes.ts';
 import { confirmDrop, lastCopy } from '../last-copy.ts';
 import { table } from '../output.ts';
 import { placementOf, withPlacement } from '../placement.ts';
-import { addRewind } from './rewind.ts';
+import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 
 interface CreateOptions extends CommonOptions, TenantPlacement {
@@ -106,7 +107,7 @@ export function addTenant(program: CliCommand): void {
     });
 
   addExport(tenant);
-  addRewind(tenant);
+  addTenantData(tenant);
 
   withTarget(tenant.command('alter'))
     .argument('<name>')
@@ -161,12 +162,18 @@ export function addTenant(program: CliCommand): void {
     });
 
   withTarget(tenant.command('list'))
-    .description('List tenants and their roles')
+    .description('List tenants with their roles and sizes')
     .examples('tenant list --config site-a.yaml')
     .runOnServer(async ({ api, output }) => {
       const tenants = await api.call('tenant-list', {});
-      const rows = tenants.map(info => [String(info.tenantId), info.name, info.role, info.status]);
-      output.result(tenants, table(['ID', 'TENANT', 'ROLE', 'STATUS'], rows));
+      const rows = tenants.map(info => [
+        String(info.tenantId),
+        info.name,
+        info.role,
+        info.status,
+        info.databaseBytes === undefined ? '-' : bytesText(info.databaseBytes),
+      ]);
+      output.result(tenants, table(['ID', 'TENANT', 'ROLE', 'STATUS', 'SIZE'], rows));
     });
 
   withTarget(tenant.command('drop'))

@@ -18,6 +18,7 @@ import {
 } from '../topology.ts';
 import { LeaseCheck } from './lease-check.ts';
 import { RootArbitration } from './root-arbitration.ts';
+import { RootBalance } from './root-balance.ts';
 import { RootContext, type RootServiceOptions } from './root-context.ts';
 import { RootJoins } from './root-joins.ts';
 import { RootServers } from './root-servers.ts';
@@ -31,6 +32,7 @@ export class RootService {
   readonly servers: RootServers;
   readonly tenants: RootTenants;
   readonly arbitration: RootArbitration;
+  readonly balancer: RootBalance;
   readonly feed = new TopologyFeed();
   readonly #context: RootContext;
   readonly #sweeps: RootSweeps;
@@ -46,6 +48,7 @@ export class RootService {
     this.servers = new RootServers(this.#context);
     this.arbitration = new RootArbitration(this.#context);
     this.tenants = new RootTenants(this.#context, this.arbitration);
+    this.balancer = new RootBalance(this.#context);
     this.#sweeps = new RootSweeps(this.#context);
     this.#leaseCheck = new LeaseCheck(options.leaseMs, options.logger);
     this.#ticks = new Periodic(options.clock, rootTickMs, () => this.#tick(), options.onFatal);
@@ -124,6 +127,7 @@ export class RootService {
       () => this.#sweeps.noteStatuses(),
       () => this.#sweeps.orderReplicas(),
       () => this.#sweeps.moveAway(),
+      () => this.balancer.startIfDue(),
       () => this.joins.probeSilent(),
       () => this.tenants.removeHalfMade(),
       () => this.#readopt(),

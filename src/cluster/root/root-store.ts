@@ -318,6 +318,28 @@ export class RootStore {
     });
   }
 
+  /** Begins a task that moves one replica. Does nothing if the tenant has a task, or its replicas no longer allow the move. */
+  async moveReplica(tenant: TenantId, from: NodeId, to: NodeId, now: WallMicros): Promise<void> {
+    await this.#session.transaction(async statements => {
+      const { query, run } = statements;
+      const [stream] = await query(
+        "SELECT * FROM __obs_ls WHERE tenant_id = ? AND tenant_id NOT IN (SELECT tenant_id FROM __obs_job WHERE status = 'INPROGRESS')",
+        tenant,
+      );
+      const rows = await query(
+        'SELECT node_id AS node, type, replica_id AS replicaId FROM __obs_replica WHERE tenant_id = ?',
+        tenant,
+      );
+      const moved = rows.find(({ node, type }) => node === from && type === 'F');
+      if (stream === undefined || moved === undefined || rows.some(({ node }) => node === to)) return;
+      const { locality } = streamRow(stream);
+      const { id } = await insertJob(statements, tenant, 'MOVE_REPLICAS', locality, locality, now);
+      const added = { node: to, type: 'F', replicaId: await addReplica(statements, tenant, to, 'F') };
+      const replicas = rows.map(row => (row === moved ? added : row));
+      await run('UPDATE __obs_job SET replicas = ? WHERE id = ?', JSON.stringify(replicas), id);
+    });
+  }
+
   /** Stores the servers that a task chose, adding a replica row where needed. Throws OBS_CLUSTER_STALE_ORDER. */
   async assign(job: RootJob, revision: number, choices: readonly Choice[], now: WallMicros): Promise<void> {
     await this.#session.transaction(async statements => {

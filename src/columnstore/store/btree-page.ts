@@ -3,6 +3,7 @@
  * each row. Records are not decoded: SQLite reads the rows whose hashes have changed.
  */
 import { assert } from '../../base/assert.ts';
+import { localBytes, pageType, readVarint } from '../../tenant/pages/btree-format.ts';
 
 export interface Pages {
   /** The page size without the reserved bytes. */
@@ -20,8 +21,6 @@ export interface BtreePage {
   /** The overflow pages of all its rows. */
   readonly overflow: readonly number[];
 }
-
-const pageType = { indexInterior: 2, tableInterior: 5, indexLeaf: 10, tableLeaf: 13 } as const;
 
 /** `seed` keeps someone who chooses a row's bytes from choosing its hash. */
 export function readBtreePage(pages: Pages, page: number, seed: number): BtreePage {
@@ -63,31 +62,6 @@ export function readBtreePage(pages: Pages, page: number, seed: number): BtreePa
   }
   if (isInterior) children.push(bytes.readUInt32BE(8));
   return { children, rows, overflow };
-}
-
-/** How much of a record is stored in its cell. */
-function localBytes(size: number, usableBytes: number, isTableLeaf: boolean): number {
-  const max = isTableLeaf ? usableBytes - 35 : Math.floor(((usableBytes - 12) * 64) / 255) - 23;
-  if (size <= max) return size;
-  const min = Math.floor(((usableBytes - 12) * 32) / 255) - 23;
-  const filling = min + ((size - min) % (usableBytes - 4));
-  return filling <= max ? filling : min;
-}
-
-/** Stores one of SQLite's varints in two words, and returns the offset after it. */
-function readVarint(bytes: Buffer, from: number, words: Int32Array, into: number): number {
-  let low = 0;
-  let high = 0;
-  for (let at = from; ; at++) {
-    const byte = bytes[at] as number;
-    const bits = at === from + 8 ? 8 : 7;
-    high = (high << bits) | (low >>> (32 - bits));
-    low = (low << bits) | (bits === 8 ? byte : byte & 0x7f);
-    if (bits === 7 && byte >= 0x80) continue;
-    words[into] = low;
-    words[into + 1] = high;
-    return at + 1;
-  }
 }
 
 /** Each step is a bijection of the 64-bit state, so records that differ in only one word never collide. */

@@ -41,11 +41,14 @@ export class LoadMeter {
   readonly #options: LoadMeterOptions;
   #samples: ServerLoad['samples'] = [];
   #busiest: SiteLoad['busiest'] = [];
+  /** The tenants that ran at least one statement a second in the last sample. */
+  #busy: readonly string[] = [];
   #timer: Timer;
 
   constructor(options: LoadMeterOptions) {
     this.#options = options;
     this.#timer = this.#schedule();
+    options.calls.onRequest('node.busy', () => Promise.resolve(this.#busy));
     options.calls.onRequest('node.load', async (): Promise<Report> => {
       const free = await options.freeBytes();
       const freeBytes = Number.isNaN(free) ? null : free;
@@ -90,6 +93,7 @@ export class LoadMeter {
         cpuPercent: Math.round(((cpuMs() - cpuAtStart) / ms) * 100),
       };
       this.#samples = [...this.#samples, sample].slice(-loadSamplesMax);
+      this.#busy = [...statements].filter(([, count]) => perSecond(count) >= 1).map(([name]) => name);
       this.#busiest = busiestOf([...statements].map(([name, count]) => [name, perSecond(count)]));
       this.#timer = this.#schedule();
     });

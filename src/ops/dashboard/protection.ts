@@ -31,6 +31,7 @@ export function summarize(
     problem: finding?.problem ?? null,
     nextStep: finding?.nextStep ?? null,
     atRisk,
+    databaseBytes: info.databaseBytes ?? null,
     archiveLag: archive,
     backupAgeSeconds: backupTime === null ? null : Math.max(0, Math.floor(time / 1e3 - backupTime / 1e6)),
     trend,

@@ -27,7 +27,7 @@ const takesLocation: ReadonlySet<string | symbol> = new Set<keyof ServerOperatio
   'setLogArchiveDest',
 ]);
 const locationField = /^(source|dest|from|archive)$/;
-const secretField = /password|secret/i;
+const secretField = /password|secret|^sql$/i;
 const removed = '***';
 
 /** `target`, with a record of what `caller` does through it. */

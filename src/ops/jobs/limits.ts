@@ -8,15 +8,10 @@ export const offerAgainMs = 2_000;
 /** How long the scheduler may block the event loop while it parses the stored schedules. */
 export const parseSliceMs = 10;
 
-export const intervalMsMin = 1_000;
-export const intervalMsMax = 366 * 86_400_000;
 /** A job is overdue only when it is at least this late, however short its interval. */
 export const overdueMsMin = 60_000;
 /** A stored time that lies further in the future was written by a wrong clock, and is ignored. */
 export const clockSkewMsMax = 3_600_000;
-/** Parsed schedules that are cached, and gaps between the occurrences of one cron expression. */
-export const calendarsMax = 10_000;
-export const cronGapsMax = 16;
 
 /** Scheduled runs work on at most this many tenants in `paceMs`, for each slot of `jobs.concurrency`. Skipped runs do not count. */
 export const pacedTenantsPerSlot = 50;

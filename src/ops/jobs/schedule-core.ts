@@ -21,7 +21,7 @@ import {
 import { backoffMs } from '../../base/backoff.ts';
 import { ObError } from '../../base/errors.ts';
 import { type WallMicros, wallMicros } from '../../base/scalars.ts';
-import type { Calendar } from './calendar.ts';
+import type { Calendar } from '../../platform/calendar.ts';
 import {
   attemptsMax,
   clockSkewMsMax,

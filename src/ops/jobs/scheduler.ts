@@ -19,7 +19,7 @@ import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
-import { cachedCalendars } from './calendar.ts';
+import { cachedCalendars } from '../../platform/calendar.ts';
 import type { JobStore } from './job-store.ts';
 import { jobsPerPage, offerAgainMs, parseSliceMs, schedulerTickMs } from './limits.ts';
 import type { JobQueue } from './queue.ts';

@@ -40,6 +40,7 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
     quiesceAfterMs: config.log.quiesceAfterMs,
     // Only a closed database cools.
     closeAfterMs: Math.min(config.tenant.closeAfterMs, config.tenant.coolAfterMs || Number.POSITIVE_INFINITY),
+    sizeBytesMax: config.tenant.sizeBytesMax,
     checkpointWalBytes: config.tenant.checkpointWalBytes,
     checkpointIntervalMs: config.tenant.checkpointIntervalMs,
     lockWaitMs: config.sql.lockWaitMs,

@@ -232,6 +232,12 @@ export const configSchema = z.strictObject({
         0,
         'Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never.',
       ),
+      sizeBytesMax: whole(
+        0,
+        17_592_186_044_416,
+        0,
+        'Size beyond which a database refuses to grow, unless obstandby tenant limit gave it its own. 0: no limit.',
+      ),
       pageBytes: z
         .union([512, 1024, 2048, 4096, 8192, 16_384, 32_768, 65_536].map(size => z.literal(size)))
         .default(4096)

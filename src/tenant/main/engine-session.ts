@@ -85,9 +85,8 @@ export class TenantSession implements EngineSession {
 
   execute(request: StatementRequest): Promise<StatementResult> {
     const { sql, parameters, rowsMax, limitMs, streamedRowsMax, requestId, plannedFor } = request;
-    const { weak = this.#weak } = request;
+    const { weak = this.#weak, internal = this.#internal } = request;
     const bytesMax = streamedRowsMax === undefined ? undefined : streamFromBytes;
-    const internal = this.#internal;
     const pragmas = this.#pragmas?.();
     const statement: Statement = {
       sql,
@@ -189,7 +188,9 @@ export class TenantSession implements EngineSession {
   }
 
   rollback(): Promise<void> {
-    return this.#inOrder(() => this.#transaction.rollback());
+    return this.#inOrder(() => this.#transaction.rollback()).catch((error: unknown) => {
+      if (!isObError(error) || error.details['allowsRollback'] !== true) throw error;
+    });
   }
 
   get owesNotice(): boolean {

@@ -235,6 +235,12 @@ export class EngineTransaction {
     try {
       return await this.#sendStep({ session: this.#session, statement, hidesRowid }, claim, limit, open);
     } catch (error) {
+      if (error instanceof EndedTransaction && error.reason.code === 'OBS_TENANT_SIZE_LIMIT') {
+        // MySQL would keep the transaction, so its client may go on, and must not commit the rest alone.
+        const why = 'the database reached its size limit';
+        this.end(new ObError('OBS_TENANT_TRANSACTION_ENDED', { why, allowsRollback: true }), true);
+        throw error.reason;
+      }
       if (error instanceof EndedTransaction) {
         this.#ended(open);
         // It explains more than the error of a statement that found no transaction.

@@ -439,7 +439,11 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   async #recover(mode: 'leader' | 'follower'): Promise<void> {
     const checkpoint = await recoverFile(this.channel, this.#options);
     const { pageBytes } = this.#options;
-    const applied = await this.channel.ask('start', { mode, pageBytes });
+    const applied = await this.channel.ask('start', {
+      mode,
+      pageBytes,
+      sizeBytesMax: this.limits.sizeBytesMax,
+    });
     this.#checkpoints.opened(checkpoint, applied.position);
     // A crash may have come before the last checkpoint was reported. The log must know it before any truncation.
     if (checkpoint !== undefined) this.#options.onCheckpoint?.(checkpoint);

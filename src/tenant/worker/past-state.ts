@@ -4,6 +4,7 @@ import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
 import { DeltaRanges } from '../../codec/page-delta.ts';
 import { varintBytesMax } from '../../codec/varint.ts';
+import { headerOffset } from '../pages/btree-format.ts';
 import type { Connection } from '../pages/connection.ts';
 import type { PageChecksums } from '../pages/page-checksums.ts';
 import { threadScratch } from '../pages/scratch.ts';
@@ -13,6 +14,7 @@ import type { PageUse, PastPages } from '../worker-messages.ts';
 const keptTables = [
   '__obs_user',
   '__obs_request',
+  '__obs_size_limit',
   '__obs_dialect',
   '__obs_isolation',
   '__obs_optimistic',
@@ -42,6 +44,7 @@ export class PastState {
   prepare(): PageUse {
     const tenant = this.#tenant;
     const past = new Database(this.#path, { fileMustExist: true });
+    let roots: number[];
     try {
       if (definitionOf(past, '__obs_user') === undefined)
         throw new ObError('OBS_REWIND_TIME', { why: 'the tenant did not exist yet' });
@@ -53,10 +56,14 @@ export class PastState {
       past.unsafeMode(true).exec(`PRAGMA schema_version = ${version | 0}; COMMIT`);
       // Closing would not report a checkpoint that failed.
       past.pragma('wal_checkpoint(TRUNCATE)');
+      const sql = 'SELECT rootpage FROM sqlite_schema WHERE rootpage > 0';
+      roots =
+        past.pragma('auto_vacuum', { simple: true }) === 0 ? past.prepare<[], number>(sql).pluck().all() : [];
     } finally {
       past.close();
     }
     return {
+      roots,
       now: usedPages((pgno, into) => this.#current.read(pgno, into)),
       past: this.#reading(usedPages),
     };
@@ -126,8 +133,9 @@ type ReadPage = (pgno: number, into: Uint8Array) => void;
 function usedPages(read: ReadPage): Uint8Array {
   const page = threadScratch().previous.bytes;
   read(1, page);
-  const used = new Uint8Array(page.readUInt32BE(28) + 1).fill(1);
-  for (let trunk = page.readUInt32BE(32), left = page.readUInt32BE(36); trunk !== 0 && left > 0; ) {
+  const used = new Uint8Array(page.readUInt32BE(headerOffset.pages) + 1).fill(1);
+  let trunk = page.readUInt32BE(headerOffset.firstTrunk);
+  for (let left = page.readUInt32BE(headerOffset.freePages); trunk !== 0 && left > 0; ) {
     read(trunk, page);
     const leaves = page.readUInt32BE(4);
     for (let leaf = 0; leaf < leaves; leaf++) used[page.readUInt32BE(8 + 4 * leaf)] = 0;

@@ -232,7 +232,7 @@ export class TenantRequestHandler {
       case 'lookAhead':
         return core.lookAhead(request.chunk).then(() => null);
       case 'start':
-        return core.start(request.mode, request.pageBytes);
+        return core.start(request.mode, request.pageBytes, request.sizeBytesMax);
       case 'read':
         if (!request.statement.internal) core.refuseIfDamaged();
         return core.read(request.statement, request.mayLeave);
@@ -343,7 +343,7 @@ export class TenantRequestHandler {
       id,
       tenant: this.#tenant,
       sequence,
-      error: errorMessage(known),
+      error: errorMessage(this.#core?.sizeLimit?.explain(known) ?? known),
       transactionEnded,
     });
   }

@@ -86,6 +86,7 @@ export class ShortTransaction {
   }
 
   #run(prepared: PreparedStatement, statement: Statement): StatementResult {
+    this.#writer.sizeLimit.enforce(statement);
     this.#writer.usePragmas(statement.pragmas);
     try {
       return runUndoable(this.#writer, prepared, statement);

@@ -13,12 +13,14 @@ import { readerCacheKibibytes, writerCacheKibibytesMin } from '../limits.ts';
 import type { Connection } from '../pages/connection.ts';
 import { bindable } from './cells.ts';
 import { RowCursor } from './row-cursor.ts';
+import { SizeLimit } from './size-limit.ts';
 import { type PreparedStatement, StatementCache } from './statement-cache.ts';
 import type { StatementKind } from '../statement-guard.ts';
 import { pragmaChanges } from '../write-pragmas.ts';
 
 export class SqlConnection {
   readonly connection: Connection;
+  readonly sizeLimit: SizeLimit;
   readonly #statements: StatementCache;
   readonly #triggers: CheckedTriggers;
   readonly #schemaVersion: Database.Statement;
@@ -37,6 +39,7 @@ export class SqlConnection {
 
   private constructor(connection: Connection) {
     this.connection = connection;
+    this.sizeLimit = new SizeLimit(connection);
     this.#statements = new StatementCache(connection);
     this.#triggers = new CheckedTriggers(this.#statements.loopCatalog);
     this.#schemaVersion = connection.prepare('PRAGMA schema_version').pluck(true);
@@ -128,6 +131,7 @@ export class SqlConnection {
 
   /** Call when a schema change may have been rolled back, because its version number may be reused. */
   forget(): void {
+    this.sizeLimit.forget();
     this.#cacheDrops += 1;
     this.#schemaKnown = false;
     this.#vacuumedAt = undefined;
@@ -150,6 +154,7 @@ export class SqlConnection {
   }
 
   vacuumed(): void {
+    this.sizeLimit.forget();
     this.#cacheDrops += 1;
     this.#vacuumedAt = this.#written();
   }

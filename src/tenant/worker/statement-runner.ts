@@ -335,6 +335,7 @@ export class StatementRunner {
       if (reading !== undefined) return this.#stepReading(session, reading, kind, statement);
       const writer = this.#writerOf(session);
       try {
+        writer.sizeLimit.enforce(statement);
         writer.usePragmas(statement.pragmas);
         const prepared = writer.statement(statement.sql, kind, statement.plannedFor);
         if (kind === 'unknown') throw unknownStatement();

@@ -35,6 +35,7 @@ import { WalInjector } from '../pages/wal-injector.ts';
 import { rewindWal } from '../pages/wal-rewind.ts';
 import { PastState } from './past-state.ts';
 import { RedoReader } from './redo-reader.ts';
+import type { SizeLimit } from './size-limit.ts';
 import { SqlConnection } from './sql-connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import { StatementRunner } from './statement-runner.ts';
@@ -164,7 +165,7 @@ export class TenantCore {
     try {
       checkBeforeReopening(core.#path, database.fileVersion, storage.pageBytes, core.#checksumFile.table);
       const reader = follows && new RedoReader(core.#path, follows.position, follows.appliedLsn);
-      core.#serve(reader, storage.pageBytes);
+      core.#serve(reader, storage.pageBytes, database.sizeBytesMax);
     } catch (error) {
       core.#meta.close();
       throw error;
@@ -188,6 +189,10 @@ export class TenantCore {
       isNewCopy: this.#meta.isFirst && !fs.existsSync(checksumsPath(this.#directory)),
       mayBeAhead: this.#recovery?.ahead !== undefined,
     };
+  }
+
+  get sizeLimit(): SizeLimit | undefined {
+    return this.#serving?.writer.sizeLimit;
   }
 
   get runner(): StatementRunner {
@@ -241,7 +246,7 @@ export class TenantCore {
   }
 
   /** Opens the database at the end of the log fed to `redo`. `pageBytes` applies only to a new database. */
-  start(mode: 'leader' | 'follower', pageBytes: number): AppliedState {
+  start(mode: 'leader' | 'follower', pageBytes: number, sizeBytesMax = 0): AppliedState {
     const recovery = must(this.#recovery, 'a start ends a recovery');
     recovery.raw?.finish();
     this.#recoveredLsn = recovery.reader.position.lsn;
@@ -250,15 +255,16 @@ export class TenantCore {
     const { table } = this.#checksumFile;
     // SQLite trusts the settings in page 1, and would turn an empty or missing file into a new database.
     verifyClosedFile(this.#path, this.#meta.record?.pageBytes ?? pageBytes, table, [1, table.highest]);
-    this.#serve(mode === 'leader' ? null : recovery.reader, pageBytes);
+    this.#serve(mode === 'leader' ? null : recovery.reader, pageBytes, sizeBytesMax);
     return this.#applied(recovery.reader);
   }
 
   /** Opens the connections, as a follower that continues with `reader` or, if that is null, as a leader. */
-  #serve(reader: RedoReader | null, pageBytes: number): void {
+  #serve(reader: RedoReader | null, pageBytes: number, sizeBytesMax: number): void {
     const opened: { close(): void }[] = [];
     try {
       this.#serving = this.#open(pageBytes, reader, opened);
+      this.#serving.writer.sizeLimit.defaultBytes = sizeBytesMax;
     } catch (error) {
       // Close in the order of `#closeConnections`, because a new core in this process may try again.
       for (const part of opened) part.close();
@@ -580,6 +586,7 @@ export class TenantCore {
       visibleSequence: this.#visibleSequence,
       checksumsLsn,
       fileVersion: fileVersion(this.#path),
+      sizeBytesMax: writer.sizeLimit.defaultBytes,
       mayHaveFamilies,
       storage,
     };

@@ -119,6 +119,7 @@ function runStatement(writer: SqlConnection, one: BatchMember, place: 'shared' |
   const { statement, kind } = one;
   beginStatement(one.id, false);
   try {
+    writer.sizeLimit.enforce(statement);
     // A deferred check would run at the COMMIT that the whole batch shares.
     writer.usePragmas((statement.pragmas ?? 0) & ~deferForeignKeysBit);
     const prepared = writer.statement(statement.sql, kind, statement.plannedFor);

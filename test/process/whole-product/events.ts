@@ -1,4 +1,5 @@
 /** The faults and the operator's commands of the whole-product test. A new one is a row in one of the two tables. */
+import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SimRandom } from '../../support/sim/random.ts';
 import { type Deployment, type Layout, thresholdMs } from './deployment.ts';
@@ -128,6 +129,25 @@ async function stall(scene: Scene): Promise<void> {
   for (const server of paused) server.resume();
 }
 
+async function rewind({ deployment, primary, tenant }: Scene): Promise<void> {
+  const period = { fromMs: performance.now(), toMs: Number.POSITIVE_INFINITY };
+  const info = primary.isUp
+    ? await primary.cluster.call('tenant-show', { name: tenant }).catch(() => null)
+    : null;
+  if (info?.role !== 'PRIMARY' || info.writesRefused !== null) return;
+  deployment.histories.find(history => history.tenant === tenant)?.rewound.push(period);
+  const { code } = await deployment.run(primary, `tenant rewind ${tenant} --until-scn ${info.syncScn}`);
+  // After an unknown outcome, the period lasts until the next audit.
+  if (code !== 5) period.toMs = performance.now();
+}
+
+/** The migration would fail if any tenant ran it twice. */
+async function migrate({ deployment, primary }: Scene): Promise<void> {
+  if (!primary.isUp) return;
+  const result = await deployment.run(primary, 'sql --all --migration once -e', 'CREATE TABLE once (n INT)');
+  assert.doesNotMatch(JSON.stringify(result), /OBS_SQL_TABLE_EXISTS/);
+}
+
 /** None has an override, and any may be refused. */
 export const commands: Record<string, Event> = {
   failover: { weight: 6, run: failOver },
@@ -152,5 +172,9 @@ export const commands: Record<string, Event> = {
       return runIfUp(scene, scene.site, `protection --all ${mode} --standby-timeout 5s`);
     },
   },
+  rewind: { weight: 1, needs: ({ hasArchive }) => hasArchive, run: rewind },
+  migration: { weight: 1, run: migrate },
+  'size limit': { weight: 1, run: scene => runIfUp(scene, scene.primary, 'tenant limit --all --size 1GiB') },
+  balance: { weight: 1, run: scene => runIfUp(scene, scene.site, 'cluster balance') },
   'wait for the observer': { weight: 2, needs: withObserver, run: () => sleep(thresholdMs + 3_000) },
 };

@@ -23,6 +23,8 @@ export class History {
   readonly writers: Writers;
   /** Set when a manual failover may have passed a primary that was wholly cut off, without an observer. */
   mayHaveTwoPrimaries = false;
+  /** A rewind may remove the rows whose writes overlap one of these periods. */
+  readonly rewound: { readonly fromMs: number; toMs: number }[] = [];
   readonly #certificates = new Map<number, LossCertificate>();
   readonly #certifiedLost = new Set<number>();
   #audited = { epoch: 1, atMs: 0 };
@@ -43,7 +45,11 @@ export class History {
   /** The rows acknowledged before that time that `rows` lacks, apart from those that an earlier audit accounted for. */
   missingFrom(rows: ReadonlySet<number>, beforeMs: number) {
     return this.writers.acknowledged.filter(
-      ({ n, answeredMs }) => answeredMs < beforeMs && !rows.has(n) && !this.#certifiedLost.has(n),
+      ({ n, sentMs, answeredMs }) =>
+        answeredMs < beforeMs &&
+        !rows.has(n) &&
+        !this.rewound.some(({ fromMs, toMs }) => answeredMs > fromMs && sentMs < toMs) &&
+        !this.#certifiedLost.has(n),
     );
   }
 
@@ -76,6 +82,7 @@ export class History {
     if (missing.length > counted * rowsPerTransactionMax || !missing.every(isCovered))
       assert.fail(`lost commit: ${this.#lackText(missing)}; certificates: ${JSON.stringify(certificates)}`);
     for (const { n } of missing) this.#certifiedLost.add(n);
+    for (const period of this.rewound) period.toMs = Math.min(period.toMs, atMs);
     this.#audited = { epoch, atMs };
     this.mayHaveTwoPrimaries = false;
   }

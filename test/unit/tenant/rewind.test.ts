@@ -1,10 +1,14 @@
 /** A rewind at the engine: what leaders, followers, open sessions and a recovery see. */
-import { randomUUID } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import Database from 'better-sqlite3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { copyApplied } from '../../../src/replica/transfer/database-copy.ts';
 import { turnOnAutoVacuum } from '../../../src/tenant/auto-vacuum.ts';
+import { relocatePages } from '../../../src/tenant/pages/relocation.ts';
 import { outcomeOf, rows, run, TenantSite } from '../../support/tenant-site.ts';
 
 // Small limits let small databases exceed a log entry.
@@ -64,6 +68,8 @@ async function open(autoVacuum = false) {
 
 test.each([
   ['an update of every row', false, inParts('UPDATE item SET n = 3')],
+  ['overwritten rows', false, inParts('UPDATE item SET body = randomblob(3000)')],
+  ['rows that were overwritten by larger ones', false, inParts('UPDATE item SET body = randomblob(4500)')],
   ['deleted rows', false, inParts('DELETE FROM item')],
   ['a file that shrank', true, inParts('DELETE FROM item')],
   ['a file that grew', false, fill],
@@ -116,14 +122,44 @@ test('a rewind that stops at any of its entries leaves the old state, which take
   await expectEverywhere(good);
 });
 
-test('more overwritten data than one entry holds is refused', async () => {
-  const { leader, save, expectEverywhere } = await open();
+test('more overwritten data than one entry holds is refused with auto-vacuum', async () => {
+  const { leader, save, expectEverywhere } = await open(true);
   const file = await save();
   await query(leader, ...inParts('UPDATE item SET body = randomblob(3000)'));
   const before = await contentOf(leader);
   expect(await outcomeOf(leader.engine.rewindTo(file))).toBe('OBS_REWIND_TOO_LARGE');
   await expectEverywhere(before);
 });
+
+test.each([512, 4096, 65_536])(
+  'relocating pages of %i bytes keeps every kind of tree intact',
+  async pageBytes => {
+    const path = join(tmpdir(), randomUUID());
+    onTestFinished(() => rmSync(path));
+    const old = new Database(path).exec(`PRAGMA page_size = ${pageBytes}; CREATE TABLE a (x UNIQUE);
+    CREATE TABLE b (x PRIMARY KEY) WITHOUT ROWID;
+    WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 60)
+      INSERT INTO a (rowid, x) SELECT (i - 30) << 50, randomblob(i * ${pageBytes} / 25) FROM s;
+    INSERT INTO b SELECT x FROM a; DELETE FROM a WHERE rowid % 7 = 0`);
+    const digest = (database: Database.Database): string =>
+      hash(
+        'sha1',
+        Buffer.concat(
+          database.prepare<[], Buffer>('SELECT x FROM a UNION ALL SELECT x FROM b').pluck().all(),
+        ),
+      );
+    const before = digest(old);
+    const roots = old.prepare<[], number>('SELECT rootpage FROM sqlite_schema').pluck().all();
+    old.close();
+    // The largest pages pass the page of SQLite's locks, in a sparse file.
+    const mustAvoid = (pgno: number): boolean => pgno < 16_380 || pgno % 7 === 0;
+    await relocatePages(path, { pageBytes, roots, mustMove: pgno => pgno % 3 > 0, mustAvoid });
+    const moved = new Database(path);
+    expect([moved.pragma('integrity_check', { simple: true }), digest(moved)]).toEqual(['ok', before]);
+    expect(moved.pragma('page_count', { simple: true })).toBeGreaterThan(16_400);
+    moved.close();
+  },
+);
 
 test('triggers and full-text indexes go back, and users and generated ids do not', async () => {
   const { leader, follower, save } = await open();

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { JobKind, JobRun, JobSchedule } from '../../../../src/api/job-types.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
-import { cachedCalendars } from '../../../../src/ops/jobs/calendar.ts';
+import { cachedCalendars } from '../../../../src/platform/calendar.ts';
 import { type JobRow, type RunReport, ScheduleCore, siteId } from '../../../../src/ops/jobs/schedule-core.ts';
 
 const [second, minute, hour, day] = [1e6, 60e6, 3_600e6, 86_400e6];

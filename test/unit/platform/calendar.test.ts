@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { calendarOf } from '../../../../src/ops/jobs/calendar.ts';
+import { calendarOf } from '../../../src/platform/calendar.ts';
 
 function occurrences(when: string, timeZone: string, from: string, count: number): string[] {
   const calendar = calendarOf({ when, timeZone });

@@ -1,9 +1,13 @@
 /** Parses schedules and computes their occurrences. It never reads the clock. Times are milliseconds since the Unix epoch. */
 import { Cron } from 'croner';
-import type { JobSchedule } from '../../api/job-types.ts';
-import { parseDuration } from '../../base/duration.ts';
-import { ObError } from '../../base/errors.ts';
-import { calendarsMax, cronGapsMax, intervalMsMax, intervalMsMin } from './limits.ts';
+import { parseDuration } from '../base/duration.ts';
+import { ObError } from '../base/errors.ts';
+
+const intervalMsMin = 1_000;
+const intervalMsMax = 366 * 86_400_000;
+/** Parsed schedules that are cached, and gaps between the occurrences of one cron expression. */
+const calendarsMax = 10_000;
+const cronGapsMax = 16;
 
 /** The first occurrence after `after`, or infinity. An interval is counted from `anchor`. */
 export type Calendar = (after: number, anchor: number) => number;
@@ -11,7 +15,13 @@ export type Calendar = (after: number, anchor: number) => number;
 const never = Number.POSITIVE_INFINITY;
 
 /** Throws OBS_JOB_SCHEDULE_INVALID. */
-export function calendarOf({ when, timeZone }: Pick<JobSchedule, 'when' | 'timeZone'>): Calendar {
+export function calendarOf({
+  when,
+  timeZone,
+}: {
+  readonly when: string;
+  readonly timeZone: string;
+}): Calendar {
   if (when === 'off') return () => never;
   const everyMs = parseDuration(when);
   if (everyMs === null) return cronCalendar(when, timeZone);

@@ -1,0 +1,28 @@
+/** The operations on a tenant that need the `sql` layer, which the tenant handlers may not import. */
+import type { SqlOperations } from '../api/data-operations.ts';
+import { ObError } from '../base/errors.ts';
+import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
+import { runScript } from '../sql/scripts/run-script.ts';
+import type { SessionHost } from '../sql/session-host.ts';
+import { readSizeLimit, storeSizeLimit } from '../sql/size-limit.ts';
+
+export function sqlOperations(
+  host: SessionHost,
+  tenants: TenantDirectory,
+  sizeBytesMax: number,
+): SqlOperations {
+  const admitted = async (name: string): Promise<TenantAccess> => {
+    const tenant = name === 'sys' ? undefined : tenants.find(name);
+    if (tenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
+    await tenant.admit();
+    return tenant;
+  };
+  return {
+    runScript: async (name, request) => runScript(host, await admitted(name), request),
+    async sizeLimit(name) {
+      const own = await readSizeLimit((await admitted(name)).engine);
+      return { bytes: own ?? sizeBytesMax, isDefault: own === null };
+    },
+    setSizeLimit: async (name, bytes) => storeSizeLimit((await admitted(name)).engine, bytes),
+  };
+}

@@ -1,0 +1,51 @@
+/** The layout of SQLite's database header and b-tree pages (sqlite.org/fileformat.html). */
+
+export const headerOffset = { reservedBytes: 20, pages: 28, firstTrunk: 32, freePages: 36 } as const;
+
+export const pageType = { indexInterior: 2, tableInterior: 5, indexLeaf: 10, tableLeaf: 13 } as const;
+
+/** How much of a record is stored in its cell. */
+export function localBytes(size: number, usableBytes: number, isTableLeaf: boolean): number {
+  const max = isTableLeaf ? usableBytes - 35 : Math.floor(((usableBytes - 12) * 64) / 255) - 23;
+  if (size <= max) return size;
+  const min = Math.floor(((usableBytes - 12) * 32) / 255) - 23;
+  const filling = min + ((size - min) % (usableBytes - 4));
+  return filling <= max ? filling : min;
+}
+
+/** Stores one of SQLite's varints in two words, and returns the offset after it. */
+export function readVarint(bytes: Buffer, from: number, words: Int32Array, into: number): number {
+  let low = 0;
+  let high = 0;
+  for (let at = from; ; at++) {
+    const byte = bytes[at] as number;
+    const bits = at === from + 8 ? 8 : 7;
+    high = (high << bits) | (low >>> (32 - bits));
+    low = (low << bits) | (bits === 8 ? byte : byte & 0x7f);
+    if (bits === 7 && byte >= 0x80) continue;
+    words[into] = low;
+    words[into + 1] = high;
+    return at + 1;
+  }
+}
+
+/** The offsets of the page numbers in a b-tree page other than page 1: its children, and the starts of overflow chains. */
+export function* pagePointers(
+  page: Buffer,
+  usableBytes: number,
+): Generator<{ at: number; isOverflow: boolean }> {
+  const type = page.readUInt8(0);
+  const isInterior = type === pageType.indexInterior || type === pageType.tableInterior;
+  const words = new Int32Array(4);
+  for (let cell = 0; cell < page.readUInt16BE(3); cell++) {
+    let at = page.readUInt16BE((isInterior ? 12 : 8) + 2 * cell);
+    if (isInterior) yield { at, isOverflow: false };
+    if (type === pageType.tableInterior) continue;
+    at = readVarint(page, isInterior ? at + 4 : at, words, 0);
+    if (type === pageType.tableLeaf) at = readVarint(page, at, words, 2);
+    const size = words[0] as number;
+    const local = localBytes(size, usableBytes, type === pageType.tableLeaf);
+    if (local < size) yield { at: at + local, isOverflow: true };
+  }
+  if (isInterior) yield { at: 8, isOverflow: false };
+}
