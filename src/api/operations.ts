@@ -16,6 +16,7 @@ import type { CommandResult, RoleCommand } from '../role/commands.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster-types.ts';
 import { balanceOperations } from './balance-operations.ts';
 import { dataOperations } from './data-operations.ts';
+import { catalogueOperations } from './catalogue-types.ts';
 import { eventModules } from './event-types.ts';
 import { fleetOperations } from './fleet-operations.ts';
 import { autoFailoverOperations } from './auto-failover-types.ts';
@@ -323,6 +324,7 @@ export const operations = {
       name,
       force: z.boolean().default(false),
       ifExists: z.boolean().default(false),
+      withStandbys: z.boolean().optional(),
     }),
     changes: true,
     method: 'dropTenant',
@@ -677,6 +679,7 @@ export const operations = {
   ...autoFailoverOperations,
   ...fleetOperations,
   ...groupOperations,
+  ...catalogueOperations,
   ...dataOperations,
   ...balanceOperations,
 };

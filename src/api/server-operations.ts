@@ -32,6 +32,7 @@ import type {
   JobSelection,
   RestoreTestOutcome,
 } from './job-types.ts';
+import type { CatalogueOperations, DropOptions } from './catalogue-types.ts';
 import type { ParameterName } from './parameters.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
 import type { ProtectionInfo, ProtectionOrder } from './protection-types.ts';
@@ -62,6 +63,7 @@ export interface ServerOperations
   extends SiteOperations,
     BalanceOperations,
     DataOperations,
+    CatalogueOperations,
     FleetOperations,
     AutoFailoverOperations,
     GroupOperations {
@@ -91,7 +93,7 @@ export interface ServerOperations
   ): Promise<void>;
   /** Resolves when the replicas are in place. Passing the previous locality cancels a change in progress. */
   alterTenant(name: string, placement: TenantPlacement, progress?: Progress): Promise<void>;
-  dropTenant(name: string, options: { force: boolean; ifExists: boolean }): Promise<void>;
+  dropTenant(name: string, options: DropOptions): Promise<void>;
   /** For a tenant that is already open, ends the restart check: the operator asserts that no other site was promoted. */
   openTenant(name: string): Promise<void>;
   transferLeader(name: string, server: string): Promise<void>;

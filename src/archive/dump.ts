@@ -12,6 +12,7 @@ import { decodeSegment, type SegmentHeader } from '../codec/segment.ts';
 import { decodeFormat } from './archive-format.ts';
 import { type ArchiveKey, keyIdOf } from './encryption.ts';
 import { sha256 } from './segment-file.ts';
+import { decodeCatalogueObject } from './catalogue/objects.ts';
 import { decodeMarker, decodeWatermark } from './watermark/format.ts';
 
 interface Dumped {
@@ -55,6 +56,8 @@ const headPattern = /^[1-9]\d{0,15}\n$/;
 
 /** `format` or a tenant's pointer, which say the same; `head`; a quiet marker or a watermark. */
 function dumpText(bytes: Uint8Array): Dumped | undefined {
+  const catalogue = bytes[0] === 0x7b ? decodeCatalogueObject(bytes) : undefined;
+  if (catalogue !== undefined) return { kind: 'catalogue', ...catalogue };
   if (bytes.length > textBytesMax) return undefined;
   const quiet = decodeMarker(bytes) ?? decodeWatermark(bytes);
   if (quiet !== undefined) return { ...quiet };

@@ -1,9 +1,11 @@
 /** The command line of an action on many tenants: `TENANT|GLOB|--all`, a progress bar, one result table and the exit code. */
+import { missingOutcome } from '../api/catalogue-types.ts';
 import {
   type ActionResult,
   batchParallelDefault,
   batchParallelMax,
   isGlob,
+  matchesGlob,
   outcomeSummary,
   runBatch,
   selectTenants,
@@ -13,7 +15,7 @@ import type { TenantInfo } from '../api/tenant-types.ts';
 import { reviveError } from '../base/errors.ts';
 import { abridge, listAllOption } from './abridge.ts';
 import { awakeTenant } from './awake-tenant.ts';
-import type { CommandContext, ServerCommand } from './command.ts';
+import { type CommandContext, nullOnObError, type ServerCommand } from './command.ts';
 import { exitCodeOf, exitCodes, usageError } from './exit-codes.ts';
 import { type Output, table } from './output.ts';
 
@@ -65,7 +67,11 @@ export async function forEachTenant(
   const tenants = matching.filter(({ name }) => names?.includes(name) ?? true);
   const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> =>
     action(await awakeTenant(api, tenant.name, tenant));
-  return reportOutcomes(output, await runWithProgress(output, tenants, parallel, whenAwake));
+  const outcomes = await runWithProgress(output, tenants, parallel, whenAwake);
+  // A server of an earlier release has no catalogue.
+  const missing = names === undefined ? await api.call('tenant-list-missing', {}).catch(nullOnObError) : null;
+  const leftOut = (missing ?? []).filter(({ name }) => matchesGlob(pattern, name)).map(missingOutcome);
+  return reportOutcomes(output, [...outcomes, ...leftOut]);
 }
 
 export function runWithProgress<Tenant extends { readonly name: string }>(

@@ -13,15 +13,27 @@ export function lastCopy({ role, standby, name }: TenantInfo): string | null {
 }
 
 /** Resolves when the name was typed on a terminal. Throws OBS_CLI_UNCONFIRMED otherwise. */
-export async function confirmDrop(name: string, why: string): Promise<void> {
-  const refusal = new ObError('OBS_CLI_UNCONFIRMED', { why });
+export const confirmDrop = (name: string, why: string): Promise<void> =>
+  confirm(
+    name,
+    `${why}, so this may be the only copy of its data. Type the tenant name to drop it: `,
+    new ObError('OBS_CLI_UNCONFIRMED', { why }),
+  );
+
+export const confirmErase = (tenant: string): Promise<void> =>
+  confirm(
+    tenant,
+    'This cannot be undone. Type the tenant name to erase it: ',
+    new ObError('OBS_CLI_ERASE_UNCONFIRMED', { tenant }),
+  );
+
+async function confirm(name: string, question: string, refusal: ObError): Promise<void> {
   if (!process.stdin.isTTY || !process.stderr.isTTY) throw refusal;
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   // End of input or an interrupt counts as a refusal.
   const ended = new Promise<string>(resolve => {
     terminal.once('close', () => resolve(''));
   });
-  const question = `${why}, so this may be the only copy of its data. Type the tenant name to drop it: `;
   const answer = await Promise.race([terminal.question(question), ended]);
   terminal.close();
   if (answer.trim() !== name) throw refusal;

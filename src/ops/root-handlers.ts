@@ -1,4 +1,5 @@
 /** Operations that run on the leader of the root service. Validates their arguments and passes them to the root service. */
+import type { CatalogueOperations, DropOptions } from '../api/catalogue-types.ts';
 import type { ArbiterOutcome, ArbitrationRecords, TenantJob, TenantPlacement } from '../api/cluster-types.ts';
 import type { FleetOperations } from '../api/fleet-operations.ts';
 import type { GroupOperations } from '../api/group-types.ts';
@@ -51,7 +52,9 @@ const placeOf = ({ locality, primaryZone, arbitration }: TenantPlacement): Tenan
   arbitration: arbitration ?? null,
 });
 
-export class RootHandlers implements Omit<RootOperations, keyof FleetOperations | keyof GroupOperations> {
+export class RootHandlers
+  implements Omit<RootOperations, keyof CatalogueOperations | keyof FleetOperations | keyof GroupOperations>
+{
   readonly #root: RootService;
   readonly #options: RootHandlersOptions;
 
@@ -166,7 +169,8 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations 
     }
   }
 
-  async dropTenant(name: string, { force, ifExists }: { force: boolean; ifExists: boolean }): Promise<void> {
+  async dropTenant(name: string, options: DropOptions): Promise<void> {
+    const { force, ifExists, withStandbys = false } = options;
     const { rootState } = this.#root;
     if (ifExists && !this.#exists(name)) return;
     const tenant = rootState.tenant(name);
@@ -178,11 +182,13 @@ export class RootHandlers implements Omit<RootOperations, keyof FleetOperations 
       });
       if (info.protection?.isAwaited === true)
         throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', { tenant: name, what: 'be dropped' });
-      const connected = info.followers.filter(follower => follower.connected);
+      const connected = info.followers.filter(
+        each => each.connected && !(withStandbys && this.#options.site().catalogue.sites.isPaired(each.site)),
+      );
       if (info.role === 'PRIMARY' && connected.length > 0)
         throw new ObError('OBS_SERVER_TENANT_HAS_STANDBYS', { tenant: name, count: connected.length });
     }
-    await this.#root.tenants.dropTenant(tenant);
+    await this.#options.site().catalogue.drop(tenant, options);
   }
 
   alterTenant(name: string, placement: TenantPlacement, progress: Progress): Promise<void> {

@@ -327,6 +327,7 @@ export class TenantHandlers implements LocalOperations {
     progress: Progress = silent,
   ): Promise<BackupOutcome> {
     const userTenant = this.#registry.get(name);
+    if (dest !== undefined) await this.#host.catalogue?.noteBackup(userTenant.record.incarnation, dest);
     return backUpTenant(this.#host, userTenant, {
       location: dest ?? destOf(userTenant).location,
       reuse,
@@ -426,6 +427,7 @@ export class TenantHandlers implements LocalOperations {
     const tenant = this.#registry.get(name);
     const { role, sharedProbe } = tenant.lead();
     if (options.automatic === undefined) this.#mustHaveLease(role.view().row);
+    if (!options.force) await this.#host.catalogue?.refresh();
     const operationId = this.#host.random.uuid();
     const result = await sharedProbe.during(silentSite, () =>
       role.command({ kind: 'activate', operationId, ...options }, progress),

@@ -137,6 +137,15 @@ export interface ReplicaHost {
   readonly onFatal: (error: unknown) => void;
 }
 
+/** Requests to the site's catalogue (`ops/catalogue`). */
+export interface CatalogueCalls {
+  /** Marks the standbys whose drop has reached only the archive. */
+  refresh(): Promise<unknown>;
+  noteBackup(incarnation: string, location: string): Promise<unknown>;
+  /** Adds the credentials that this site has for an archive of a paired site. */
+  withKeys(name: string): Promise<string>;
+}
+
 export interface TenantHost extends ReplicaHost {
   readonly siteId: string;
   readonly clusterName: string;
@@ -147,6 +156,7 @@ export interface TenantHost extends ReplicaHost {
   readonly random: Random;
   readonly store: SysStore;
   readonly siteNames: SiteNames;
+  readonly catalogue?: CatalogueCalls;
   readonly siteMoves?: SiteMoves;
   readonly archiveProbes?: ArchiveProbes;
   readonly sourceServers: SourceServers;

@@ -17,6 +17,7 @@ import { change, claimLost, rowChanged } from './transition.ts';
 export interface InspectedArchive {
   readonly name: string;
   readonly head: ChainHead;
+  readonly isPaired?: boolean;
 }
 
 export interface ArchiveSurvey {
@@ -38,11 +39,11 @@ export function* surveyArchives(
   const configured = yield* call('archive', 'configured');
   const readable: InspectedArchive[] = [];
   const notes: string[] = [];
-  for (const { name, isExpected } of yield* call('archives', 'list')) {
+  for (const { name, isExpected, isPaired = false } of yield* call('archives', 'list')) {
     const isRequired = name === configured && !skips(order, 'archive');
     try {
       const head = yield* inspectArchive(name, isExpected, true);
-      if (head !== null) readable.push({ name, head });
+      if (head !== null) readable.push({ name, head, isPaired: isPaired && name !== configured });
       // Opens the archive for writing: a failover that cannot claim there is refused before it truncates anything.
       if (isRequired) yield* call('archive', 'head', true);
     } catch (error) {

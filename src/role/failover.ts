@@ -34,6 +34,7 @@ import {
   decidedOrder,
   type FailoverOverride,
   type FencedRecord,
+  isDropped,
   type LossCertificate,
   newOperation,
   type RoleOperation,
@@ -68,6 +69,7 @@ interface ActivateFinding {
   readonly epoch: RoleEpoch;
   /** Present for a member of a group. */
   readonly reach?: Reach;
+  readonly pairedArchive: string | undefined;
 }
 
 /**
@@ -79,6 +81,7 @@ function refuseNoActivation(context: RoleContext, row: RoleRow, force: boolean):
   if (row.role !== 'STANDBY') {
     throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: row.tenant, role: row.role });
   }
+  if (isDropped(row) && !force) throw new ObError('OBS_SITE_TENANT_DROPPED', { tenant: row.tenant });
   if (row.sealed !== null && !force) {
     // The site that holds the right to open on this seal may do so at any moment.
     throw new ObError('OBS_ROLE_OPERATION_UNFINISHED', {
@@ -117,7 +120,7 @@ export function underOrder(row: RoleRow, command: ActivateOrder): ActivateOrder 
 
 /** Runs only F1, for a dry run. It records nothing, and the standby resumes pulling whatever the result. */
 export function* verifyActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
-  refuseNoActivation(context, context.row(), order.force);
+  refuseNoActivation(context, yield* load(context), order.force);
   try {
     return yield* checkActivation(context, order);
   } finally {
@@ -203,6 +206,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     detail,
     epoch,
     ...(reach && { reach }),
+    pairedArchive: survey.readable.find(({ isPaired }) => isPaired)?.name,
   };
 }
 
@@ -351,6 +355,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     ...(finding.protection === undefined ? {} : { protection: finding.protection }),
     ...(finding.reach === undefined ? {} : { reach: finding.reach }),
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
+    ...(finding.pairedArchive && { pairedArchive: finding.pairedArchive }),
     forced: order.force,
     ...(order.overrides?.length ? { overrides: order.overrides } : {}),
     ...(order.automatic === undefined ? {} : { automatic: revocationOf(order.automatic) }),

@@ -30,6 +30,28 @@ export function* fenceArchive(context: RoleContext): Procedure<EpochSign | null>
   return null;
 }
 
+/**
+ * Claims a decided failover's epoch in the paired primary's archive, and returns a note for the journal. This site may
+ * have only read access there, so a failure stops nothing.
+ */
+export function* fencePairedArchive({ operation, opening, site }: RoleRow): Procedure<string> {
+  const archive = operation?.pairedArchive;
+  if (archive === undefined || opening === null) return '';
+  try {
+    yield* call(
+      'archives',
+      'claim',
+      archive,
+      { epoch: opening.epoch, site, operationId: opening.operationId },
+      opening.cut,
+    );
+    return `; archive ${archive} is fenced`;
+  } catch (error) {
+    if (!isArchiveFailure(error)) throw error;
+    return `; archive ${archive} was not fenced: ${briefError(error)}`;
+  }
+}
+
 function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<EpochSign | null> {
   const { archive, epoch, operationId, cut } = owed;
   const known = yield* call('archives', 'list');

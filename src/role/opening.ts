@@ -10,6 +10,7 @@ import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, scnUnlimited } from '../base/scalars.ts';
 import { GroupWait } from './group/membership.ts';
+import { fencePairedArchive } from './late-fence.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { protectionOf, withoutPromise } from './protection/record.ts';
 import {
@@ -111,13 +112,14 @@ export function* openLog(context: RoleContext, row: RoleRow, next: StepId): Proc
   assert(row.switchoverStatus === 'SWITCHING TO PRIMARY', 'the decision to open is durable');
   const opening = must(row.opening, 'opening record of a decided row');
   assert(opening.epoch === row.epoch, 'the epoch to open under is the decided one');
+  const fenced = yield* fencePairedArchive(row);
   const end = yield* enterAppend(context, opening);
   return yield* advance(
     context,
     row,
     next,
     each => each,
-    `epoch ${opening.epoch} from LSN ${opening.cut.lsn}, first entry ends at ${end.lsn}`,
+    `epoch ${opening.epoch} from LSN ${opening.cut.lsn}, first entry ends at ${end.lsn}${fenced}`,
   );
 }
 

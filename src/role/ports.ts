@@ -180,10 +180,12 @@ export interface ArchiveFence {
 export interface KnownArchive {
   /** The archive's location, without credentials. */
   readonly name: string;
-  /** It is this site's restore source or destination. The site only reads the others. */
+  /** It is this site's restore source or destination. */
   readonly isConfigured: boolean;
   /** A primary is known to have written there, so an empty location means that the storage is missing. */
   readonly isExpected: boolean;
+  /** A paired site has reported it, so a failover fences it if it can. */
+  readonly isPaired?: boolean;
 }
 
 /** Every archive that may hold this tenant's log, addressed by name. */

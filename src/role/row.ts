@@ -245,6 +245,8 @@ export interface RoleOperation {
   readonly automatic?: Revocation;
   /** When the failover began, no source described itself, other than one that only relays log. */
   readonly beganWithoutSource?: true;
+  /** The paired primary's archive, which the checks could read although it is not configured here. */
+  readonly pairedArchive?: string;
   /** The fence that a forced failover overrode. A rollback restores it. */
   readonly fenced?: FencedRecord;
   /** The value that a failover's rollback restores. */
@@ -316,7 +318,11 @@ export interface RoleRow {
   readonly unopened?: SiteAddress | undefined;
   /** The address of the site to which this standby gave the cold tenant, until it follows that site. */
   readonly unfollowed?: string | undefined;
+  /** The epoch in which the primary was dropped. The root service sets this from the site's catalogue. */
+  readonly droppedIn?: RoleEpoch | null;
 }
+
+export const isDropped = ({ droppedIn, epoch }: RoleRow): boolean => (droppedIn ?? 0) >= epoch;
 
 interface TenantIdentity {
   readonly tenant: string;

@@ -6,7 +6,7 @@ import { MeasuredSites } from './clusters/measured.ts';
 const name = 'shop';
 
 const budgets = {
-  adopt: { archive: 75, login: 0, flush: 38, sysCommit: 11 },
+  adopt: { archive: 75, login: 0, flush: 38, sysCommit: 12 },
   standby: { archive: 20, login: 4, flush: 25, sysCommit: 12 },
   switchover: { archive: 120, login: 10, flush: 14, sysCommit: 22 },
   restart: { archive: 85, login: 5, flush: 26, sysCommit: 5 },

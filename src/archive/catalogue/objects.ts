@@ -53,8 +53,8 @@ export async function readNewRecords(
 }
 
 /**
- * Adds records. Everything is rewritten only when the changes since
- * the last time fill an object. No object keeps the earlier records of an erased tenant.
+ * Adds records, and returns whether the location had a catalogue. Everything is rewritten only when the changes
+ * since the last time fill an object. No object keeps the earlier records of an erased tenant.
  *
  * @param unique makes each key new, so that another writer's late deletion cannot remove an equal object
  */
@@ -62,7 +62,7 @@ export async function writeRecords(
   store: ObjectStore,
   records: readonly CatalogueRecord[],
   unique: () => string,
-): Promise<void> {
+): Promise<boolean> {
   const put = async (all: readonly CatalogueRecord[]): Promise<void> => {
     for (let at = 0; at < all.length; at += catalogueObjectRecordsMax) {
       const part = all.slice(at, at + catalogueObjectRecordsMax);
@@ -84,7 +84,12 @@ export async function writeRecords(
   }
   await put(merged());
   for (const key of replaced.keys()) await store.delete(key);
+  return keys.length > 0;
 }
+
+/** A catalogue object of any version, or undefined. */
+export const decodeCatalogueObject = (bytes: Uint8Array): z.output<typeof envelope> | undefined =>
+  envelope.safeParse(parseJson(new TextDecoder().decode(bytes))).data;
 
 /** Leaves out the objects that no longer exist. */
 async function readObjects(
@@ -96,9 +101,7 @@ async function readObjects(
     const bytes = await store.get(key);
     if (bytes === undefined) continue;
     const where = { dest: store.name, key };
-    const found = key.endsWith(digestOf(bytes))
-      ? envelope.safeParse(parseJson(new TextDecoder().decode(bytes))).data
-      : undefined;
+    const found = key.endsWith(digestOf(bytes)) ? decodeCatalogueObject(bytes) : undefined;
     if (found !== undefined && found.version > version)
       throw new ObError('OBS_ARCHIVE_FORMAT_NEWER', { ...where, version: found.version });
     const records = z.array(catalogueRecord).safeParse(found?.records).data;

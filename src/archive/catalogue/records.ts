@@ -24,7 +24,7 @@ const settings = {
   parameters: z.record(text, text),
 };
 
-const tenantRecord = z.object({
+export const tenantRecord = z.object({
   kind: z.literal('tenant'),
   incarnation: id,
   name: id,
@@ -48,20 +48,21 @@ const tenantRecord = z.object({
   /** The locations that it has archived to, without credentials. The last is the latest. */
   archives: z.array(text),
   group: text.nullable(),
-  /** Null for maximum performance. */
+  /** Null if no mode was ever set. */
   protection: z
     .object({
-      mode: z.enum(['maximum-availability', 'maximum-protection', 'bounded-rpo']),
+      mode: z.enum(['maximum-performance', 'maximum-availability', 'maximum-protection', 'bounded-rpo']),
       maxLagMs: count.nullable(),
       timeoutMs: count,
-      provisionalReads: z.boolean().optional(),
+      provisionalReads: z.boolean(),
+      origin: z.enum(['tenant', 'policy']),
     })
     .nullable(),
   ...settings,
 });
 
-/** All that remains of an erased tenant. It replaces the tenant's record, whatever the epoch. */
-const erasedRecord = z.object({ kind: z.literal('erased'), incarnation: id });
+/** All that remains of an erased tenant. It replaces the tenant's records of the epochs before `epoch`. */
+const erasedRecord = z.object({ kind: z.literal('erased'), incarnation: id, epoch: count });
 
 const siteRecord = z.object({ kind: z.literal('site'), site: text, name: text, version: count, ...settings });
 
@@ -97,7 +98,14 @@ export function keyOf(record: CatalogueRecord): string {
 function rankOf(record: CatalogueRecord): readonly [number, string, number] {
   if (record.kind === 'tenant') return [record.epoch, record.site, record.version];
   if (record.kind === 'token') return [Number(record.isRevoked), record.site, 0];
-  return [record.kind === 'site' ? record.version : Number.POSITIVE_INFINITY, '', 0];
+  return [record.kind === 'site' ? record.version : record.epoch, '', 0];
+}
+
+export function supersedes(record: CatalogueRecord, known: CatalogueRecord | undefined): boolean {
+  if (known === undefined) return true;
+  const [one, other] = [rankOf(record), rankOf(known)];
+  const at = ([0, 1, 2] as const).find(index => one[index] !== other[index]);
+  return at !== undefined && one[at] > other[at];
 }
 
 /** The tenant that has a name. `rivals` are other sites' tenants that had it at the same time. */
@@ -115,11 +123,7 @@ export class Catalogue {
 
   /** Whether `add` would keep the record. */
   isNews(record: CatalogueRecord): boolean {
-    const known = this.#records.get(keyOf(record));
-    if (known === undefined) return true;
-    const [one, other] = [rankOf(record), rankOf(known)];
-    const at = ([0, 1, 2] as const).find(index => one[index] !== other[index]);
-    return at !== undefined && one[at] > other[at];
+    return supersedes(record, this.#records.get(keyOf(record)));
   }
 
   add(record: CatalogueRecord): void {

@@ -8,7 +8,18 @@
  *
  * Runs in a child process, where a hung call does not affect the server (`media.ts`).
  */
-import { chmod, type FileHandle, link, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises';
+import {
+  chmod,
+  type FileHandle,
+  link,
+  mkdir,
+  open,
+  readdir,
+  rename,
+  rmdir,
+  stat,
+  unlink,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
@@ -117,9 +128,16 @@ export class ObjectDirectory {
     });
   }
 
+  /** A key that names a directory removes that, as far as it is empty. */
   async delete(key: string): Promise<void> {
     const path = this.path(key);
-    await this.#lookup.find(path, () => unlink(path).then(() => true));
+    try {
+      await this.#lookup.find(path, () => unlink(path).then(() => true));
+    } catch (error) {
+      if ((await stat(path).catch(absent))?.isDirectory() === false) throw error;
+      await removeEmpty(path).catch(absent);
+      this.#knownDirectories.clear();
+    }
   }
 
   async list(prefix: string, options: { after?: string; max?: number }): Promise<string[]> {
@@ -262,6 +280,12 @@ const outcomeOfLink = async (linked: Promise<void>): Promise<'created' | 'exists
 const removeFile = async (path: string): Promise<void> => {
   await unlink(path).catch(absent);
 };
+
+async function removeEmpty(directory: string): Promise<void> {
+  for (const entry of await readdir(directory, { withFileTypes: true }))
+    if (entry.isDirectory()) await removeEmpty(join(directory, entry.name));
+  if ((await readdir(directory)).length === 0) await rmdir(directory);
+}
 
 async function writeFlushed(path: string, bytes: Uint8Array, directoryMode: number): Promise<void> {
   const file = await open(path, 'wx', directoryMode & 0o666);

@@ -9,7 +9,11 @@ export const cliErrors = {
   },
   OBS_CLI_UNCONFIRMED: {
     message: '{why}; it was not dropped',
-    hint: 'This may be the only copy of its data. To drop it anyway, add --force.',
+    hint: 'This may be the only copy of its data. To drop it anyway, add --yes.',
+  },
+  OBS_CLI_ERASE_UNCONFIRMED: {
+    message: "the erasure of tenant '{tenant}' was not confirmed; nothing was deleted",
+    hint: 'An erasure cannot be undone. Review it with --plan, then add --yes.',
   },
   OBS_CLI_NO_SERVER: {
     message: 'no server was specified',

@@ -24,6 +24,19 @@ export const siteErrors = {
     message: 'the site at {address} refuses the site credential',
     hint: 'It may have been revoked. Run obstandby standby credential there and obstandby standby follow here, or end the pairing with obstandby standby unfollow.',
   },
+  OBS_SITE_TENANT_DROPPED: {
+    message: "tenant '{tenant}' was dropped or replaced at its primary site",
+    hint: 'To delete this copy: obstandby tenant drop {tenant} --yes. To open it anyway: obstandby failover {tenant} --force',
+  },
+  OBS_SITE_REMOVAL_REFUSED: {
+    message: "cannot {what} tenant '{tenant}': {why}",
+    hint: '{next}.',
+  },
+  OBS_SITE_REMOVAL_PENDING: {
+    kind: 'unavailable',
+    message: 'its data is not yet removed from {left}',
+    hint: 'The site keeps trying. If that place is gone for good: obstandby tenant erase {tenant} --incarnation {incarnation} --abandon',
+  },
   OBS_SITE_NOT_PAIRED: {
     message: "this site is not paired with '{site}'",
     hint: 'List the pairings with obstandby status.',

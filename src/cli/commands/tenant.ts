@@ -1,19 +1,18 @@
-/** `obstandby tenant create|alter|jobs|transfer-leader|drop|list|open|checkpoint`: manages tenants. */
+/** `obstandby tenant create|alter|jobs|transfer-leader|list|open|checkpoint`: manages tenants. */
 import { Option } from 'commander';
 import type { TenantPlacement } from '../../api/cluster-types.ts';
 import { must } from '../../base/assert.ts';
 import { tenantCollations } from '../../base/collations.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
-import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, nullOnObError, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { confirmDrop, lastCopy } from '../last-copy.ts';
 import { table } from '../output.ts';
 import { placementOf, withPlacement } from '../placement.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
+import { addRemoval, listDropped } from './tenant-removal.ts';
 
 interface CreateOptions extends CommonOptions, TenantPlacement {
   readonly ifNotExists?: boolean;
@@ -163,8 +162,10 @@ export function addTenant(program: CliCommand): void {
 
   withTarget(tenant.command('list'))
     .description('List tenants with their roles and sizes')
+    .option('--dropped', 'list the dropped tenants instead')
     .examples('tenant list --config site-a.yaml')
-    .runOnServer(async ({ api, output }) => {
+    .runOnServer(async ({ api, output }, options: { dropped?: boolean }) => {
+      if (options.dropped === true) return listDropped({ api, output });
       const tenants = await api.call('tenant-list', {});
       const rows = tenants.map(info => [
         String(info.tenantId),
@@ -176,37 +177,7 @@ export function addTenant(program: CliCommand): void {
       output.result(tenants, table(['ID', 'TENANT', 'ROLE', 'STATUS', 'SIZE'], rows));
     });
 
-  withTarget(tenant.command('drop'))
-    .argument('<name>')
-    .option('--if-exists', 'succeed if the tenant does not exist')
-    .option(
-      '--force',
-      'drop without confirmation, even if the tenant is primary, has standbys or is a synchronous standby',
-    )
-    .description('Delete a tenant and its data from every server of this cluster')
-    .examples('tenant drop orders --force --config site-a.yaml')
-    .runOnServer(async ({ api, output }, name: string, options: { force?: boolean; ifExists?: boolean }) => {
-      if (options.force !== true) {
-        const info = (await api.call('tenant-list', {})).find(each => each.name === name);
-        const why =
-          info === undefined
-            ? null
-            : lastCopy((await awakeTenant(api, name, info).catch(nullOnObError)) ?? info);
-        if (why !== null) await confirmDrop(name, why);
-      } else if (
-        (await api.call('tenant-show', { name }).catch(() => null))?.protection?.isAwaited === true
-      ) {
-        output.note(
-          `Warning: the primary's commits wait for this standby. To release them, run obstandby protection ${name} maximum-performance at the primary.`,
-        );
-      }
-      await api.call('tenant-drop', {
-        name,
-        force: options.force === true,
-        ifExists: options.ifExists === true,
-      });
-      output.result({ ok: true, tenant: name }, `Tenant ${name} dropped`);
-    });
+  addRemoval(tenant);
 
   withTarget(tenant.command('open'))
     .argument('<name>')

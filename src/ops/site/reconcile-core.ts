@@ -16,6 +16,8 @@ export interface RemoteTenant {
   readonly incarnation: string;
   /** null if unknown: the tenant is in an archive, has no leader, or is being created or dropped */
   readonly role: 'PRIMARY' | 'STANDBY' | null;
+  /** Its archive has other tenants of the same name. */
+  readonly isNameReused?: boolean;
   readonly obstacle?: Obstacle | undefined;
   /** The id and the name of the site that reports the obstacle. */
   readonly at?: { readonly id: string; readonly site: string };
@@ -75,14 +77,20 @@ function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: r
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
   const tasks: Task[] = [];
   const findings: SiteFinding[] = [];
-  for (const { name, incarnation, role } of listed.filter(each => matchesGlob(pairing.pattern, each.name))) {
+  for (const { name, incarnation, role, isNameReused } of listed.filter(each =>
+    matchesGlob(pairing.pattern, each.name),
+  )) {
     const own = here.get(name);
     const isSource = role === 'PRIMARY' || pairing.from === null;
     if (!isSource) continue;
     if (own === undefined) {
       // It may have a standby here under another name.
       if (follows && !shared.has(incarnation))
-        tasks.push({ kind: 'create-standby', name, source: sourceOf(pairing, name) });
+        tasks.push({
+          kind: 'create-standby',
+          name,
+          source: sourceOf(pairing, isNameReused ? incarnation : name),
+        });
     } else if (own.status !== 'NORMAL') continue;
     else if (!shared.has(own.incarnation)) findings.push(conflict(name, pairing));
     else if (hasRevokedCredential(own, pairing))
@@ -92,6 +100,18 @@ function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: r
     if (info.role === 'STANDBY' && usesCredential(info, pairing) && !listedNames.has(info.name))
       findings.push(dropped(info.name, pairing));
   return { tasks, findings };
+}
+
+/** By incarnation, whether the sites that responded still have the primaries of the standbys here. */
+export function listedSources({ state, local, remote }: Observation): Map<string, boolean> {
+  const isListed = new Map<string, boolean>();
+  for (const pairing of state.pairings.filter(({ site }) => remote.has(site))) {
+    const listed = new Set(remote.get(pairing.site)?.map(({ incarnation }) => incarnation));
+    for (const info of local)
+      if (info.role === 'STANDBY' && usesCredential(info, pairing))
+        isListed.set(info.incarnation, listed.has(info.incarnation));
+  }
+  return isListed;
 }
 
 const usesCredential = ({ standby }: TenantInfo, { secret }: Pairing): boolean =>
@@ -104,7 +124,7 @@ const hasRevokedCredential = (info: TenantInfo, pairing: Pairing): boolean =>
   !usesCredential(info, pairing);
 
 /** Addresses, credentials, tenant names and URIs contain no spaces, so nothing needs quotes. */
-function sourceOf({ from, secret, archive }: Pairing, name: string): string {
+export function sourceOf({ from, secret, archive }: Pairing, name: string): string {
   const service =
     from === null || secret === null
       ? []

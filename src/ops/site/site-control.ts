@@ -24,6 +24,7 @@ import type { Logger } from '../../platform/logger.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
+import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
@@ -69,6 +70,7 @@ export interface SitePorts extends InvitationPorts {
 export interface SiteControlOptions {
   readonly siteId: string;
   readonly store: SiteStore;
+  readonly catalogue: SiteCatalogue;
   readonly ports: SitePorts;
   readonly operations: ServerOperations;
   readonly clock: Clock;
@@ -135,8 +137,11 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#policies = new PolicyKeeper(options);
     this.#reconciler = new Reconciler({
       ...options,
-      list: pairing => this.#observe(pairing),
-      onObserved: observation => this.#policies.apply(observation),
+      list: async pairing => this.catalogue.withoutEnded(await this.#observe(pairing)),
+      onObserved: async observation => {
+        await this.catalogue.observe(observation);
+        await this.#policies.apply(observation);
+      },
     });
     this.#reconciler.restart();
   }
@@ -152,6 +157,10 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   get promotions(): SitePorts['promotions'] {
     return this.#options.ports.promotions;
+  }
+
+  get catalogue(): SiteCatalogue {
+    return this.#options.catalogue;
   }
 
   get pairings(): readonly Pairing[] {
@@ -200,7 +209,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       })),
       defaultArchive: withoutKeys(defaultArchive),
       pending: this.#reconciler.pending,
-      findings: [...this.#reconciler.findings, ...this.#policies.findings],
+      findings: [...this.#reconciler.findings, ...this.#policies.findings, ...this.catalogue.findings],
       interrupted: await this.#batch.interrupted(),
       unready: this.unready,
       ...(autoFailover && { autoFailover: withReadiness(autoFailover, this.unready) }),
@@ -332,7 +341,8 @@ export class SiteControl extends Invitations implements SiteOperations {
   }
 
   changeRoles(request: SiteRoleChange, progress: Progress = () => {}): Promise<readonly RoleChangeOutcome[]> {
-    return this.#batch.run(request, progress);
+    const decidedAt = this.#options.clock.wall();
+    return this.catalogue.account(request, () => this.#batch.run(request, progress, decidedAt));
   }
 
   /** Null if the credential is unknown or revoked. */
@@ -428,7 +438,7 @@ export class SiteControl extends Invitations implements SiteOperations {
   ): Promise<Listing> {
     const { ports } = this.#options;
     if (from === null || secret === null) {
-      const found = await ports.listArchive(archive ?? '');
+      const found = await this.catalogue.living(archive ?? '', await ports.listArchive(archive ?? ''));
       const tenants = found.filter(({ name }) => tenantName.safeParse(name).success);
       return { site: publicLocation(archive ?? ''), archive: null, tenants };
     }

@@ -64,7 +64,12 @@ export class SiteArchives implements KnownArchives {
       (reported.includes(name) && (opening !== null || !configured.includes(name)));
     const names = [...new Set([...configured, ...reported])];
     return Promise.resolve(
-      names.map(name => ({ name, isConfigured: configured.includes(name), isExpected: isExpected(name) })),
+      names.map(name => ({
+        name,
+        isConfigured: configured.includes(name),
+        isExpected: isExpected(name),
+        isPaired: name === pull.pairedArchive,
+      })),
     );
   }
 
@@ -161,16 +166,17 @@ export class SiteArchives implements KnownArchives {
     return this.#reader(store, this.#options.archive.recent.within(store, checkKeptMs));
   }
 
-  /** An archive that is known only by its name is opened with this server's own credentials. */
+  /** An archive that is known only by its name is opened with the site's or the server's own credentials. */
   #using<T>(
     name: string,
     access: 'read' | 'write',
     timing: typeof inspectTiming | undefined,
     use: (store: ObjectStore) => Promise<T>,
   ): Promise<T> {
-    const { host, term } = this.#options;
-    const location = this.#configured().find(each => publicLocation(each) === name) ?? name;
+    const { host, term, pull } = this.#options;
     const run = async (): Promise<T> => {
+      const location =
+        this.#configured().find(each => publicLocation(each) === name) ?? (await pull.withKeys(name));
       const { store, mustBeMounted, release } = await destinationsOf(host, timing).acquire(location, access);
       try {
         return await use(store);

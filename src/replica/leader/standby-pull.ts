@@ -90,6 +90,8 @@ export class StandbyPull implements TenantPull {
   /** The primary's archive, as the source last reported it. */
   #archive: string | null;
   #storedArchive: string | null;
+  /** The paired primary's archive, once the primary has recycled log that this standby lacks. */
+  #gapArchive: string | null = null;
 
   constructor(options: StandbyPullOptions) {
     this.#options = options;
@@ -129,6 +131,19 @@ export class StandbyPull implements TenantPull {
   /** The archive that the source last reported for its primary, without keys. */
   get reportedArchive(): string | null {
     return this.#archive;
+  }
+
+  /** The reported archive, if the source is a paired site. */
+  get pairedArchive(): string | null {
+    return this.#source?.service?.credential.user.startsWith('site:') === true ? this.#archive : null;
+  }
+
+  /** Adds this site's credentials to the name of the paired primary's archive. */
+  async withKeys(location: string): Promise<string> {
+    const { catalogue } = this.#options.host;
+    return catalogue !== undefined && location === this.pairedArchive
+      ? catalogue.withKeys(location)
+      : location;
   }
 
   /** The pull's open connection, if any, and the number of those that it has had. */
@@ -286,6 +301,7 @@ export class StandbyPull implements TenantPull {
   async #storeSource(source: StoredRestoreSource | null): Promise<void> {
     await this.#options.storeSource(source);
     this.#source = source;
+    this.#gapArchive = null;
   }
 
   async #reconnect(): Promise<void> {
@@ -330,11 +346,19 @@ export class StandbyPull implements TenantPull {
     return this.#puller.cancelRecovery();
   }
 
+  async #bridgeGap(): Promise<void> {
+    const hasArchive = (this.#source?.location ?? this.#gapArchive) !== null;
+    if (hasArchive || this.pairedArchive === null || this.status()?.status !== 'SOURCE HAS A GAP') return;
+    this.#gapArchive = this.pairedArchive;
+    await this.#puller?.setSources(this.#openSources());
+  }
+
   #openSources(): PullSources {
     const source = this.#source;
+    const location = source?.location ?? this.#gapArchive;
     return {
       network: source === null || source.service === null ? null : this.#networkSource(source.service),
-      archive: source === null || source.location === null ? null : this.#archiveSource(source.location),
+      archive: location === null ? null : this.#archiveSource(location),
     };
   }
 
@@ -417,7 +441,10 @@ export class StandbyPull implements TenantPull {
 
   async #openArchive(location: string): Promise<StandbyArchiveSource> {
     const { host } = this.#options;
-    const { store, watcher, release } = await destinationsOf(host).acquire(location, 'read');
+    const { store, watcher, release } = await destinationsOf(host).acquire(
+      await this.withKeys(location),
+      'read',
+    );
     const shared = { name: store.name, close: () => Promise.resolve(release()) };
     return new StandbyArchiveSource({
       reader: this.#readerOf(store),
@@ -447,7 +474,11 @@ export class StandbyPull implements TenantPull {
       logger: host.logger.child({ tenant }),
       onSourceEnd: end => this.#keepSourceEnd(end),
       onEpoch: this.#options.onEpoch,
-      onStatus: this.#options.onStatus,
+      onStatus: () => {
+        this.#options.onStatus?.();
+        // The puller is in the middle of a step.
+        queueMicrotask(() => void this.#bridgeGap().catch(host.onFatal));
+      },
       onFatal: host.onFatal,
     });
   }

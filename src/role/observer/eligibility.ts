@@ -7,7 +7,7 @@ import { scnUnlimited } from '../../base/scalars.ts';
 import { isMember, missingMembers } from '../group/membership.ts';
 import { possibleHeirs } from '../heir-notice.ts';
 import { protectionOf } from '../protection/record.ts';
-import { decidedOrder, holdsWrites, type RoleRow } from '../row.ts';
+import { decidedOrder, holdsWrites, isDropped, type RoleRow } from '../row.ts';
 import type { Enrolment, Waiver } from './protocol.ts';
 import type { Revocation } from './site-core.ts';
 import { covers, wholeEpoch } from './waivers.ts';
@@ -51,7 +51,7 @@ export function eligibilityOf(row: RoleRow, terms: FailoverTerms, waiver: Waiver
   const isPaused = row.recoveryUntilScn !== scnUnlimited && row.operation?.kind !== 'activate';
   if (holdsWrites(row) || row.role !== 'STANDBY' || (isPaused && row.primary === null && !isPromised))
     return null;
-  if (!isPromised && openerOf(row, row.epoch) !== peer) return null;
+  if (isDropped(row) || (!isPromised && openerOf(row, row.epoch) !== peer)) return null;
   if (row.fenced !== null) return stays('it is fenced and has not been reinstated');
   const isSwitching = row.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY';
   if (row.sealed !== null || (row.operation !== null && !isSwitching))

@@ -119,7 +119,7 @@ export class ClusterComponents {
       root: () =>
         Object.assign(
           new RootHandlers(this.node.root(), { ...options, scheduler: () => this.jobs.scheduler() }),
-          this.fleets.operations,
+          { ...this.fleets.operations, ...options.site().catalogue.operations },
           options.groups().operations,
         ),
       tokens: options.tokens,

@@ -17,6 +17,7 @@ import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import type { ApiTokens } from '../../ops/api-tokens.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { peerCommandMs } from '../../ops/failover/limits.ts';
@@ -47,11 +48,14 @@ import type { Certificates } from '../certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { sealForFleet } from '../fleet-keys.ts';
 import { callInviter, redeemOp } from '../invitation-call.ts';
+import { catalogueOp, leadCatalogue, serveCatalogue } from './catalogue.ts';
 import { KeyExchange } from './key-exchange.ts';
 
 export interface SiteComponentsOptions {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
+  /** Wakes a tenant, and waits while this server takes over as its leader. */
+  readonly settled: (tenant: string) => Promise<void>;
   readonly node: ClusterNode;
   readonly operations: ServerOperations;
   readonly calls: NodeCalls;
@@ -59,7 +63,7 @@ export interface SiteComponentsOptions {
   readonly config: ServerConfig;
   /** the key of `box`, which is the same on every server of the cluster */
   readonly secretKey: Uint8Array;
-  readonly tokens: SitePorts['tokens'];
+  readonly tokens: ApiTokens;
   readonly proxyKey: string;
   readonly clusterSecret: string | null;
   readonly record: (event: NewEvent) => void;
@@ -107,6 +111,7 @@ export class SiteComponents {
     calls.onRequest('site.demand', async body => ({
       names: this.demand.answer(parseBody(demandPoll, body)),
     }));
+    serveCatalogue(options, () => this.control());
     calls.onRequest('site.pairedSites', async body => {
       const { name, hash, known } = this.#open(ofProxy, body);
       return this.#seal(await this.control().proxies.pairedSites(name, hash, known));
@@ -161,20 +166,24 @@ export class SiteComponents {
       await store.close();
       throw error;
     });
-    const control = new SiteControl({ ...host, store, operations, ports: this.#ports() });
+    const catalogue = leadCatalogue(this.#options, engine, store, (from, secret, message) =>
+      askPairedSite(host, from, secret, catalogueOp, message),
+    );
+    const control = new SiteControl({ ...host, catalogue, store, operations, ports: this.#ports() });
     this.#control = control;
     this.#publishMoves();
-    return () => {
+    return async () => {
       this.#moves.stop();
       this.#control = null;
       control.stop();
-      return store.close();
+      await Promise.all([catalogue.close(), store.close()]);
     };
   }
 
   /** Called first in a shutdown, so that the reconciler starts nothing while the tenants close. */
   stop(): void {
     this.#control?.stop();
+    this.#control?.catalogue.stop();
   }
 
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
@@ -340,6 +349,7 @@ export class SiteComponents {
         if (op === listOp)
           return this.#askRoot('site.listing', { user: peer.user, site: peer.site, request });
         if (op === coldOp) return this.#options.serveCold(request, peer);
+        if (op === catalogueOp) return this.#askRoot(op, { user: peer.user, request });
         if (op === failoverOp && isSiteUser(peer.user))
           return this.#askRoot(failoverRootOp, { user: peer.user, request }, peerCommandMs);
         return op === redeemOp || op === proxyOp ? this.#admit(op, request, peer) : Promise.reject(refusal());
@@ -460,7 +470,7 @@ async function askPairedSite(
 ): Promise<unknown> {
   const connection = await connectPairedSite(host, from, secret, siteCallMs);
   try {
-    return await connection.control(op, request, op === listOp ? siteCallMs : invitationCallMs);
+    return await connection.control(op, request, op === proxyOp ? invitationCallMs : siteCallMs);
   } finally {
     connection.close();
   }

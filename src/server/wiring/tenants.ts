@@ -63,6 +63,7 @@ import { SysSession } from '../../sys/sys-session.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterIdentity } from '../cluster-identity.ts';
+import { catalogueCalls } from './catalogue.ts';
 import { ClusterComponents } from './cluster.ts';
 import { ColdComponents } from './cold.ts';
 import { FailoverComponents } from './failover.ts';
@@ -138,6 +139,7 @@ export class TenantComponents {
     this.host = {
       ...options.host,
       siteLease: this.#lease,
+      catalogue: catalogueCalls(this.box, askRoot),
       sightings: new SiteSightings(options.host.clock, askRoot),
       groups: () => this.groups,
       cold: () => this.cold.local,
@@ -235,6 +237,7 @@ export class TenantComponents {
     const changeGroup = (request: GroupRequest): Promise<GroupOutcome> =>
       this.groups.control().change(request);
     this.site = new SiteComponents({
+      settled: name => this.local.settled(name),
       serveCold: (request, peer) => this.cold.serveSite(request, peer),
       changeGroup,
       host: this.host,

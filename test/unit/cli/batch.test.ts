@@ -5,6 +5,7 @@ test('an action on many tenants sees the real role of a dormant one', async () =
   let info = { name: 'shop', role: 'STANDBY', roleEpoch: 0, dormant: 'unopened' };
   const call = async operation => {
     if (operation === 'certificate') info = { name: 'shop', role: 'PRIMARY', roleEpoch: 1 };
+    if (operation === 'tenant-list-missing') return [];
     return operation === 'tenant-list' ? [info] : info;
   };
   const context = { api: { call }, output: { json: true, result: () => {} } };

@@ -1,0 +1,132 @@
+/** `obstandby tenant drop|undrop|erase`, and the list of dropped tenants. */
+import type { DroppedTenant, ErasedTenant } from '../../api/catalogue-types.ts';
+import { timeText } from '../../client/time-text.ts';
+import { awakeTenant } from '../awake-tenant.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommandContext, nullOnObError, withTarget } from '../command.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { confirmDrop, confirmErase, lastCopy } from '../last-copy.ts';
+import { table } from '../output.ts';
+
+interface Flags {
+  readonly yes?: boolean;
+  readonly force?: boolean;
+  readonly ifExists?: boolean;
+  readonly plan?: boolean;
+  readonly abandon?: boolean;
+  readonly incarnation?: string;
+}
+
+const keptUntil = ({ expireTime }: DroppedTenant): string =>
+  expireTime === null ? 'it is erased' : timeText(expireTime);
+
+export async function listDropped({ api, output }: CommandContext): Promise<void> {
+  const dropped = await api.call('tenant-list-dropped', {});
+  const rows = dropped.map(each => [
+    each.name,
+    each.incarnation,
+    timeText(each.dropTime),
+    each.expireTime === null ? '-' : timeText(each.expireTime),
+    each.archive ?? 'none',
+  ]);
+  output.result(dropped, table(['TENANT', 'INCARNATION', 'DROPPED', 'EXPIRES', 'ARCHIVE'], rows));
+}
+
+async function drop({ api, output }: CommandContext, name: string, flags: Flags): Promise<void> {
+  const { force = false, ifExists = false } = flags;
+  const info = force
+    ? await api.call('tenant-show', { name }).catch(nullOnObError)
+    : (await api.call('tenant-list', {})).find(each => each.name === name);
+  let isConfirmed = flags.yes === true;
+  if (info && !force && !isConfirmed) {
+    const why = lastCopy((await awakeTenant(api, name, info).catch(nullOnObError)) ?? info);
+    if (why !== null) await confirmDrop(name, why);
+    // A server of an earlier release has no such list, and would refuse `withStandbys`.
+    isConfirmed =
+      why !== null && (await api.call('tenant-list-dropped', { name }).catch(nullOnObError)) !== null;
+  }
+  if (force && info?.protection?.isAwaited === true)
+    output.note(
+      `Warning: the primary's commits wait for this standby. To release them, run obstandby protection ${name} maximum-performance at the primary.`,
+    );
+  await api.call('tenant-drop', { name, force, ifExists, ...(isConfirmed && { withStandbys: true }) });
+  const all = await api.call('tenant-list-dropped', { name }).catch(nullOnObError);
+  const dropped = all?.find(({ incarnation }) => incarnation === info?.incarnation);
+  if (dropped?.archive === null) output.note('It had no archive, so it cannot be undropped.');
+  else if (dropped !== undefined) {
+    if (!dropped.isArchived) output.note('Warning: its archive may lack the last commits.');
+    output.note(
+      `Its archive is kept until ${keptUntil(dropped)}. To bring it back: obstandby tenant undrop ${name}`,
+    );
+  }
+  output.result({ ok: true, tenant: name }, `Tenant ${name} dropped`);
+}
+
+const erasureText = (name: string, tenants: readonly ErasedTenant[]): string =>
+  tenants
+    .map(({ incarnation, isLiving, places }) => {
+      const rows = places.map(({ place, state, detail }) => [place, state, detail]);
+      return `${name} (${isLiving ? 'in use' : 'dropped'}, incarnation ${incarnation})\n${table(['PLACE', 'STATE', 'DETAIL'], rows)}`;
+    })
+    .join('\n\n');
+
+async function erase({ api, output }: CommandContext, name: string, flags: Flags): Promise<number> {
+  const { incarnation = null, abandon = false } = flags;
+  if (flags.plan === true || flags.yes !== true) {
+    const tenants = await api.call('tenant-erase', { name, incarnation, planOnly: true });
+    const text = `${erasureText(name, tenants)}\nExported files, and tenants that were restored under other names, are not erased.`;
+    if (flags.plan === true) {
+      output.result({ ok: true, tenant: name, tenants }, text);
+      return exitCodes.done;
+    }
+    output.note(text);
+    await confirmErase(name);
+  }
+  const tenants = await api.call('tenant-erase', { name, incarnation, abandon, planOnly: false });
+  const left = tenants.flatMap(({ places }) => places).filter(({ state }) => state !== 'done');
+  const rest = left.some(({ state }) => state === 'pending')
+    ? 'The site keeps trying the pending places, and obstandby status shows them until then.'
+    : 'The places marked manual are left to you.';
+  const ok = left.length === 0;
+  output.result(
+    { ok, tenant: name, tenants },
+    `${erasureText(name, tenants)}\n${ok ? `Tenant ${name} erased` : rest}`,
+  );
+  return ok ? exitCodes.done : exitCodes.incomplete;
+}
+
+export function addRemoval(tenant: CliCommand): void {
+  withTarget(tenant.command('drop'))
+    .argument('<name>')
+    .option('--if-exists', 'succeed if the tenant does not exist')
+    .option('--yes', 'drop without confirmation, also the standbys at paired sites; all checks apply')
+    .option(
+      '--force',
+      'drop without confirmation, even if the tenant has standbys, is a synchronous standby or cannot be archived',
+    )
+    .description('Archive the last commits of a tenant, and delete it from every server of this cluster')
+    .examples('tenant drop orders --yes --config site-a.yaml')
+    .runOnServer(drop);
+
+  withTarget(tenant.command('undrop'))
+    .argument('<name>')
+    .option('--incarnation <id>', 'which tenant of that name (default: the last one dropped)')
+    .description('Bring a dropped tenant back from its archive')
+    .examples('tenant undrop orders --config site-a.yaml')
+    .runOnServer(async ({ api, output }, name: string, { incarnation }: Flags) => {
+      const { notes } = await api.call('tenant-undrop', { name, incarnation }, output.progress);
+      const lines = [`Tenant ${name} is back`, ...notes.map(note => `Warning: ${note}`)];
+      output.result({ ok: true, tenant: name, notes }, lines.join('\n'));
+      return notes.length === 0 ? exitCodes.done : exitCodes.incomplete;
+    });
+
+  withTarget(tenant.command('erase'))
+    .argument('<name>')
+    .option('--incarnation <id>', 'which tenant of that name (default: all, living and dropped)')
+    .option('--plan', 'show what would be deleted')
+    .option('--yes', 'erase without confirmation')
+    .option('--abandon', 'do not keep trying the places that cannot be reached now')
+    .description('Delete a tenant for good from all paired sites, its archives and its saved copies')
+    .examples('tenant erase orders --plan --config site-a.yaml')
+    .runOnServer(erase);
+}

@@ -1,0 +1,150 @@
+/**
+ * Writes this site's records to the archives of its tenants, and reads the records of followed sites from theirs.
+ *
+ * Must never write other records than a tenant's own to a location that only the tenant's administrator has chosen.
+ */
+import { readCatalogue, readNewRecords, writeRecords } from '../../archive/catalogue/objects.ts';
+import { Catalogue, keyOf } from '../../archive/catalogue/records.ts';
+import { publicLocation } from '../../archive/store/location.ts';
+import type { Pairing } from '../site/site-store.ts';
+import { Attempts, within } from './attempts.ts';
+import type { StoredEntry } from './catalogue-store.ts';
+import { archivesAtOnce, auditMs, refreshValidMs, refreshWaitMs } from './limits.ts';
+import type { CataloguePorts } from './ports.ts';
+
+export class ArchiveExchange {
+  /** By location. */
+  readonly writes: Attempts;
+  /** By pairing. */
+  readonly reads: Attempts;
+  readonly #ports: CataloguePorts;
+  /** The number up to which each location has this site's records. Without it, the location is read and compared. */
+  readonly #written = new Map<string, number>();
+  readonly #read = new Map<string, { readonly keys: ReadonlySet<string>; readonly at: number }>();
+  #owed = new Map<string, readonly StoredEntry[]>();
+  #plannedFor = '';
+  #auditedAt: number;
+
+  constructor(ports: CataloguePorts) {
+    this.#ports = ports;
+    this.writes = new Attempts(ports.clock);
+    this.reads = new Attempts(ports.clock);
+    this.#auditedAt = ports.clock.now();
+  }
+
+  /** The locations that an operator of this site, or of a paired one, has chosen for all tenants. */
+  get siteLocations(): string[] {
+    const { defaultArchive, pairings } = this.#ports.site();
+    const all = [
+      defaultArchive,
+      ...pairings.map(each => each.archive),
+      ...pairings.map(each => each.reportedArchive),
+    ];
+    return all.filter(location => location !== null);
+  }
+
+  /** Adds the credentials that this site has for a location, which another site has named. */
+  withKeys(name: string): string {
+    return this.siteLocations.find(location => placeOf(location) === placeOf(name)) ?? name;
+  }
+
+  /** Writes to the locations that are due. */
+  async send(): Promise<void> {
+    this.#plan();
+    const waiting = this.#owed.keys();
+    const work = async (): Promise<void> => {
+      for (const location of waiting) if (this.writes.isDue(location)) await this.sendTo(location);
+    };
+    await Promise.all(Array.from({ length: archivesAtOnce - this.writes.running.size }, work));
+  }
+
+  sendTo(location: string): Promise<void> {
+    const { store, withArchive, random } = this.#ports;
+    return this.writes.run(location, async () => {
+      this.#plan();
+      const [owed, { number }, written] = [this.#owed, store, this.#written.get(location)];
+      const entries = owed.get(location);
+      if (entries === undefined) return;
+      // After a failure the location is compared again, since it may have been replaced or repaired.
+      this.#written.delete(location);
+      await withArchive(location, async archive => {
+        const write = (news: readonly StoredEntry[]): Promise<boolean> | boolean =>
+          news.length === 0 ||
+          writeRecords(
+            archive,
+            news.map(({ record }) => record),
+            () => random.uuid(),
+          );
+        if (written !== undefined && (await write(entries.filter(entry => entry.number > written)))) return;
+        const there = (await readCatalogue(archive)) ?? new Catalogue();
+        await write(entries.filter(({ record }) => there.isNews(record)));
+      });
+      this.#written.set(location, number);
+      owed.delete(location);
+    });
+  }
+
+  /** Learns what is new in the archive of a followed site. Throws the archive's errors. */
+  async read({ site, from }: Pick<Pairing, 'site' | 'from'>, location: string): Promise<void> {
+    const { store, withArchive, siteId, clock } = this.#ports;
+    const seen = this.#read.get(site)?.keys ?? new Set();
+    const { records, keys } = await withArchive(location, archive => readNewRecords(archive, seen));
+    const relevant = new Catalogue(records).records.filter(record => {
+      const copies = store.copiesOf(keyOf(record));
+      const isKnown = copies.length > 0 || store.entry(keyOf(record)) !== undefined;
+      // The right to write an archive is not the right to delete a primary.
+      if (record.kind === 'erased')
+        return (isKnown || from === null) && !copies.some(({ isPrimary }) => isPrimary);
+      // Unrelated sites may share the location.
+      return isKnown || (from === null ? record.site !== siteId : record.site === store.links.get(site)?.id);
+    });
+    if (relevant.length > 0) await store.learn(site, relevant);
+    this.#read.set(site, { keys, at: clock.now() });
+  }
+
+  /** As `read`, for a site that may be lost. An archive that does not respond delays only the first failovers. */
+  async refresh(pairing: Pairing, retry: 'when-due' | 'now' = 'when-due'): Promise<void> {
+    const { clock, onFatal } = this.#ports;
+    const { site, archive, reportedArchive } = pairing;
+    const location = archive ?? (reportedArchive && this.withKeys(reportedArchive));
+    if (location === null) return;
+    const isFresh = clock.now() - (this.#read.get(site)?.at ?? Number.NEGATIVE_INFINITY) < refreshValidMs;
+    if (retry === 'when-due' && isFresh) return;
+    if (retry === 'now' ? !this.reads.running.has(site) : this.reads.isDue(site))
+      this.reads.run(site, () => this.read(pairing, location)).catch(onFatal);
+    const running = this.reads.running.get(site);
+    if (running && (retry === 'now' || !this.reads.failures.has(site)))
+      await within(clock, refreshWaitMs, running);
+  }
+
+  #plan(): void {
+    const { store, clock } = this.#ports;
+    if (clock.now() - this.#auditedAt >= auditMs) {
+      this.#auditedAt = clock.now();
+      this.#written.clear();
+    }
+    const shared = this.siteLocations.map(placeOf);
+    const state = `${store.revision} ${this.#auditedAt} ${shared.join()}`;
+    if (state === this.#plannedFor) return;
+    this.#plannedFor = state;
+    this.#owed = new Map();
+    const { entries } = store;
+    for (const [location, archived] of Map.groupBy(entries, ({ dest }) => dest?.location)) {
+      if (location === undefined) continue;
+      const own = (shared.includes(placeOf(location)) ? entries : archived).filter(
+        ({ origin }) => origin === null,
+      );
+      const written = this.#written.get(location) ?? 0;
+      if (own.some(({ number }) => number > written)) this.#owed.set(location, own);
+    }
+    for (const location of this.writes.failures.keys())
+      if (!this.#owed.has(location)) this.writes.failures.delete(location);
+  }
+}
+
+/** The same for two locations that differ only in how they are accessed. */
+export function placeOf(location: string): string {
+  const [place = '', ...parameters] = publicLocation(location).split(/[?&]/);
+  const endpoint = parameters.find(each => /^(endpoint|host)=/.test(each)) ?? '';
+  return `${place.replace(/^file:\/\/|\/$/g, '')} ${endpoint}`;
+}

@@ -1,0 +1,379 @@
+/**
+ * The catalogue in the sys tenant, on the root service's leader. It derives this site's records from the rows of its
+ * tenants, so it opens none of them. Triggers note which rows have changed.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { type CatalogueRecord, keyOf, type SiteRecord, supersedes } from '../../archive/catalogue/records.ts';
+import { tenantId } from '../../base/scalars.ts';
+import { SerialQueue } from '../../base/serial-queue.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { originOf, type ProtectionSetting, wantedOf } from '../../role/protection/record.ts';
+import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
+import type { SecretBox } from '../../rpc/secret-box.ts';
+import { catalogueSchema } from '../../sys/catalogue-schema.ts';
+import type { SysRow, SysSession } from '../../sys/sys-session.ts';
+import { readTokens } from '../../sys/token-table.ts';
+import {
+  type Copy,
+  type Drop,
+  droppedRecord,
+  type Entry,
+  endedIn,
+  primaryEntry,
+  type Settings,
+  tenantOf,
+  unseenDrop,
+} from './entries.ts';
+import { catalogueRowsMax } from './limits.ts';
+
+export interface CatalogueStoreOptions {
+  readonly session: SysSession;
+  readonly box: SecretBox;
+  readonly siteId: string;
+  readonly clusterName: string;
+  readonly clock: Clock;
+  /** The tokens of invited proxies, which each site admits by itself. */
+  readonly proxyTokens: () => readonly string[];
+}
+
+/** `number` grows with every change of a record, so a reader can ask for the changes since it last read. */
+export type StoredEntry = Entry & { readonly number: number };
+
+/** The site at the other end of a pairing, and the number up to which its changes are stored here. */
+export interface Link {
+  readonly id: string;
+  readonly received: number;
+}
+
+const context = 'catalogue';
+
+const settingsOf = (id: string): string => `
+  (SELECT json_group_array(json_object('kind', kind, 'schedule', s.row -> 'schedule', 'paused', s.row -> 'paused'))
+   FROM __obs_schedule s WHERE s.tenant_id = ${id} AND (s.row ->> 'schedule' IS NOT NULL OR s.row ->> 'paused')) AS jobs,
+  (SELECT json_group_object(p.name, p.value) FROM __obs_parameter p WHERE p.tenant_id = ${id}) AS parameters`;
+
+const copiesQuery = `
+  SELECT t.id, t.name, t.incarnation, t.create_time, r.role, r.epoch, r.step, r.row ->> '$.fenced.ownEpoch' AS fenced,
+    r.row ->> 'droppedIn' AS dropped, r.row ->> '$.group.name' AS grp, r.row -> 'protection' AS protection, d.sealed,
+    l.locality, l.primary_zone, l.arbitration, ${settingsOf('t.id')}
+  FROM __obs_tenant t JOIN __obs_role r ON r.tenant_id = t.id
+  LEFT JOIN __obs_archive_dest d ON d.tenant_id = t.id LEFT JOIN __obs_ls l ON l.tenant_id = t.id
+  WHERE t.status = 'NORMAL' AND t.id IN (SELECT value FROM json_each(?))`;
+
+const parsed = <Value>(row: SysRow | undefined, column: string): Value =>
+  JSON.parse(String(row?.[column])) as Value;
+
+export class CatalogueStore {
+  /** The drops in progress, by incarnation. Each is recorded when its tenant's rows are gone. */
+  readonly drops = new Map<string, Drop>();
+  /** The incarnations that are being undropped. */
+  readonly returning = new Set<string>();
+  /** By pairing. */
+  readonly links = new Map<string, Link>();
+  /** The highest number of an entry. */
+  number = 0;
+  /** Grows whenever an entry or a copy has changed. */
+  revision = 0;
+  readonly #options: CatalogueStoreOptions;
+  readonly #turns = new SerialQueue();
+  readonly #entries = new Map<string, StoredEntry>();
+  readonly #copies = new Map<string, readonly Copy[]>();
+  readonly #incarnations = new Map<number, string>();
+  /** The incarnations whose entries and marks have yet to follow a change. */
+  readonly #stale = new Set<string>();
+  /** The last change of the rows that was read. Null until everything has been. */
+  #scanned: number | null = null;
+
+  constructor(options: CatalogueStoreOptions) {
+    this.#options = options;
+  }
+
+  get entries(): StoredEntry[] {
+    return [...this.#entries.values()];
+  }
+
+  get copies(): Copy[] {
+    return [...this.#copies.values()].flat();
+  }
+
+  entry(key: string): StoredEntry | undefined {
+    return this.#entries.get(key);
+  }
+
+  site(id: string): SiteRecord | undefined {
+    const record = this.entry(`site ${id}`)?.record;
+    return record?.kind === 'site' ? record : undefined;
+  }
+
+  copiesOf(incarnation: string): readonly Copy[] {
+    return this.#copies.get(incarnation) ?? [];
+  }
+
+  /** Brings the entries up to date with the rows, and then stores those that `change` returns. */
+  update(change: () => readonly Entry[] = () => []): Promise<void> {
+    return this.#turns.run(async () => {
+      try {
+        await this.#scan();
+        await this.#save(change());
+        await this.#markCopies();
+      } catch (error) {
+        // A write may have been committed although it failed.
+        this.#scanned = null;
+        throw error;
+      }
+    });
+  }
+
+  /** Stores the records of another site that are newer than those here. */
+  learn(origin: string, records: readonly CatalogueRecord[]): Promise<void> {
+    return this.update(() =>
+      records.flatMap(record => {
+        const before = this.entry(keyOf(record));
+        if (!supersedes(record, before?.record)) return [];
+        if (record.kind === 'token') return { ...before, record, origin };
+        const names = [tenantOf(before) ?? [], ...this.copiesOf(keyOf(record))]
+          .flat()
+          .map(({ name }) => name);
+        const isGone =
+          record.kind === 'erased' || (record.kind === 'tenant' && record.drop?.data === 'expired');
+        const cleanup = isGone ? (before?.cleanup ?? { names, archives: [], awaitsSites: false }) : undefined;
+        // An erasure is passed on to this site's own standby sites and archives.
+        return {
+          ...before,
+          record,
+          origin: record.kind === 'erased' ? null : origin,
+          isHeld: false,
+          cleanup,
+        };
+      }),
+    );
+  }
+
+  amend(key: string, change: (entry: Entry) => Partial<Entry>): Promise<void> {
+    return this.update(() => {
+      const entry = this.entry(key);
+      return entry === undefined ? [] : [{ ...entry, ...change(entry) }];
+    });
+  }
+
+  async setLink(pairing: string, link: Link): Promise<void> {
+    if (isDeepStrictEqual(link, this.links.get(pairing))) return;
+    const sql = 'INSERT OR REPLACE INTO __obs_catalogue_link VALUES (?, ?, ?)';
+    await this.#options.session.run(sql, pairing, link.id, link.received);
+    this.links.set(pairing, link);
+  }
+
+  /** The role manager refuses to open a copy with this mark. The new revision makes it read the row again. */
+  async mark({ id, droppedIn }: Copy, epoch: number | null): Promise<void> {
+    if (droppedIn === epoch) return;
+    await this.#options.session.run(
+      `UPDATE __obs_role SET revision = revision + 1, row = json_set(row, '$.revision', revision + 1, '$.droppedIn', json(?))
+       WHERE tenant_id = ?`,
+      JSON.stringify(epoch),
+      id,
+    );
+  }
+
+  async addParameters(id: number, parameters: Settings['parameters']): Promise<void> {
+    const sql = 'INSERT OR IGNORE INTO __obs_parameter SELECT ?, key, value FROM json_each(?)';
+    await this.#options.session.run(sql, id, JSON.stringify(parameters));
+  }
+
+  close(): Promise<void> {
+    return this.#options.session.close();
+  }
+
+  async #load(): Promise<void> {
+    const { session, box } = this.#options;
+    for (let after = '', isFull = true; isFull; ) {
+      const sql = 'SELECT key, sealed FROM __obs_catalogue WHERE key > ? ORDER BY key LIMIT ?';
+      const rows = await session.query(sql, after, catalogueRowsMax);
+      for (const row of rows) this.#keep(decryptJson(box, context, String(row['sealed'])) as StoredEntry);
+      [after, isFull] = [String(rows.at(-1)?.['key']), rows.length === catalogueRowsMax];
+    }
+    for (const { pairing, id, received } of await session.query('SELECT * FROM __obs_catalogue_link'))
+      this.links.set(String(pairing), { id: String(id), received: Number(received) });
+  }
+
+  async #scan(): Promise<void> {
+    const { session } = this.#options;
+    const isFirst = this.#scanned === null;
+    if (isFirst)
+      await session.transaction(async ({ run }) => {
+        for (const sql of catalogueSchema) await run(sql);
+      });
+    const [changes] = await session.query(
+      'SELECT max(number) AS last, json_group_array(tenant_id) AS ids FROM __obs_catalogue_change WHERE number > ?',
+      this.#scanned ?? 0,
+    );
+    let ids = parsed<number[]>(changes, 'ids');
+    if (isFirst) {
+      await this.#load();
+      const [all] = await session.query('SELECT json_group_array(id) AS ids FROM __obs_tenant');
+      ids = [...new Set([0, ...parsed<number[]>(all, 'ids'), ...this.#incarnations.keys()])];
+    }
+    for (let at = 0; at < ids.length; at += catalogueRowsMax)
+      await this.#readCopies(ids.slice(at, at + catalogueRowsMax));
+    this.#scanned = Number(changes?.['last'] ?? this.#scanned ?? 0);
+    const shared = ids.includes(0) ? await this.#siteEntries() : [];
+    await this.#save([
+      ...shared,
+      ...[...this.#stale].flatMap(incarnation => this.#entryOf(incarnation) ?? []),
+    ]);
+  }
+
+  async #readCopies(ids: readonly number[]): Promise<void> {
+    const rows = await this.#options.session.query(copiesQuery, JSON.stringify(ids));
+    const put = (incarnation: string, copies: readonly Copy[]): void => {
+      if (copies.length === 0) this.#copies.delete(incarnation);
+      else this.#copies.set(incarnation, copies);
+      this.#stale.add(incarnation);
+    };
+    for (const id of ids) {
+      const incarnation = this.#incarnations.get(id);
+      this.#incarnations.delete(id);
+      if (incarnation !== undefined)
+        put(
+          incarnation,
+          this.copiesOf(incarnation).filter(copy => copy.id !== id),
+        );
+    }
+    for (const copy of rows.map(row => copyOf(row, this.#options.box))) {
+      this.#incarnations.set(copy.id, copy.incarnation);
+      put(copy.incarnation, [...this.copiesOf(copy.incarnation), copy]);
+    }
+    this.revision += 1;
+  }
+
+  #entryOf(incarnation: string): Entry | undefined {
+    const { siteId, clock } = this.#options;
+    const [before, copies] = [this.entry(incarnation), this.copiesOf(incarnation)];
+    const [primary] = copies
+      .filter(({ isPrimary }) => isPrimary)
+      .sort((one, other) => other.epoch - one.epoch);
+    if (primary !== undefined) {
+      const next = primaryEntry(before, primary, siteId);
+      // A stale primary leaves the newer record as it is.
+      return next.record === before?.record || supersedes(next.record, before?.record) ? next : undefined;
+    }
+    const known = tenantOf(before);
+    if (before?.isHeld !== true || known === undefined) return undefined;
+    const drop = this.drops.get(incarnation) ?? (copies.length === 0 ? unseenDrop : null);
+    return {
+      ...before,
+      isHeld: false,
+      record: drop === null ? known : droppedRecord(known, drop, clock.wall()),
+    };
+  }
+
+  async #siteEntries(): Promise<Entry[]> {
+    const { session, siteId: site, clusterName: name, proxyTokens } = this.#options;
+    const [[row], tokens] = await Promise.all([
+      session.query(`SELECT ${settingsOf('0')}`),
+      readTokens(session),
+    ]);
+    const known = this.site(site);
+    const version = known?.version ?? 0;
+    const own: SiteRecord = {
+      kind: 'site',
+      site,
+      name,
+      version,
+      jobs: parsed(row, 'jobs'),
+      parameters: parsed(row, 'parameters'),
+    };
+    const hashes = new Set(tokens.map(({ hash }) => hash));
+    const added = tokens
+      .filter(token => !proxyTokens().includes(token.name))
+      .map((token): Entry => {
+        const record = { kind: 'token', ...token, site, isRevoked: false } as const;
+        return { record, ...this.entry(keyOf(record)), origin: null, isHeld: true };
+      });
+    const revoked = this.entries.flatMap(({ record, isHeld }) =>
+      record.kind === 'token' && isHeld === true && !hashes.has(record.hash)
+        ? { record: { ...record, isRevoked: true }, origin: null }
+        : [],
+    );
+    const changed = isDeepStrictEqual(own, known)
+      ? []
+      : [{ record: { ...own, version: version + 1 }, origin: null }];
+    return [...changed, ...added, ...revoked];
+  }
+
+  async #save(entries: readonly Entry[]): Promise<void> {
+    const { session, box } = this.#options;
+    let { number } = this;
+    const changed = entries.flatMap((entry): StoredEntry[] => {
+      const before = this.entry(keyOf(entry.record));
+      const isSame = before?.record === entry.record && before.origin === entry.origin;
+      if (!isSame) number += 1;
+      const next = { ...entry, number: isSame ? before.number : number };
+      return isDeepStrictEqual(next, before) ? [] : [next];
+    });
+    for (let at = 0; at < changed.length; at += catalogueRowsMax) {
+      const part = changed.slice(at, at + catalogueRowsMax);
+      const rows = part.map(entry => [keyOf(entry.record), encryptJson(box, context, entry)]);
+      await session.transaction(async ({ run }) => {
+        await run(
+          'INSERT OR REPLACE INTO __obs_catalogue SELECT value ->> 0, value ->> 1 FROM json_each(?)',
+          JSON.stringify(rows),
+        );
+        await run('DELETE FROM __obs_catalogue_change WHERE number <= ?', this.#scanned ?? 0);
+      });
+      for (const entry of part) this.#keep(entry);
+    }
+  }
+
+  #keep(entry: StoredEntry): void {
+    this.#entries.set(keyOf(entry.record), entry);
+    this.#stale.add(keyOf(entry.record));
+    this.number = Math.max(this.number, entry.number);
+    this.revision += 1;
+  }
+
+  async #markCopies(): Promise<void> {
+    for (const key of this.#stale) {
+      const record = this.entry(key)?.record;
+      if (record === undefined) continue;
+      for (const copy of this.copiesOf(key))
+        if (!copy.isPrimary) await this.mark(copy, this.returning.has(key) ? null : endedIn(record));
+    }
+    this.#stale.clear();
+  }
+}
+
+function copyOf(row: SysRow, box: SecretBox): Copy {
+  const { sealed, fenced, dropped, grp, locality, arbitration } = row;
+  const id = tenantId(Number(row['id']));
+  const setting = parsed<ProtectionSetting | null>(row, 'protection');
+  return {
+    id,
+    name: String(row['name']),
+    incarnation: String(row['incarnation']),
+    createTime: Number(row['create_time']),
+    epoch: Number(row['epoch']),
+    isPrimary: row['role'] === 'PRIMARY' && fenced === null,
+    isFenced: fenced !== null,
+    isChangingRole: row['step'] !== null,
+    droppedIn: dropped === null ? null : Number(dropped),
+    group: grp === null ? null : String(grp),
+    protection: setting && {
+      ...wantedOf(setting),
+      timeoutMs: setting.timeoutMs,
+      provisionalReads: setting.provisionalReads === true,
+      origin: originOf(setting),
+    },
+    dest:
+      sealed instanceof Uint8Array ? (JSON.parse(box.open(sealed, `archive ${id}`)) as Copy['dest']) : null,
+    placement:
+      locality === null
+        ? {}
+        : {
+            locality: String(locality),
+            primaryZone: String(row['primary_zone']),
+            arbitration: arbitration === 'ENABLED',
+          },
+    jobs: parsed(row, 'jobs'),
+    parameters: parsed(row, 'parameters'),
+  };
+}

@@ -1,0 +1,154 @@
+/** The work that the catalogue's records leave for this site. It is planned again whenever they change. */
+import type { SiteFinding } from '../../api/site-types.ts';
+import { keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
+import { ObError } from '../../base/errors.ts';
+import { earliestWall } from '../../platform/clock.ts';
+import { Attempts } from './attempts.ts';
+import { dropTimeOf, type Entry, fateOf, keepMsOf, tenantOf } from './entries.ts';
+import { type Erasure, isPending, removeCopy } from './erasure.ts';
+import { expiryGraceMs } from './limits.ts';
+import type { CataloguePorts } from './ports.ts';
+import { applyJobs, applyToSite } from './settings.ts';
+
+const choresAtOnce = 4;
+
+export class Chores {
+  readonly #ports: CataloguePorts;
+  readonly #erasure: Erasure;
+  readonly #attempts: Attempts;
+  readonly #startedAt: number;
+  /** The keys of the entries that may have work, now or later. */
+  #keys: readonly string[] = [];
+  #revision = -1;
+
+  constructor(ports: CataloguePorts, erasure: Erasure) {
+    this.#ports = ports;
+    this.#erasure = erasure;
+    this.#attempts = new Attempts(ports.clock);
+    this.#startedAt = ports.clock.now();
+  }
+
+  get findings(): SiteFinding[] {
+    return [...this.#attempts.failures].flatMap(([key, { error }]) => {
+      const subject = this.#ports.store.entry(key)?.cleanup?.names[0];
+      return subject === undefined ? [] : { subject, problem: error.message, nextStep: error.hint };
+    });
+  }
+
+  /** How long this site's retention keeps a dropped tenant. Null if for ever, or if another site decides. */
+  keepMs(record: TenantRecord): number | null {
+    const { store, siteId, retentionMs } = this.#ports;
+    if (store.entry(record.incarnation)?.origin !== null) return null;
+    return keepMsOf(record, store.site(siteId)?.jobs ?? [], retentionMs());
+  }
+
+  async run(): Promise<void> {
+    this.#plan();
+    const waiting = this.#keys.values();
+    const work = async (): Promise<void> => {
+      for (const key of waiting) {
+        const chore = this.#attempts.isDue(key) ? this.#choreOf(key) : null;
+        if (chore !== null) await this.#attempts.run(key, chore);
+      }
+    };
+    await Promise.all(Array.from({ length: choresAtOnce - this.#attempts.running.size }, work));
+  }
+
+  /** Resolves when the chores that are due have been tried. */
+  async settle(): Promise<void> {
+    await this.run();
+    await Promise.all(this.#attempts.running.values());
+  }
+
+  #plan(): void {
+    const { store } = this.#ports;
+    if (this.#revision === store.revision) return;
+    this.#revision = store.revision;
+    const { entries } = store;
+    this.#keys = entries.flatMap(entry => {
+      const [key, tenant] = [keyOf(entry.record), tenantOf(entry)];
+      const mayExpire = tenant?.drop && this.keepMs(tenant) !== null;
+      return entry.cleanup || mayExpire || this.#choreOf(key) !== null ? key : [];
+    });
+    if (entries.some(({ inherits }) => inherits)) this.#keys = [...this.#keys, 'inherit'];
+  }
+
+  #choreOf(key: string): (() => Promise<unknown>) | null {
+    const { store, tokens, askLeader, clock, logger } = this.#ports;
+    if (key === 'inherit') return () => this.#inherit();
+    const entry = store.entry(key);
+    if (entry === undefined || store.returning.has(key) || this.#erasure.commanded.has(key)) return null;
+    const { record } = entry;
+    const then = (work: Promise<unknown>): Promise<void> => work.then(() => store.update());
+    if (record.kind === 'token')
+      return record.isRevoked && entry.isHeld ? () => then(tokens.revoke(record.name)) : null;
+    // A copy may have been in the making when its tenant was erased.
+    const isLeft = record.kind === 'erased' && store.copiesOf(key).some(({ epoch }) => epoch < record.epoch);
+    if (entry.cleanup !== undefined || isLeft) return () => this.#clean(entry);
+    if (record.kind !== 'tenant' || record.drop === null) return null;
+    for (const copy of store.copiesOf(key)) {
+      const fate = fateOf(copy, record);
+      if (fate === 'fence')
+        return () => askLeader(copy, { kind: 'fence', epoch: record.epoch, site: record.site });
+      // A copy under another name is an operator's own.
+      if (fate === 'keep' || copy.name !== record.name) continue;
+      return async () => {
+        await then(removeCopy(this.#ports, copy));
+        logger.info({ tenant: copy.name }, 'removed the standby of a dropped tenant');
+      };
+    }
+    const keepMs = this.keepMs(record);
+    if (keepMs === null || clock.now() - this.#startedAt < Math.min(keepMs, expiryGraceMs)) return null;
+    if (earliestWall(clock) < dropTimeOf(record) + keepMs * 1_000) return null;
+    const expired = {
+      ...record,
+      version: record.version + 1,
+      drop: { ...record.drop, data: 'expired' as const },
+    };
+    const cleanup = { names: [record.name], archives: record.archives, awaitsSites: true };
+    return () =>
+      store.amend(key, now =>
+        now.record === record && !store.returning.has(key) ? { record: expired, cleanup } : {},
+      );
+  }
+
+  async #clean(entry: Entry): Promise<void> {
+    const pending = (await this.#erasure.clean(entry)).filter(isPending);
+    const left = pending.map(({ place, detail }) => `${place}: ${detail}`).join('; ');
+    const [incarnation, tenant] = [keyOf(entry.record), entry.cleanup?.names[0]];
+    if (pending.length > 0) throw new ObError('OBS_SITE_REMOVAL_PENDING', { tenant, incarnation, left });
+    this.#ports.logger.info({ incarnation }, 'removed the data of an erased or expired tenant');
+  }
+
+  /**
+   * A tenant brings its schedules along in a role change. With the last tenant of a wholly paired site come that site's
+   * schedules and tokens, and the retention of its dropped tenants.
+   */
+  async #inherit(): Promise<void> {
+    const { store, site, logger } = this.#ports;
+    const heirs = store.entries.flatMap(({ record, inherits }) =>
+      inherits ? { ...inherits, key: keyOf(record) } : [],
+    );
+    const notes: string[] = [];
+    for (const { key, jobs } of heirs)
+      for (const copy of store.copiesOf(key))
+        if (copy.isPrimary) notes.push(...(await applyJobs(this.#ports, copy, jobs)));
+    for (const [id, origin] of new Map(heirs.map(heir => [heir.site, heir.origin]))) {
+      const theirs = (): Entry[] => store.entries.filter(entry => entry.origin === origin);
+      const isWhole = site().pairings.some(each => each.site === origin && each.pattern === '*');
+      const isStandby = (entry: Entry): boolean =>
+        tenantOf(entry)?.drop === null && store.copiesOf(keyOf(entry.record)).length > 0;
+      if (!isWhole || theirs().some(isStandby)) continue;
+      const tokens = theirs().flatMap(({ record }) => (record.kind === 'token' ? record : []));
+      notes.push(...(await applyToSite(this.#ports, store.site(id), tokens)));
+      await store.update(() =>
+        theirs().flatMap(entry => (tenantOf(entry)?.drop ? { ...entry, origin: null } : [])),
+      );
+    }
+    for (const note of notes)
+      logger.warn({ note }, 'a setting of the previous primary site was not taken over');
+    await store.update(() =>
+      heirs.flatMap(({ key }) => store.entry(key) ?? []).map(entry => ({ ...entry, inherits: undefined })),
+    );
+  }
+}

@@ -1,0 +1,137 @@
+/** Drops a primary so that it can be brought back, and brings it back. */
+import type { DropOptions, UndropRequest } from '../../api/catalogue-types.ts';
+import type { Progress } from '../../api/tenant-types.ts';
+import type { TenantRecord } from '../../archive/catalogue/records.ts';
+import { claimOf } from '../../archive/erase.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { wallMicros } from '../../base/scalars.ts';
+import type { ArchiveExchange } from './archive-exchange.ts';
+import { type Copy, type Drop, dropTimeOf, type Entry, tenantOf } from './entries.ts';
+import type { CataloguePorts } from './ports.ts';
+import { applyToTenant, noteOn } from './settings.ts';
+
+export const archiveSource = (location: string, incarnation: string): string =>
+  `LOCATION=${location}${location.includes('?') ? '&' : '?'}tenant=${incarnation}`;
+
+/** Stops the primary's writes and archives its last commits. Throws OBS_SITE_REMOVAL_REFUSED. */
+export async function prepareDrop(
+  ports: CataloguePorts,
+  copy: Copy,
+  { force, withStandbys = false }: DropOptions,
+): Promise<Drop> {
+  const { operations, askLeader, site, logger } = ports;
+  const { name: tenant, dest } = copy;
+  // The site may not have got round to the archive of a new tenant.
+  const owed = dest === null && withStandbys ? site().defaultArchive : null;
+  let isArchived = false;
+  try {
+    if (owed !== null) await operations.setLogArchiveDest(tenant, `LOCATION=${owed}`);
+    if (owed !== null) await operations.archivelog(tenant);
+    if (owed !== null || dest?.enabled === true) {
+      if (withStandbys)
+        await operations.backup(tenant, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});
+      isArchived = await askLeader(copy, { kind: 'close' });
+    }
+  } catch (error) {
+    if (!isSurvivable(error)) throw error;
+    const why = `its last commits cannot be archived: ${error.message}`;
+    const next = 'Repair the archive and run the command again, or add --force to lose them';
+    if (withStandbys && !force)
+      throw new ObError('OBS_SITE_REMOVAL_REFUSED', { what: 'drop', tenant, why, next }, error);
+    logger.warn({ tenant, code: error.code }, 'dropping a tenant whose last commits are not archived');
+  }
+  return { isArchived, withStandbys, data: 'retained' };
+}
+
+/** Newest first. */
+export const droppedAmong = (entries: readonly Entry[], name: string | null): TenantRecord[] =>
+  entries
+    .flatMap(entry => tenantOf(entry) ?? [])
+    .filter(each => each.drop !== null && each.drop.data !== 'expired' && each.name === (name ?? each.name))
+    .sort((one, other) => dropTimeOf(other) - dropTimeOf(one));
+
+/**
+ * The tenant returns as a standby of its archive and is promoted. So it keeps its incarnation and its history, and the
+ * archive decides between two sites that both try. A repeated command continues from the standby.
+ */
+export async function undrop(
+  ports: CataloguePorts,
+  archives: ArchiveExchange,
+  { name, incarnation: wanted }: UndropRequest,
+  progress: Progress,
+): Promise<string[]> {
+  const { store, operations, withArchive, clock, siteId } = ports;
+  const refused = (why: string, next: string): ObError =>
+    new ObError('OBS_SITE_REMOVAL_REFUSED', { what: 'undrop', tenant: name, why, next });
+  const record = droppedAmong(store.entries, name).find(
+    each => each.incarnation === (wanted ?? each.incarnation),
+  );
+  if (record === undefined)
+    throw refused(
+      'no such dropped tenant is retained',
+      'See obstandby tenant list --dropped. For a tenant that an earlier release dropped, use obstandby restore',
+    );
+  const { incarnation, epoch } = record;
+  const { dest, placement = {} } = store.entry(incarnation) ?? {};
+  const archive = record.archives.at(-1);
+  if (archive === undefined)
+    throw refused('it had no archive', `If a standby is left, run obstandby failover ${name} --force there`);
+  const location = (record.site === siteId && dest?.location) || archives.withKeys(archive);
+  const here = (): Copy | undefined => store.copies.find(copy => copy.name === name);
+  const isTaken = store.entries.some(
+    entry => tenantOf(entry)?.name === name && tenantOf(entry)?.drop === null,
+  );
+  if (isTaken || (here()?.incarnation ?? incarnation) !== incarnation) {
+    const from = archiveSource(archive, incarnation).replace('LOCATION=', '');
+    throw refused(
+      'another tenant has the name',
+      `Drop that one, or run obstandby restore NEW_NAME --from '${from}'`,
+    );
+  }
+  if (store.returning.has(incarnation)) throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
+  store.returning.add(incarnation);
+  try {
+    const claim = await withArchive(location, each => claimOf(each, incarnation, clock));
+    if (claim !== null && claim.epoch > epoch && claim.siteId !== siteId)
+      throw refused(`site ${claim.siteId} has opened it since`, 'Use it there');
+    const source = archiveSource(location, incarnation);
+    if (here() === undefined)
+      await operations.createStandbyTenant({ name, source, ifNotExists: false }, progress);
+    else await operations.setLogRestoreSource(name, source);
+    await store.update();
+    const copy = here();
+    if (copy === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
+    await store.mark(copy, null);
+    if (copy.dest?.enabled !== true) {
+      const lag = dest?.lagTargetMs ? ` LAG_TARGET=${dest.lagTargetMs}ms` : '';
+      const terms = dest
+        ? ` BINDING=${dest.binding} PIECE_SWITCH_INTERVAL=${dest.pieceSwitchIntervalMs}ms${lag}`
+        : '';
+      await operations.setLogArchiveDest(name, `LOCATION=${location}${terms}`);
+      await operations.archivelog(name);
+    }
+    await operations.activateStandby(name, {
+      maxLagMs: null,
+      force: false,
+      overrides: ['primary'],
+      verify: false,
+    });
+    await operations.setLogRestoreSource(name, '');
+    const isMoved = Object.entries(placement).some(
+      ([key, value]) => Reflect.get(copy.placement, key) !== value,
+    );
+    return [
+      ...(record.drop?.isArchived === true
+        ? []
+        : ['its last commits before the drop may not have been archived']),
+      ...(await applyToTenant(ports, copy, record)),
+      ...(isMoved ? await noteOn('its placement', operations.alterTenant(name, placement, progress)) : []),
+    ];
+  } finally {
+    store.returning.delete(incarnation);
+    await store.update();
+    // A standby that a failed attempt leaves behind is still a dropped history.
+    if (tenantOf(store.entry(incarnation))?.drop)
+      for (const copy of store.copiesOf(incarnation)) await store.mark(copy, epoch);
+  }
+}

@@ -1,0 +1,147 @@
+/**
+ * What a site knows of each record of its catalogue, and what follows from that for its own tenants. Pure.
+ *
+ * Must never record a drop of anything but the primary, or remove a copy of a newer epoch than the drop's.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { TenantPlacement } from '../../api/cluster-types.ts';
+import { matchesGlob } from '../../api/tenant-batch.ts';
+import type { CatalogueRecord, TenantRecord } from '../../archive/catalogue/records.ts';
+import { publicLocation } from '../../archive/store/location.ts';
+import type { TenantId } from '../../base/scalars.ts';
+import type { StoredArchiveDest } from '../../sys/sys-store.ts';
+import type { Pairing } from '../site/site-store.ts';
+
+export type Drop = NonNullable<TenantRecord['drop']>;
+export type Settings = Pick<TenantRecord, 'jobs' | 'parameters'>;
+
+/** A tenant of this site, as its rows in the sys tenant describe it. */
+export interface Copy
+  extends Settings,
+    Pick<TenantRecord, 'name' | 'incarnation' | 'epoch' | 'group' | 'protection'> {
+  readonly id: TenantId;
+  readonly createTime: number;
+  /** It is primary and not fenced. */
+  readonly isPrimary: boolean;
+  readonly isFenced: boolean;
+  readonly isChangingRole: boolean;
+  readonly droppedIn: number | null;
+  readonly dest: StoredArchiveDest | null;
+  readonly placement: TenantPlacement;
+}
+
+/** What is left to delete of an erased or expired tenant. */
+export interface Cleanup {
+  readonly names: readonly string[];
+  /** The archives that only other sites have written to. */
+  readonly archives: readonly string[];
+  readonly awaitsSites: boolean;
+}
+
+/** Only `record` leaves the site. */
+export interface Entry {
+  readonly record: CatalogueRecord;
+  /** The pairing that it came from. Null if this site answers for it. */
+  readonly origin: string | null;
+  /** The tenant was primary here, or the token was accepted here, when the rows were last read. */
+  readonly isHeld?: boolean;
+  /** The archives that this site has written the tenant to, with their credentials. */
+  readonly locations?: readonly string[];
+  /** The same for backups to other places, which an erase removes and retention does not. */
+  readonly backups?: readonly string[];
+  readonly dest?: StoredArchiveDest;
+  readonly placement?: TenantPlacement;
+  /** The settings of the previous primary that have yet to be applied here. */
+  readonly inherits?: (Pick<TenantRecord, 'jobs' | 'site'> & { readonly origin: string }) | undefined;
+  readonly cleanup?: Cleanup | undefined;
+}
+
+export const tenantOf = (entry: Entry | undefined): TenantRecord | undefined =>
+  entry?.record.kind === 'tenant' ? entry.record : undefined;
+
+/** Puts `location` last, in place of the same one with other credentials. */
+export const withLocation = (all: readonly string[], location: string): string[] => [
+  ...all.filter(each => publicLocation(each) !== publicLocation(location)),
+  location,
+];
+
+/** The entry of a tenant that is primary at `site`. */
+export function primaryEntry(before: Entry | undefined, copy: Copy, site: string): Entry {
+  const { name, incarnation, epoch, group, protection, jobs, parameters, dest, placement, createTime } = copy;
+  const known = tenantOf(before);
+  const { periods = [], archives = [], version = 0 } = known ?? {};
+  const end = periods.length === 0 ? 0 : (periods.at(-1)?.to ?? null);
+  const record: TenantRecord = {
+    kind: 'tenant',
+    ...{ incarnation, name, site, epoch, version, group, protection, jobs, parameters },
+    periods: end === null ? periods : [...periods, { from: Math.max(end, createTime), to: null }],
+    drop: null,
+    archives: dest?.enabled === true ? withLocation(archives, publicLocation(dest.location)) : archives,
+  };
+  const origin = before?.origin ?? null;
+  return {
+    ...before,
+    record: known && isDeepStrictEqual(record, known) ? known : { ...record, version: version + 1 },
+    origin: null,
+    isHeld: true,
+    placement,
+    ...(dest?.enabled === true && { dest, locations: withLocation(before?.locations ?? [], dest.location) }),
+    ...(known && origin !== null && { inherits: { jobs: known.jobs, site: known.site, origin } }),
+    ...(before?.cleanup && { cleanup: undefined }),
+  };
+}
+
+/** A drop that this site did not see through: an earlier release made it, or a crash interrupted it. */
+export const unseenDrop: Drop = { isArchived: false, withStandbys: false, data: 'kept' };
+
+export const droppedRecord = (record: TenantRecord, drop: Drop, now: number): TenantRecord => ({
+  ...record,
+  version: record.version + 1,
+  periods: record.periods.map(({ from, to }) => ({ from, to: to ?? Math.max(from, now) })),
+  drop,
+});
+
+export const dropTimeOf = ({ periods }: TenantRecord): number => periods.at(-1)?.to ?? 0;
+
+/** The epoch up to which the tenant's history has ended, or null if it lives. */
+export function endedIn(record: CatalogueRecord): number | null {
+  if (record.kind === 'erased') return record.epoch - 1;
+  return record.kind === 'tenant' && record.drop !== null ? record.epoch : null;
+}
+
+/**
+ * What becomes of a copy here of a dropped tenant. A standby stays while it may be the only complete copy, and so does
+ * a fenced primary, which may have commits that the dropped history lacks.
+ */
+export function fateOf(copy: Copy, { drop, epoch }: TenantRecord): 'keep' | 'fence' | 'remove' {
+  if (drop === null || copy.epoch > epoch || copy.isChangingRole) return 'keep';
+  if (copy.isPrimary) return copy.epoch < epoch ? 'fence' : 'keep';
+  if (drop.data === 'expired') return 'remove';
+  return drop.isArchived && !copy.isFenced && drop.withStandbys ? 'remove' : 'keep';
+}
+
+/** How long retention keeps a dropped tenant. Null if for ever. */
+export function keepMsOf(
+  { drop, jobs, archives }: TenantRecord,
+  site: Settings['jobs'],
+  defaultMs: number,
+): number | null {
+  const [own, shared] = [jobs, site].map(all => all.find(({ kind }) => kind === 'retention'));
+  const schedule = own?.schedule ?? shared?.schedule ?? null;
+  if (drop?.data !== 'retained' || archives.length === 0 || own?.paused || shared?.paused) return null;
+  if (schedule === null) return defaultMs > 0 ? defaultMs : null;
+  return schedule.when === 'off' ? null : schedule.keepMs;
+}
+
+/** The living tenants of a paired site that should have a copy here, and have none. */
+export function missingAt(
+  { site, pattern, isFollower }: Pairing,
+  entries: readonly Entry[],
+  isHere: (incarnation: string) => boolean,
+): TenantRecord[] {
+  const theirs = entries.flatMap(entry => (entry.origin === site && tenantOf(entry)) || []);
+  const living = theirs.filter(({ drop }) => drop === null);
+  // The site that issued the credential follows once the other has taken one of its tenants over.
+  if (!isFollower && !living.some(({ incarnation }) => isHere(incarnation))) return [];
+  return living.filter(({ incarnation, name }) => !isHere(incarnation) && matchesGlob(pattern, name));
+}

@@ -1,0 +1,265 @@
+/**
+ * Deletes what is left of erased and expired tenants. The decision is stored first, with the work that it leaves, so any
+ * later leader of the root service finishes it.
+ *
+ * Must never delete an archive or a primary of a newer epoch than the decision's: another site has opened that tenant.
+ */
+import type { ErasedPlace, ErasedTenant, EraseRequest } from '../../api/catalogue-types.ts';
+import { writeRecords } from '../../archive/catalogue/objects.ts';
+import { keyOf, supersedes } from '../../archive/catalogue/records.ts';
+import { claimOf, eraseObjects, incarnationsOf } from '../../archive/erase.ts';
+import { publicLocation } from '../../archive/store/location.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import { sleep } from '../../platform/clock.ts';
+import { isSiteUser } from '../site/credential.ts';
+import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
+import { failureOf } from './attempts.ts';
+import { type Copy, type Entry, endedIn, tenantOf, withLocation } from './entries.ts';
+import { erasePollMs, publishWaitMs } from './limits.ts';
+import type { CataloguePorts } from './ports.ts';
+import type { SiteExchange } from './site-exchange.ts';
+
+export const isPending = ({ state }: ErasedPlace): boolean => state === 'pending';
+
+export async function removeCopy({ root }: CataloguePorts, { id }: Copy): Promise<void> {
+  const tenant = root().rootState.withId(id);
+  if (tenant !== undefined) await root().tenants.dropTenant(tenant);
+}
+
+const refused = (tenant: string, why: string, next: string): ObError =>
+  new ObError('OBS_SITE_REMOVAL_REFUSED', { what: 'erase', tenant, why, next });
+
+export class Erasure {
+  /** The incarnations that a command is erasing. */
+  readonly commanded = new Set<string>();
+  readonly #ports: CataloguePorts;
+  readonly #sites: SiteExchange;
+  readonly #archives: ArchiveExchange;
+
+  constructor(ports: CataloguePorts, sites: SiteExchange, archives: ArchiveExchange) {
+    this.#ports = ports;
+    this.#sites = sites;
+    this.#archives = archives;
+  }
+
+  async erase(request: EraseRequest): Promise<ErasedTenant[]> {
+    const { store } = this.#ports;
+    const { name, planOnly, abandon } = request;
+    await store.update();
+    const found = [...(await this.#find(name))].filter(([key]) => key === (request.incarnation ?? key));
+    if (found.length === 0)
+      throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: request.incarnation ?? name });
+    const planned: [Entry, ErasedTenant][] = [];
+    for (const [incarnation, unrecorded] of found) {
+      const primary = store.copiesOf(incarnation).find(({ isPrimary }) => isPrimary);
+      const entry = await this.#decide(name, incarnation, unrecorded);
+      planned.push([
+        entry,
+        { incarnation, isLiving: primary !== undefined, places: await this.#unpaired(primary) },
+      ]);
+    }
+    try {
+      if (!planOnly) {
+        for (const [incarnation] of found) this.commanded.add(incarnation);
+        await store.update(() =>
+          planned.map(([entry, { incarnation }]) => {
+            const known = store.entry(incarnation)?.record;
+            if (known === entry.record || supersedes(entry.record, known)) return entry;
+            throw refused(name, 'its role has changed meanwhile', 'Run the command again');
+          }),
+        );
+      }
+      const erased: ErasedTenant[] = [];
+      for (const [entry, tenant] of planned) {
+        const places = await this.clean(entry, { planOnly, abandon, waitMs: publishWaitMs });
+        erased.push({ ...tenant, places: [...places, ...tenant.places] });
+      }
+      return erased;
+    } finally {
+      if (!planOnly) for (const [incarnation] of found) this.commanded.delete(incarnation);
+    }
+  }
+
+  /** Visits every place once, and forgets the work if none is left. */
+  async clean(entry: Entry, { planOnly = false, abandon = false, waitMs = 0 } = {}): Promise<ErasedPlace[]> {
+    const { store } = this.#ports;
+    const { record, cleanup, backups = [] } = entry;
+    const locations = (record.kind === 'erased' ? backups : []).reduce(withLocation, entry.locations ?? []);
+    const incarnation = keyOf(record);
+    const servers = record.kind === 'erased' ? await this.#cleanServers(entry, planOnly) : [];
+    const own = await Promise.all(locations.map(location => this.#cleanArchive(entry, location, planOnly)));
+    const others = (cleanup?.archives ?? []).filter(name => !locations.map(placeOf).includes(placeOf(name)));
+    const foreign = await Promise.all(
+      others.map(name => this.#cleanArchive(entry, this.#archives.withKeys(name), planOnly)),
+    );
+    const sites = cleanup?.awaitsSites === true ? await this.#awaitSites(incarnation, planOnly, waitMs) : [];
+    // Each site cleans the archives that it has written, which may be directories of its own machines.
+    const isDelegated = sites.length > 0 && !sites.some(isPending);
+    const places = [
+      ...servers,
+      ...own,
+      ...foreign.filter(place => !isDelegated || !isPending(place)),
+      ...sites,
+    ];
+    if (planOnly || (places.some(isPending) && !abandon)) return places;
+    await store.amend(incarnation, now => (now.record === record ? { cleanup: undefined } : {}));
+    return places.map(place => (isPending(place) ? { ...place, state: 'manual' } : place));
+  }
+
+  /** The incarnations of a name. One that an earlier release dropped has no record, and is found in the archives. */
+  async #find(name: string): Promise<Map<string, { epoch: number; archives: string[] }>> {
+    const { store, withArchive, siteId, clock } = this.#ports;
+    const keys = [
+      ...store.entries.flatMap(entry =>
+        tenantOf(entry)?.name === name || entry.cleanup?.names.includes(name) ? keyOf(entry.record) : [],
+      ),
+      ...store.copies.flatMap(copy => (copy.name === name ? copy.incarnation : [])),
+    ];
+    const found = new Map(keys.map(key => [key, { epoch: 0, archives: [] as string[] }]));
+    const sites = [siteId, ...[...store.links.values()].map(({ id }) => id)];
+    const { defaultArchive } = this.#ports.site();
+    if (defaultArchive === null) return found;
+    const error = await failureOf(
+      withArchive(defaultArchive, async archive => {
+        for (const incarnation of await incarnationsOf(archive, name)) {
+          if (tenantOf(store.entry(incarnation)) !== undefined) continue;
+          const claim = await claimOf(archive, incarnation, clock);
+          // An unrelated site may have a tenant of the same name there.
+          if (claim !== null && sites.includes(claim.siteId))
+            found.set(incarnation, { epoch: claim.epoch, archives: [publicLocation(defaultArchive)] });
+        }
+      }),
+    );
+    if (error !== null && found.size === 0) throw error;
+    return found;
+  }
+
+  /** The entry that erases a tenant. Throws if this site may not decide that. */
+  async #decide(
+    name: string,
+    incarnation: string,
+    unrecorded: { epoch: number; archives: string[] },
+  ): Promise<Entry> {
+    const { store, root } = this.#ports;
+    const [before, copies] = [store.entry(incarnation), store.copiesOf(incarnation)];
+    if (before?.record.kind === 'erased' && before.cleanup !== undefined) return before;
+    const known = tenantOf(before);
+    const isElsewhere =
+      known === undefined
+        ? copies.some(({ droppedIn }) => droppedIn === null)
+        : known.drop === null && !before?.isHeld;
+    if (isElsewhere)
+      throw refused(
+        name,
+        `the primary of ${incarnation} is at another site`,
+        'Run the command there, fail over first, or select another tenant of this name with --incarnation',
+      );
+    for (const { id, isChangingRole } of copies) {
+      if (isChangingRole)
+        throw refused(name, 'it has an unfinished role change', `Run obstandby resume ${name} first`);
+      const tenant = root().rootState.withId(id);
+      if (tenant !== undefined) await root().tenants.refuseMember(tenant, true);
+    }
+    const ended = (before && endedIn(before.record)) ?? known?.epoch ?? 0;
+    const epoch = 1 + Math.max(ended, unrecorded.epoch, ...copies.map(copy => copy.epoch));
+    const names = [...new Set([name, known?.name ?? name, ...copies.map(copy => copy.name)])];
+    const cleanup = { names, archives: known?.archives ?? unrecorded.archives, awaitsSites: true };
+    const record =
+      before?.record.kind === 'erased' && before.record.epoch === epoch
+        ? before.record
+        : ({ kind: 'erased', incarnation, epoch } as const);
+    return { ...before, record, origin: null, isHeld: false, cleanup };
+  }
+
+  /** The standbys that no pairing has created do not get the catalogue. */
+  async #unpaired(primary: Copy | undefined): Promise<ErasedPlace[]> {
+    const { followers } = this.#ports;
+    return (primary === undefined ? [] : await followers(primary.id))
+      .filter(({ site, route }) => !this.#sites.isPaired(site) && !isSiteUser(route.credential.user))
+      .map(({ address, route }) => ({
+        place: `standby at ${address}`,
+        state: 'manual',
+        detail: `its site is not paired; run obstandby tenant drop ${route.tenant} --force there`,
+      }));
+  }
+
+  async #cleanServers({ record, cleanup }: Entry, planOnly: boolean): Promise<ErasedPlace[]> {
+    const { store, root, askServer } = this.#ports;
+    const [incarnation, names] = [keyOf(record), cleanup?.names ?? []];
+    for (const copy of planOnly ? [] : store.copiesOf(incarnation))
+      if (copy.epoch <= (endedIn(record) ?? 0) || copy.isFenced) await removeCopy(this.#ports, copy);
+    const spared = store.entries.flatMap(entry => {
+      const other = tenantOf(entry);
+      return other && other.incarnation !== incarnation && names.includes(other.name) ? other.periods : [];
+    });
+    return Promise.all(
+      root().rootState.servers.map(({ nodeId, address }) =>
+        visit(`server ${address}`, async () => {
+          const { savedFiles, hasReplica } = await askServer(nodeId, {
+            incarnation,
+            names,
+            spared,
+            planOnly,
+          });
+          const files = `${savedFiles} saved files`;
+          if (planOnly) return { state: 'planned', detail: hasReplica ? `a replica and ${files}` : files };
+          return hasReplica
+            ? { state: 'pending', detail: 'its replica is not removed yet' }
+            : { state: 'done', detail: files };
+        }),
+      ),
+    );
+  }
+
+  #cleanArchive({ record, cleanup }: Entry, location: string, planOnly: boolean): Promise<ErasedPlace> {
+    const { withArchive, clock, random } = this.#ports;
+    const incarnation = keyOf(record);
+    return visit(`archive ${publicLocation(location)}`, () =>
+      withArchive(location, async archive => {
+        const claim = await claimOf(archive, incarnation, clock);
+        if (claim !== null && claim.epoch > (endedIn(record) ?? 0))
+          return {
+            state: 'manual',
+            detail: `site ${claim.siteId} has opened the tenant since; erase it there`,
+          };
+        // A write also fails where a mount is missing, which would look like an archive with nothing to delete.
+        if (!planOnly) await writeRecords(archive, [record], () => random.uuid());
+        const detail = `${await eraseObjects(archive, { incarnation, names: cleanup?.names ?? [] }, { planOnly })} objects`;
+        if (archive.traits?.keepsVersions !== true) return { state: planOnly ? 'planned' : 'done', detail };
+        return {
+          state: 'manual',
+          detail: `${detail}; the bucket keeps their old versions until you expire them`,
+        };
+      }),
+    );
+  }
+
+  async #awaitSites(incarnation: string, planOnly: boolean, waitMs: number): Promise<ErasedPlace[]> {
+    const { clock } = this.#ports;
+    const sites = this.#sites;
+    const isWorking = ({ site }: { site: string }): boolean =>
+      !sites.hasErased(site, incarnation) && !sites.failure(site);
+    for (const deadline = clock.now() + waitMs; !planOnly; await sleep(clock, erasePollMs)) {
+      await sites.send('all');
+      if (clock.now() >= deadline || !sites.pairings.some(isWorking)) break;
+    }
+    return sites.pairings.map(({ site }) => {
+      const place = `site ${site}`;
+      const detail = 'its replicas, saved files and archives';
+      if (planOnly || sites.hasErased(site, incarnation))
+        return { place, state: planOnly ? 'planned' : 'done', detail };
+      const error = sites.failure(site);
+      const why = error?.code === 'OBS_PEER_BAD_REQUEST' ? 'it must be upgraded first' : error?.message;
+      return { place, state: 'pending', detail: why ?? 'it has not finished; see obstandby status there' };
+    });
+  }
+}
+
+async function visit(place: string, work: () => Promise<Omit<ErasedPlace, 'place'>>): Promise<ErasedPlace> {
+  try {
+    return { place, ...(await work()) };
+  } catch (error) {
+    if (!isSurvivable(error)) throw error;
+    return { place, state: 'pending', detail: error.message };
+  }
+}

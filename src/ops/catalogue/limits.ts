@@ -1,0 +1,29 @@
+/** Fixed limits of the site's catalogue. */
+
+/** How often the root service looks for changed rows. It reads nothing while the sys tenant's log stands still. */
+export const catalogueTickMs = 1_000;
+/** The rows in one query or transaction. */
+export const catalogueRowsMax = 1_000;
+/** The records in one message to a paired site, as JSON, and the unfinished erasures that it names. */
+export const pageBytesMax = 400_000;
+export const erasingMax = 2_000;
+/** The pause after a failure doubles from one tick up to this. */
+export const retryMsMax = 30_000;
+/** How often a site asks for the changes of a paired site that cannot call it. */
+export const oneWayPollMs = 5_000;
+/** How often an archive's catalogue is compared with the site's. */
+export const auditMs = 86_400_000;
+/** The archives that are written at a time. */
+export const archivesAtOnce = 4;
+/** How long a failover waits for the catalogue in an archive, and relies on what was read. */
+export const refreshWaitMs = 5_000;
+export const refreshValidMs = 2_000;
+/** How long a drop waits for its record to be stored elsewhere, and an erase for the paired sites. */
+export const publishWaitMs = 5_000;
+export const erasePollMs = 100;
+/** How long a drop waits for open transactions, and for the archive. An abandoned drop ends after `dropHoldMs`. */
+export const dropDrainMs = 1_000;
+export const dropFlushMs = 10_000;
+export const dropHoldMs = 30_000;
+/** A leader of the root service expires no tenant in its first hour, so that a wrong clock can be corrected. */
+export const expiryGraceMs = 3_600_000;

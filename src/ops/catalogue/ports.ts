@@ -1,0 +1,59 @@
+/** What the parts of the site's catalogue share, and what they need from outside the root service. */
+import type { ServerOperations } from '../../api/operations.ts';
+import type { TenantRecord } from '../../archive/catalogue/records.ts';
+import type { NodeId } from '../../base/scalars.ts';
+import type { RootService } from '../../cluster/root/root-service.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { Random } from '../../platform/random.ts';
+import type { SysStore } from '../../sys/sys-store.ts';
+import type { ApiTokens } from '../api-tokens.ts';
+import type { SiteState } from '../site/site-store.ts';
+import type { CatalogueStore } from './catalogue-store.ts';
+import type { Copy } from './entries.ts';
+
+export type LeaderOrder =
+  /** Stops writes and archives the rest of the log. The result tells whether the archive can restore it all. */
+  | { readonly kind: 'close' }
+  | { readonly kind: 'fence'; readonly epoch: number; readonly site: string }
+  | { readonly kind: 'protect'; readonly protection: NonNullable<TenantRecord['protection']> };
+
+export interface FilesOrder {
+  readonly incarnation: string;
+  readonly names: readonly string[];
+  /** When other tenants had those names. Their files stay. */
+  readonly spared: TenantRecord['periods'];
+  readonly planOnly: boolean;
+}
+
+export interface FilesReport {
+  readonly savedFiles: number;
+  readonly hasReplica: boolean;
+}
+
+export interface CataloguePorts {
+  readonly store: CatalogueStore;
+  readonly siteId: string;
+  readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
+  /** Throws OBS_CLUSTER_NOT_LEADER until the root service has started. */
+  readonly root: () => RootService;
+  readonly operations: ServerOperations;
+  readonly tokens: Pick<ApiTokens, 'add' | 'revoke'>;
+  readonly followers: SysStore['followers'];
+  /** `jobs.retentionMs` of the configuration. */
+  readonly retentionMs: () => number;
+  /** Changes with every commit of the sys tenant. */
+  readonly sysEnd: () => number;
+  readonly withArchive: <Value>(
+    location: string,
+    use: (store: ObjectStore) => Promise<Value>,
+  ) => Promise<Value>;
+  readonly askSite: (from: string, secret: string, message: object) => Promise<unknown>;
+  readonly askLeader: (tenant: Copy, order: LeaderOrder) => Promise<boolean>;
+  readonly askServer: (server: NodeId, order: FilesOrder) => Promise<FilesReport>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly onFatal: (error: unknown) => void;
+}

@@ -1,0 +1,82 @@
+/**
+ * Applies the settings of a catalogue to this site: after a restore, an undrop or a role change. A schedule that an
+ * operator has set here stays. Every function can be repeated, and returns a note for each setting that was refused.
+ */
+import { jobKinds } from '../../api/job-types.ts';
+import {
+  keyOf,
+  type SiteRecord,
+  type TenantRecord,
+  type TokenRecord,
+} from '../../archive/catalogue/records.ts';
+import { failureOf } from './attempts.ts';
+import type { Copy, Settings } from './entries.ts';
+import type { CataloguePorts } from './ports.ts';
+
+/** Throws if a repeat may succeed. */
+export async function noteOn(what: string, work: Promise<unknown>): Promise<string[]> {
+  const error = await failureOf(work);
+  if (error?.kind === 'unavailable' || error?.kind === 'unknown') throw error;
+  return error === null ? [] : [`${what} was not restored: ${error.message}`];
+}
+
+export async function applyJobs(
+  { operations, store, siteId }: CataloguePorts,
+  copy: Copy | null,
+  jobs: Settings['jobs'],
+): Promise<string[]> {
+  const tenant = copy?.name ?? null;
+  const own = (copy ?? store.site(siteId))?.jobs ?? [];
+  const notes: string[] = [];
+  for (const kind of jobKinds) {
+    const job = jobs.find(each => each.kind === kind);
+    if (job === undefined || own.some(each => each.kind === kind && each.schedule !== null)) continue;
+    if (job.paused) await operations.pauseJobs({ kind, tenant });
+    if (job.schedule === null) continue;
+    notes.push(
+      ...(await noteOn(
+        `the ${kind} schedule of ${tenant ?? 'the site'}`,
+        operations.scheduleJob(kind, tenant, job.schedule),
+      )),
+    );
+  }
+  return notes;
+}
+
+export async function applyParameters(
+  { store, root }: CataloguePorts,
+  id: number,
+  { parameters }: Settings,
+): Promise<void> {
+  if (Object.keys(parameters).length === 0) return;
+  await store.addParameters(id, parameters);
+  await root().rootState.refreshCluster();
+}
+
+export async function applyToTenant(
+  ports: CataloguePorts,
+  copy: Copy,
+  record: TenantRecord,
+): Promise<string[]> {
+  const { protection, jobs } = record;
+  await applyParameters(ports, copy.id, record);
+  const notes = await applyJobs(ports, copy, jobs);
+  if (protection === null || copy.protection?.origin === 'tenant') return notes;
+  const protecting = ports.askLeader(copy, { kind: 'protect', protection });
+  return [...notes, ...(await noteOn(`the protection mode of ${copy.name}`, protecting))];
+}
+
+export async function applyToSite(
+  ports: CataloguePorts,
+  site: SiteRecord | undefined,
+  tokens: readonly TokenRecord[],
+): Promise<string[]> {
+  const notes = await applyJobs(ports, null, site?.jobs ?? []);
+  for (const token of tokens) {
+    const { name, scope, hash } = token;
+    const known = ports.store.entry(keyOf(token))?.record;
+    if (token.isRevoked || (known?.kind === 'token' && known.isRevoked)) continue;
+    notes.push(...(await noteOn(`token ${name}`, ports.tokens.add(name, scope, hash))));
+  }
+  return notes;
+}

@@ -1,0 +1,371 @@
+/** The site's catalogue while this server leads the root service: its operations, and the loop that keeps it current. */
+import {
+  type CatalogueOperations,
+  type DropOptions,
+  type MissingTenant,
+  missingOutcome,
+} from '../../api/catalogue-types.ts';
+import type { RoleChangeOutcome, SiteFinding, SiteRoleChange } from '../../api/site-types.ts';
+import { type ActionResult, matchesGlob, runBatch } from '../../api/tenant-batch.ts';
+import type { Catalogue, TenantRecord } from '../../archive/catalogue/records.ts';
+import { publicLocation } from '../../archive/store/location.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import type { StoredTenant } from '../../sys/sys-store.ts';
+import { userOf } from '../site/credential.ts';
+import { listedSources, type Observation, type RemoteTenant, sourceOf } from '../site/reconcile-core.ts';
+import type { Pairing } from '../site/site-store.ts';
+import { ArchiveExchange } from './archive-exchange.ts';
+import { failureOf, within } from './attempts.ts';
+import { Chores } from './chores.ts';
+import { archiveSource, droppedAmong, prepareDrop, undrop } from './drops.ts';
+import {
+  droppedRecord,
+  dropTimeOf,
+  endedIn,
+  missingAt,
+  tenantOf,
+  unseenDrop,
+  withLocation,
+} from './entries.ts';
+import { Erasure } from './erasure.ts';
+import { catalogueTickMs, publishWaitMs, refreshWaitMs } from './limits.ts';
+import type { CataloguePorts } from './ports.ts';
+import { applyParameters, applyToSite, applyToTenant, noteOn } from './settings.ts';
+import { SiteExchange } from './site-exchange.ts';
+
+interface Missing extends MissingTenant {
+  readonly record: TenantRecord;
+  readonly pairing: Pairing;
+}
+
+export class SiteCatalogue {
+  readonly archives: ArchiveExchange;
+  readonly #ports: CataloguePorts;
+  readonly sites: SiteExchange;
+  readonly #erasure: Erasure;
+  readonly #chores: Chores;
+  readonly #ticks: Periodic;
+  /** The pairings whose tenants could not be listed. */
+  #silent = new Set<string>();
+  #sysEnd = -1;
+
+  readonly operations: CatalogueOperations = {
+    missingTenants: async () => {
+      await this.#ports.store.update();
+      return this.#missing().map(({ name, site }) => ({ name, site }));
+    },
+    droppedTenants: async wanted => {
+      await this.#ports.store.update();
+      return droppedAmong(this.#ports.store.entries, wanted).map(record => {
+        const { name, incarnation, archives, drop } = record;
+        const [dropTime, keepMs] = [dropTimeOf(record), this.#chores.keepMs(record)];
+        const expireTime = keepMs === null ? null : dropTime + keepMs * 1_000;
+        return {
+          name,
+          incarnation,
+          dropTime,
+          expireTime,
+          archive: archives.at(-1) ?? null,
+          isArchived: drop?.isArchived === true,
+        };
+      });
+    },
+    undropTenant: async (request, progress = () => {}) => {
+      await this.#ports.store.update();
+      const notes = await undrop(this.#ports, this.archives, request, progress);
+      await this.#publish(this.#ports.store.copies.find(({ name }) => name === request.name)?.dest?.location);
+      return { notes };
+    },
+    eraseTenant: request => this.#erasure.erase(request),
+  };
+
+  constructor(ports: CataloguePorts) {
+    this.#ports = ports;
+    this.sites = new SiteExchange(ports);
+    this.archives = new ArchiveExchange(ports);
+    this.#erasure = new Erasure(ports, this.sites, this.archives);
+    this.#chores = new Chores(ports, this.#erasure);
+    this.#ticks = new Periodic(ports.clock, catalogueTickMs, () => this.#tick(), ports.onFatal).start();
+  }
+
+  stop(): void {
+    this.#ticks.stop();
+  }
+
+  close(): Promise<void> {
+    this.stop();
+    return this.#ports.store.close();
+  }
+
+  get findings(): SiteFinding[] {
+    const missing =
+      this.#silent.size === 0 ? [] : this.#missing().filter(({ site }) => this.#silent.has(site));
+    // The archivers report a location that is unavailable.
+    const damaged = [...this.archives.writes.failures].filter(([, { error }]) => error.kind === 'corrupt');
+    return [
+      ...missing.map(({ name, site, record }) => ({
+        subject: name,
+        problem: `this tenant of ${site} has no copy here${record.archives.length === 0 ? ' and no archive' : ''}`,
+        nextStep: `Start ${site} again. If it is lost: obstandby ${record.archives.length === 0 ? `standby unfollow ${site}` : 'failover --all'}`,
+      })),
+      ...damaged.map(([location, { error }]) => ({
+        subject: publicLocation(location),
+        problem: `the catalogue cannot be archived: ${error.message}`,
+        nextStep: 'Delete that object. The site then writes its records again.',
+      })),
+      ...this.#chores.findings,
+    ];
+  }
+
+  async serve(user: string, request: unknown): Promise<object> {
+    const pairing = this.#ports
+      .site()
+      .pairings.find(({ secret }) => secret !== null && userOf(secret) === user);
+    if (pairing === undefined) throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'the site is not paired' });
+    const response = await this.sites.serve(pairing, request);
+    this.#chores.run().catch(this.#ports.onFatal);
+    return response;
+  }
+
+  /** The drop of a primary ends the tenant everywhere. That of any other copy concerns this site alone. */
+  async drop(tenant: StoredTenant, options: DropOptions): Promise<void> {
+    const { store, root } = this.#ports;
+    const { id, incarnation } = tenant;
+    // A full disk stops the catalogue, and a drop is how an operator makes room.
+    await failureOf(store.update());
+    const primary = store.copiesOf(incarnation).find(copy => copy.id === id && copy.isPrimary);
+    if (primary === undefined) return root().tenants.dropTenant(tenant);
+    const drop = await prepareDrop(this.#ports, primary, options);
+    await failureOf(store.update());
+    store.drops.set(incarnation, drop);
+    try {
+      await root().tenants.dropTenant(tenant);
+      await failureOf(store.update());
+    } finally {
+      store.drops.delete(incarnation);
+    }
+    await this.#publish(store.entry(incarnation)?.dest?.location);
+  }
+
+  /** Remembers a backup outside the tenant's archive, so that an erase finds it. */
+  async noteBackup(incarnation: string, location: string): Promise<void> {
+    await this.#ports.store.amend(incarnation, ({ backups = [] }) => ({
+      backups: withLocation(backups, location),
+    }));
+  }
+
+  /** Learns the last changes of the followed sites from their archives. Every failover begins with this. */
+  async refresh(retry?: 'now'): Promise<void> {
+    const { site, store } = this.#ports;
+    if (this.#sysEnd < 0) await store.update();
+    await Promise.all(site().pairings.map(pairing => this.archives.refresh(pairing, retry)));
+  }
+
+  /** Takes in a comparison with the paired sites. */
+  async observe(observation: Observation): Promise<void> {
+    const { store, onFatal } = this.#ports;
+    const silent = observation.state.pairings
+      .map(({ site }) => site)
+      .filter(site => !observation.remote.has(site));
+    // The archive of a site that has gone away may know more than the site has sent.
+    if (silent.some(site => !this.#silent.has(site))) failureOf(this.refresh()).catch(onFatal);
+    this.#silent = new Set(silent);
+    // A drop by an earlier release has no record, and shows only in the list of its site's tenants.
+    for (const [incarnation, isThere] of listedSources(observation)) {
+      const known = tenantOf(store.entry(incarnation));
+      for (const copy of store.copiesOf(incarnation)) {
+        const isRecorded =
+          known === undefined ? store.entry(incarnation) !== undefined : known.epoch >= copy.epoch;
+        if (!isRecorded && !copy.isPrimary) await store.mark(copy, isThere ? null : copy.epoch);
+      }
+    }
+  }
+
+  /** A stale site may still list a dropped tenant as its primary. That must get no standby here. */
+  withoutEnded(listed: readonly RemoteTenant[]): RemoteTenant[] {
+    return listed.map(each => (this.#hasEnded(each) ? { ...each, role: null } : each));
+  }
+
+  /** The tenants of a followed archive, without the dropped and the replaced. */
+  async living(location: string, found: readonly RemoteTenant[]): Promise<RemoteTenant[]> {
+    const { store } = this.#ports;
+    if (this.#sysEnd < 0) await store.update();
+    await this.archives.read({ site: publicLocation(location), from: null }, location);
+    return [...Map.groupBy(found, ({ name }) => name).values()].flatMap(named => {
+      const unended = named.filter(each => !this.#hasEnded(each));
+      const recorded = unended.filter(({ incarnation }) => store.entry(incarnation) !== undefined);
+      const living = recorded.length > 0 ? recorded : unended;
+      return living.length === 1 && named.length > 1
+        ? living.map(each => ({ ...each, isNameReused: true }))
+        : living;
+    });
+  }
+
+  /** Runs a role change of many tenants, and adds an outcome for each tenant of the catalogue that it did not find. */
+  async account(
+    request: SiteRoleChange,
+    change: () => Promise<readonly RoleChangeOutcome[]>,
+  ): Promise<readonly RoleChangeOutcome[]> {
+    const { store, clock } = this.#ports;
+    const { kind, pattern, parallel } = request;
+    if (kind === 'rollback') return change();
+    await store.update();
+    if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('all'));
+    else await this.refresh('now');
+    await within(clock, catalogueTickMs, this.#chores.settle());
+    const missing = this.#missing().filter(({ name }) => matchesGlob(pattern, name));
+    const outcomes = await change().catch((error: unknown) => {
+      if (missing.length === 0 || !isObError(error, 'OBS_SITE_NO_MATCH')) throw error;
+      return [];
+    });
+    await failureOf(store.update());
+    const left = missing.filter(
+      ({ record }) => !store.copiesOf(record.incarnation).some(({ isPrimary }) => isPrimary),
+    );
+    const added = await runBatch(left, each => this.#recover(each, request), {
+      parallel,
+      now: () => clock.now(),
+    });
+    const byName = new Map(outcomes.map(outcome => [outcome.tenant, outcome]));
+    for (const outcome of added) {
+      const other = byName.get(outcome.tenant);
+      const isBoth = other !== undefined && (outcome.state === 'incomplete' || outcome.state === 'failed');
+      const both = {
+        ...other,
+        ...outcome,
+        ...(other?.error && other),
+        detail: `${other?.detail}; ${outcome.detail}`,
+      };
+      byName.set(outcome.tenant, isBoth ? both : outcome);
+    }
+    return [...byName.values()];
+  }
+
+  /**
+   * Gives the primaries that were restored from `catalogue` their settings, and this site those of their sites. With
+   * `replaces`, it also records that they have taken the place of `tenants`. Returns notes on what was refused.
+   */
+  async adopt(
+    catalogue: Catalogue,
+    tenants: readonly TenantRecord[],
+    { replaces }: { replaces: boolean },
+  ): Promise<string[]> {
+    const { store, operations, siteId, clock } = this.#ports;
+    await store.update();
+    const copies = new Map(store.copies.flatMap(copy => (copy.isPrimary ? [[copy.name, copy]] : [])));
+    const notes: string[] = [];
+    const bySite = [...Map.groupBy(tenants, ({ site }) => site)].sort(
+      ([, one], [, other]) => other.length - one.length,
+    );
+    const site = catalogue.site(bySite[0]?.[0] ?? '');
+    if (site !== undefined) await applyParameters(this.#ports, 0, site);
+    notes.push(...(await applyToSite(this.#ports, site, catalogue.tokens)));
+    const restored: TenantRecord[] = [];
+    for (const record of tenants) {
+      const copy = copies.get(record.name);
+      if (copy === undefined) continue;
+      // The first record of a name has its settings.
+      copies.delete(record.name);
+      restored.push(record);
+      notes.push(...(await applyToTenant(this.#ports, copy, record)));
+    }
+    for (const [name, records] of Map.groupBy(restored, ({ group }) => group)) {
+      const members = records.map(record => record.name);
+      if (name !== null)
+        notes.push(...(await noteOn(`group ${name}`, operations.createGroup({ name, members }))));
+    }
+    if (!replaces) return notes;
+    // This site now answers for the dropped tenants too, so that undrop, erase and retention find them.
+    const passed = new Set(tenants.map(({ incarnation }) => incarnation));
+    await store.update(() =>
+      catalogue.tenants.flatMap(record => {
+        const { incarnation, periods, drop, epoch } = record;
+        const entry = store.entry(incarnation);
+        const own = entry?.isHeld === true ? tenantOf(entry) : undefined;
+        if (entry && own)
+          return drop ? [] : { ...entry, record: { ...own, periods, version: own.version + 1 } };
+        if (
+          entry?.origin === null ||
+          store.copiesOf(incarnation).length > 0 ||
+          (!drop && !passed.has(incarnation))
+        )
+          return [];
+        const replaced = droppedRecord(
+          { ...record, site: siteId, epoch: epoch + 1 },
+          unseenDrop,
+          clock.wall(),
+        );
+        return { origin: null, record: drop ? record : replaced };
+      }),
+    );
+    return notes;
+  }
+
+  async #tick(): Promise<void> {
+    const { store, sysEnd, onFatal } = this.#ports;
+    const end = sysEnd();
+    if (end !== this.#sysEnd && (await failureOf(store.update())) !== null) return;
+    this.#sysEnd = end;
+    for (const work of [this.sites.send('due'), this.archives.send(), this.#chores.run()])
+      work.catch(onFatal);
+  }
+
+  /** What does not arrive in time is sent again later. */
+  async #publish(location: string | undefined): Promise<void> {
+    const sent = Promise.all([this.sites.send('all'), location && this.archives.sendTo(location)]);
+    await within(this.#ports.clock, publishWaitMs, sent);
+  }
+
+  #hasEnded({ incarnation }: RemoteTenant): boolean {
+    const entry = this.#ports.store.entry(incarnation);
+    return entry !== undefined && endedIn(entry.record) !== null;
+  }
+
+  #missing(): Missing[] {
+    const { store, site } = this.#ports;
+    const isHere = (incarnation: string): boolean => store.copiesOf(incarnation).length > 0;
+    return site().pairings.flatMap(pairing =>
+      missingAt(pairing, store.entries, isHere).map(record => ({
+        name: record.name,
+        site: pairing.site,
+        record,
+        pairing,
+      })),
+    );
+  }
+
+  /** A failover takes a tenant without a standby from its archive, under the same guards as any other. */
+  async #recover(
+    missing: Missing,
+    request: SiteRoleChange,
+  ): Promise<ActionResult & Pick<RoleChangeOutcome, 'certificate'>> {
+    const { operations, root } = this.#ports;
+    const { name, pairing, record } = missing;
+    const { kind, planOnly, maxLagMs, force, overrides } = request;
+    const archive = record.archives.at(-1);
+    const here = root().rootState.named(name);
+    const isTaken = here?.status === 'NORMAL' && here.incarnation !== record.incarnation;
+    if (kind !== 'failover' || archive === undefined) return missingOutcome(missing);
+    if (isTaken || record.group !== null) {
+      const why = isTaken
+        ? 'another tenant has its name here; drop that one and repeat the command'
+        : `it belongs to group ${record.group}; see obstandby group restore`;
+      return { state: 'incomplete', detail: `left out: it is only in ${archive}, and ${why}` };
+    }
+    if (planOnly) return { state: 'planned', detail: `it has no standby here, and is taken from ${archive}` };
+    const source = archiveSource(this.archives.withKeys(archive), record.incarnation);
+    await operations.createStandbyTenant({ name, source, ifNotExists: true }, () => {});
+    // With the address of its primary, the failover probes that, and fences it when it returns.
+    await operations.setLogRestoreSource(name, `${sourceOf({ ...pairing, archive: null }, name)} ${source}`);
+    const { certificate, unfencedArchive } = await operations.activateStandby(name, {
+      maxLagMs,
+      force,
+      overrides,
+      verify: false,
+    });
+    const detail = `primary here, epoch ${certificate?.newEpoch}; taken from ${archive}`;
+    if (unfencedArchive === undefined) return { state: 'done', detail, certificate };
+    return { state: 'incomplete', detail: `${detail}, which is not fenced`, certificate };
+  }
+}

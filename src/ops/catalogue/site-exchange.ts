@@ -1,0 +1,169 @@
+/**
+ * Exchanges the changes of the catalogue with the paired sites. A request and its response have the same form, so either
+ * site may call. A site calls when it starts and when its records change, and polls only a site that cannot call back.
+ */
+import { z } from 'zod';
+import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from '../../archive/catalogue/records.ts';
+import { ObError } from '../../base/errors.ts';
+import type { Pairing } from '../site/site-store.ts';
+import { Attempts } from './attempts.ts';
+import { erasingMax, oneWayPollMs, pageBytesMax } from './limits.ts';
+import type { CataloguePorts } from './ports.ts';
+
+const count = z.int().min(0);
+const siteId = z.string().max(128);
+const message = z.object({
+  id: siteId,
+  /** What the sender has of the receiver's changes. */
+  link: z.object({ id: siteId, received: count }).nullable(),
+  /** The sender's changes with numbers in (`after`, `upTo`]. Its latest change is `end`. */
+  records: z.array(catalogueRecord),
+  after: count,
+  upTo: count,
+  end: count,
+  /** The erased tenants of which the sender still has something. */
+  erasing: z.array(siteId).max(erasingMax),
+  canCall: z.boolean(),
+});
+type Message = z.output<typeof message>;
+
+/** What a paired site last said. It has this site's changes up to `confirmed`. */
+interface Heard extends Pick<Message, 'erasing' | 'canCall' | 'end'> {
+  readonly confirmed: number;
+  readonly at: number;
+}
+
+export class SiteExchange {
+  readonly #ports: CataloguePorts;
+  readonly #calls: Attempts;
+  readonly #heard = new Map<string, Heard>();
+  /** The address and credential with which each site was last reached. */
+  readonly #reached = new Map<string, string>();
+  #own = { number: 0, end: 0 };
+
+  constructor(ports: CataloguePorts) {
+    this.#ports = ports;
+    this.#calls = new Attempts(ports.clock);
+  }
+
+  /** The paired sites that have used their credential. */
+  get pairings(): Pairing[] {
+    const { site, store } = this.#ports;
+    return site().pairings.filter(
+      each => each.secret !== null && (each.from !== null || store.links.has(each.site)),
+    );
+  }
+
+  /** Calls the sites that are due, or all of them. */
+  async send(which: 'due' | 'all'): Promise<void> {
+    const due = this.pairings.filter(
+      each => which === 'all' || (this.#calls.isDue(each.site) && this.#isOwed(each)),
+    );
+    await Promise.all(due.map(pairing => this.#calls.run(pairing.site, () => this.#call(pairing))));
+  }
+
+  async serve(pairing: Pairing, request: unknown): Promise<Message> {
+    await this.#take(pairing, request);
+    return this.#messageFor(pairing);
+  }
+
+  /** Whether the site with this id gets the catalogue. */
+  isPaired(id: string): boolean {
+    return this.pairings.some(({ site }) => this.#ports.store.links.get(site)?.id === id);
+  }
+
+  failure(site: string): ObError | undefined {
+    return this.#calls.failures.get(site)?.error;
+  }
+
+  hasErased(site: string, incarnation: string): boolean {
+    const { confirmed = -1, erasing = [] } = this.#heard.get(site) ?? {};
+    const number = this.#ports.store.entry(incarnation)?.number ?? 0;
+    return confirmed >= number && erasing.length < erasingMax && !erasing.includes(incarnation);
+  }
+
+  /** The number of this site's latest change. */
+  get #end(): number {
+    const { store } = this.#ports;
+    if (this.#own.number !== store.number) {
+      const end = store.entries.reduce(
+        (most, { origin, number }) => (origin === null ? Math.max(most, number) : most),
+        0,
+      );
+      this.#own = { number: store.number, end };
+    }
+    return this.#own.end;
+  }
+
+  #isOwed({ site, from, secret }: Pairing): boolean {
+    const { store, clock } = this.#ports;
+    const heard = this.#heard.get(site);
+    if (heard === undefined || this.#reached.get(site) !== `${from} ${secret}`) return true;
+    if (heard.confirmed < this.#end || (store.links.get(site)?.received ?? 0) < heard.end) return true;
+    return !heard.canCall && clock.now() - heard.at >= oneWayPollMs;
+  }
+
+  async #call(pairing: Pairing): Promise<void> {
+    const { site, from, secret } = pairing;
+    if (from === null || secret === null) return;
+    const progress = (): string =>
+      `${this.#heard.get(site)?.confirmed} ${this.#ports.store.links.get(site)?.received}`;
+    for (let before = ''; before !== progress(); ) {
+      before = progress();
+      this.#reached.delete(site);
+      await this.#take(
+        pairing,
+        await this.#ports.askSite(from, secret, { ...this.#messageFor(pairing), canCall: true }),
+      );
+      this.#reached.set(site, `${from} ${secret}`);
+      if (!this.#isOwed(pairing)) return;
+    }
+  }
+
+  #messageFor({ site, from }: Pairing): Message {
+    const { store, siteId: id } = this.#ports;
+    const [{ entries }, end] = [store, this.#end];
+    const after = this.#heard.get(site)?.confirmed ?? end;
+    const records: CatalogueRecord[] = [];
+    let [upTo, bytes] = [after, 0];
+    const changed = entries.filter(({ origin, number }) => origin === null && number > after);
+    for (const { record, number } of changed.sort((one, other) => one.number - other.number)) {
+      if (bytes > pageBytesMax) break;
+      bytes += JSON.stringify(record).length;
+      records.push(record);
+      upTo = number;
+    }
+    const erasing = entries.flatMap(({ record, cleanup }) =>
+      cleanup?.awaitsSites === false ? keyOf(record) : [],
+    );
+    const canCall = from !== null && this.failure(site) === undefined;
+    return {
+      id,
+      link: store.links.get(site) ?? null,
+      records,
+      after,
+      upTo,
+      end,
+      erasing: erasing.slice(0, erasingMax),
+      canCall,
+    };
+  }
+
+  async #take({ site }: Pairing, body: unknown): Promise<void> {
+    const { store, siteId: own, clock } = this.#ports;
+    const { data } = message.safeParse(body);
+    if (data === undefined)
+      throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'the changes of the catalogue are malformed' });
+    const { id, link, after, upTo, end, erasing, canCall } = data;
+    const { records } = new Catalogue(
+      data.records.filter(record => record.kind !== 'site' || record.site === id),
+    );
+    await store.learn(site, records);
+    const known = store.links.get(site);
+    const received = known?.id === id ? known.received : 0;
+    await store.setLink(site, { id, received: after <= received ? upTo : received });
+    // A site that was put back to an older copy of its disk starts over.
+    const confirmed = link?.id === own && link.received <= store.number ? link.received : 0;
+    this.#heard.set(site, { confirmed, end, erasing, canCall, at: clock.now() });
+  }
+}

@@ -1,0 +1,227 @@
+/** The site's catalogue, drop, undrop and erase, on two whole sites under virtual time. */
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { JobList } from '../../src/api/job-types.ts';
+import type { SiteInfo } from '../../src/api/site-types.ts';
+import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { ObjectDirectory } from '../../src/archive/file/object-directory.ts';
+import { must } from '../../src/base/assert.ts';
+import { SiteExchange } from '../../src/ops/catalogue/site-exchange.ts';
+import { type CommandResult, runCommand } from './clusters/cli.ts';
+import type { Site } from './clusters/server.ts';
+import { SiteRoles } from './clusters/site-roles.ts';
+
+const play = (script: (world: SiteRoles) => Promise<void>, sizes: [number, number] = [1, 1]) =>
+  new SiteRoles({ tenants: 2, sizes }, async world => {
+    await world.scheduler.sleep(3_000);
+    await script(world);
+  }).run();
+
+const run = (site: Site, line: string): Promise<CommandResult> =>
+  runCommand(must(site.servers.find(({ serving }) => serving)?.serving, 'a server'), line.split(' '));
+
+async function succeed(site: Site, line: string): Promise<string> {
+  const { exitCode, output } = await run(site, line);
+  expect(exitCode, output).toBe(0);
+  return output;
+}
+
+const show = (world: SiteRoles, site: Site, name: string) =>
+  world.call<TenantInfo>(site, 'tenant-show', { name });
+const findings = async (world: SiteRoles, site: Site) =>
+  (await world.call<SiteInfo>(site, 'site-status')).findings;
+const namesAt = async (world: SiteRoles, site: Site) =>
+  (await world.call<TenantInfo[]>(site, 'tenant-list')).flatMap(({ name }) => (name === 'sys' ? [] : name));
+const archivePath = (world: SiteRoles): string => world.archive.location.replace('file://', '');
+
+/** The paths at both sites and in the archive that belong to the tenant or name it, other than the sys tenants'. */
+function traces(world: SiteRoles, { name, incarnation }: TenantInfo): string[] {
+  return readdirSync(dirname(archivePath(world)), { recursive: true, withFileTypes: true }).flatMap(entry => {
+    const path = join(entry.parentPath, entry.name);
+    const isText = entry.isFile() && /catalogue|replica\.json/.test(path);
+    const isNamed = isText && readFileSync(path, 'utf8').includes(`"${name}"`);
+    return isNamed || path.includes(incarnation) || entry.name.split('-')[0] === name ? path : [];
+  });
+}
+
+test('a dropped tenant leaves both sites, and comes back with its last commit and its settings', () =>
+  play(
+    async world => {
+      const { a, b } = world;
+      await succeed(a, 'jobs schedule backup t0 --every 3h');
+      await succeed(a, 'protection t0 maximum-availability');
+      await world.mustWrite(a, 't0');
+      expect(await succeed(a, 'tenant drop t0 --yes')).toContain('tenant undrop t0');
+      await world.scheduler.sleep(5_000);
+      expect([await namesAt(world, b), await findings(world, b)]).toEqual([['t1'], []]);
+      expect(await succeed(b, 'tenant list --dropped')).toContain('t0');
+
+      await succeed(a, 'tenant undrop t0');
+      await world.mustWrite(a, 't0');
+      await world.eventually(
+        't0 is protected',
+        async () => (await show(world, a, 't0')).protection?.level === 'maximum-availability',
+      );
+      await world.scheduler.sleep(3_000);
+      world.kill(a);
+      await succeed(b, 'failover --all');
+      expect(await world.missing(b, 't0')).toEqual([]);
+      await world.scheduler.sleep(3_000);
+      const { jobs } = await world.call<JobList>(b, 'jobs', { tenant: 't0' });
+      expect(jobs.find(({ kind }) => kind === 'backup')?.schedule.when).toBe('3h');
+    },
+    [3, 1],
+  ));
+
+test('an ordinary drop is refused while the last commits cannot be archived', () =>
+  play(async world => {
+    await world.archive.become('unmounted');
+    await world.mustWrite(world.a, 't0');
+    expect((await run(world.a, 'tenant drop t0 --yes')).output).toContain('OBS_SITE_REMOVAL_REFUSED');
+    expect(await world.write(world.a, 't0')).toBe(true);
+    expect(await succeed(world.a, 'tenant drop t0 --force')).toContain('may lack the last commits');
+  }));
+
+test('a site that was away learns from the archive what was dropped, replaced and created', () =>
+  play(async world => {
+    const { a, b } = world;
+    world.kill(b);
+    for (const line of ['drop t0 --force', 'drop t1 --yes', 'create t1', 'create new'])
+      await succeed(a, `tenant ${line}`);
+    const { incarnation } = await show(world, a, 't1');
+    await world.scheduler.sleep(8_000);
+    world.kill(a);
+    await world.start(b);
+    expect((await run(b, 'failover t0 --primary-down')).output).toContain('OBS_SITE_TENANT_DROPPED');
+    expect((await run(b, 'reinstate --all --plan')).output).toMatch(/new +incomplete/);
+    const outcomes = await world.changeRoles(b, { kind: 'failover' });
+    expect(outcomes.map(({ tenant, state, error }) => `${tenant} ${error?.code ?? state}`).sort()).toEqual([
+      'new done',
+      't0 OBS_SITE_TENANT_DROPPED',
+      't1 done',
+    ]);
+    expect(await show(world, b, 't1')).toMatchObject({ incarnation, role: 'PRIMARY' });
+    await succeed(b, 'tenant undrop t0');
+    expect(await world.missing(b, 't0')).toEqual([]);
+    await world.start(a);
+    await world.eventually(
+      'the old primary gives way',
+      async () => (await show(world, a, 'new')).role === 'STANDBY',
+    );
+  }));
+
+test('an erase removes every file, and finishes at a server, a site and an archive that were away', () =>
+  play(
+    async world => {
+      const { a, b } = world;
+      world.kill(b);
+      await world.archive.become('unmounted');
+      await world.mustWrite(a, 't0');
+      world.kill(a);
+      await world.archive.become('available');
+      await world.start(b);
+      await world.eventually('b takes over', async () => (await run(b, 'failover --all')).exitCode === 0);
+      await world.start(a);
+      const tenant = await show(world, b, 't0');
+      await world.eventually('a saves its commit', async () => {
+        await run(a, 'reinstate t0');
+        return traces(world, tenant).some(path => path.includes('diverged'));
+      });
+      expect((await run(a, 'tenant erase t0 --yes')).output).toContain('at another site');
+      expect((await run(b, 'tenant erase t0')).output).toContain('OBS_CLI_ERASE_UNCONFIRMED');
+      expect(await world.write(b, 't0')).toBe(true);
+
+      world.kill(a);
+      b.servers.find(({ serving }) => !serving?.parts.control.node.leadsRoot)?.kill();
+      await world.archive.become('unmounted');
+      const { exitCode, output } = await run(b, 'tenant erase t0 --yes');
+      expect([exitCode === 0, output.match(/^\w+(?= \S+ +pending)/gm)], output).toEqual([
+        false,
+        ['server', 'archive', 'site'],
+      ]);
+      world.kill(b);
+      await world.archive.become('available');
+      await Promise.all([world.start(a), world.start(b)]);
+      await world.scheduler.sleep(60_000);
+      expect([traces(world, tenant), await findings(world, b)]).toEqual([[], []]);
+      expect(await world.missing(b, 't1')).toEqual([]);
+    },
+    [1, 3],
+  ));
+
+test('a stale primary does not bring back what its successor has dropped or erased', () =>
+  play(async world => {
+    const { a, b } = world;
+    const erased = await show(world, a, 't1');
+    world.kill(a);
+    await succeed(b, 'failover --all');
+    await succeed(b, 'tenant drop t0 --yes');
+    await run(b, 'tenant erase t1 --yes');
+    await world.start(a);
+    for (let round = 0; round < 100; round += 1) {
+      expect([await world.write(a, 't0'), await world.write(a, 't1')]).toEqual([false, false]);
+      await world.scheduler.sleep(200);
+    }
+    expect([await namesAt(world, b), traces(world, erased)]).toEqual([[], []]);
+  }));
+
+test('retention removes a dropped tenant after its window, unless another site has opened it', () =>
+  play(async world => {
+    const { a, b } = world;
+    const [expiring, opened] = [await show(world, a, 't0'), await show(world, a, 't1')];
+    await succeed(a, 'jobs schedule retention --every 1h --keep 60s');
+    for (const name of world.names) await succeed(a, `tenant drop ${name} --force`);
+    world.kill(a);
+    await succeed(b, 'failover t1 --force');
+    await world.scheduler.sleep(5_000);
+    world.kill(b);
+    await world.start(a);
+    const isArchived = ({ incarnation }: TenantInfo) =>
+      readdirSync(archivePath(world)).includes(`tenant-${incarnation}`);
+    await world.scheduler.sleep(30_000);
+    expect(isArchived(expiring)).toBe(true);
+    await world.scheduler.sleep(40_000);
+    expect([isArchived(expiring), isArchived(opened)]).toEqual([false, true]);
+    expect((await run(a, 'tenant undrop t0')).output).toContain('no such dropped tenant');
+    await world.start(b);
+    await world.eventually('the standby is gone', async () => (await namesAt(world, b)).join() === 't1');
+  }));
+
+test('tokens move with the whole site, and a revocation reaches both', () =>
+  play(async world => {
+    const { a, b } = world;
+    const tokensAt = async (site: Site) => {
+      await world.scheduler.sleep(4_000);
+      return (await world.call<{ name: string }[]>(site, 'token-list')).map(({ name }) => name);
+    };
+    for (const name of ['kept', 'leaked']) await world.call(a, 'token-create', { name, scope: 'read' });
+    await tokensAt(a);
+    world.kill(a);
+    await succeed(b, 'failover t0');
+    expect(await tokensAt(b)).toEqual([]);
+    await succeed(b, 'failover --all');
+    expect(await tokensAt(b)).toEqual(['kept', 'leaked']);
+    await world.start(a);
+    await world.call(a, 'token-revoke', { name: 'leaked' });
+    expect(await tokensAt(b)).toEqual(['kept']);
+  }));
+
+test('the catalogue costs no request while nothing changes, and is written again if it is lost', () =>
+  play(async world => {
+    const [lists, exchanges] = [
+      vi.spyOn(ObjectDirectory.prototype, 'list'),
+      vi.spyOn(SiteExchange.prototype, 'serve'),
+    ];
+    onTestFinished(() => void vi.restoreAllMocks());
+    await world.mustWrite(world.a, 't0');
+    await world.scheduler.sleep(60_000);
+    expect([
+      lists.mock.calls.filter(([prefix]) => prefix.startsWith('catalogue')),
+      exchanges.mock.calls,
+    ]).toEqual([[], []]);
+    rmSync(join(archivePath(world), 'catalogue'), { recursive: true });
+    await succeed(world.a, 'tenant create new');
+    await world.scheduler.sleep(8_000);
+    expect(traces(world, await show(world, world.a, 't0')).join()).toContain('/catalogue/');
+  }));
