@@ -69,6 +69,9 @@ export class Admission {
         if (now >= deadline)
           throw state.isActive ? (replica.problem ?? notOpen('being opened')) : notLeader();
         await this.#pause(Math.max(admitPollMs, Math.floor((now - began) / 8)));
+      } else if (replica.leadership?.isTakingRole === true) {
+        if (now >= deadline) throw notOpen('being opened');
+        await this.#pause(admitPollMs);
       } else if (index === null) {
         this.#leaderlessSince ??= now;
         if (now >= Math.min(deadline, this.#leaderlessSince + admitWaitMs)) throw notLeader();
@@ -109,6 +112,9 @@ export class Admission {
 
   #admitsAtStandby({ end }: LogState, index: Lsn, asOf: WallMicros): boolean {
     const { replica, readIndex, isTruncated } = this.#options;
+    // A primary that took over while it was cold has a standby's log until its restart check has passed.
+    const outdated = replica.leadership?.isUnopened === true ? replica.leadership.outdated : null;
+    if (outdated !== null) throw outdated;
     if (isTruncated()) return false;
     if (replica.engine === this.#replayed) return true;
     if (end.lsn < index || !replica.apply.shows(index, asOf)) return false;

@@ -10,6 +10,10 @@ import type { ApplyBound } from '../role/group/membership.ts';
 export interface Leadership {
   /** True while the engine is being opened for writes, so that a statement should wait. */
   readonly isOpening: boolean;
+  /** The same while it finishes a role change that was stored when the tenant was cold. */
+  readonly isTakingRole?: boolean;
+  /** The tenant is primary here by such a role change, and its log does not show that yet. */
+  readonly isUnopened?: boolean;
   /** The minimum age of log before a follower applies it. */
   readonly delayMs: number;
   /** Present for a member of a group. It is the same object until it changes. */

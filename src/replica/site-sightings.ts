@@ -4,7 +4,7 @@ import { isSurvivable, type ObError } from '../base/errors.ts';
 import type { Scn } from '../base/scalars.ts';
 import { isSilence } from '../base/silence.ts';
 import type { Clock } from '../platform/clock.ts';
-import { siteSignPeriodMs } from '../role/limits.ts';
+import { signInFlightMs, siteSignPeriodMs } from '../role/limits.ts';
 import type { Sighting } from '../role/signs-of-life.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import { siteLeaseCallMs, siteNamesMax } from './limits.ts';
@@ -47,6 +47,16 @@ export class SiteSightings {
 
   heard(site: string, witness: SiteWitness, at: number = this.#clock.now()): void {
     keep(this.#sites, site, (this.#sites.get(site) ?? new Map<SiteWitness, number>()).set(witness, at));
+  }
+
+  /**
+   * The beat, which is the subscription of cold standbys, got no response to its request of that time. As in
+   * `judgeLife`, a witness between the two sites that fell silent with it is not waited for.
+   */
+  fellSilent(site: string, at: number): void {
+    const signs = this.#sites.get(site);
+    for (const [witness, heardAt] of signs ?? [])
+      if (witness !== 'observer' && heardAt <= at + signInFlightMs) signs?.delete(witness);
   }
 
   /**

@@ -160,7 +160,8 @@ export class UserTenant {
     while (!this.#closed && replica.problem === null && clock.now() < deadline) {
       const state = log.state();
       end ??= state.leader === null || log.isDormant ? null : state.end.lsn;
-      if (end !== null && replica.hasEngine) {
+      const isSettled = !replica.leads || this.leadership?.isTakingRole === false;
+      if (end !== null && replica.hasEngine && isSettled) {
         const { applied, delayMs } = replica.apply;
         if (applied.lsn >= end || replica.apply.isLimited || (delayMs > 0 && Number.isFinite(delayMs)))
           return;

@@ -119,6 +119,7 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
     handover: undefined,
     unfollowed: undefined,
     unopened: from,
+    leaving: null,
   };
   if (!('isDecided' in request)) return primary;
   const loss = { lostTransactions: 0, lostLsnEnd: cut.lsn, lostScnEnd: cut.scn };

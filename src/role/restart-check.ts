@@ -84,8 +84,11 @@ function* awaitAnswers(
       const sites = heard.filter(
         doubt => !isWaived(doubt, waived.sites) && (isOlder || !isAssured(context, doubt)),
       );
+      // The archive may have been lost with the site that gave the tenant away.
+      const isHandedOver = confirmed.length > 0 && context.row().unopened !== undefined;
       const skipsArchive =
-        archived?.kind === 'unreadable' && (waived.archive || (!isOlder && (yield* isLeased(context))));
+        archived?.kind === 'unreadable' &&
+        (waived.archive || (!isOlder && (isHandedOver || (yield* isLeased(context)))));
       const archive = skipsArchive ? null : archived;
       if (archive === null && sites.length === 0) return context.fencing() === null;
       waiting(refusalFor(context, archive, sites));

@@ -3,6 +3,14 @@ import type { LogPosition } from '../base/log-access.ts';
 import type { RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
 import type { RoleRow } from '../role/row.ts';
 
+/** The archive that holds the tenant. Both sites store this, because either may be its primary later. */
+export interface ColdBackup {
+  /** Without keys. */
+  readonly location: string;
+  readonly lastBackupTime: WallMicros | null;
+  readonly restorableFromScn: Scn | null;
+}
+
 /** What a leader states when it begins to cool its tenant. */
 export interface ColdIntent {
   readonly id: TenantId;
@@ -13,6 +21,7 @@ export interface ColdIntent {
   readonly peer: string | null;
   /** A hash of the location to which it was archived from here, or null. */
   readonly archive: string | null;
+  readonly archived?: ColdBackup | undefined;
   /** The revision of the role row that the leader has judged. */
   readonly revision: number;
 }
@@ -38,13 +47,17 @@ interface ColdRole {
   readonly epoch: RoleEpoch;
   /** This site has begun to take the tenant over. */
   readonly isOrdered: boolean;
+  /** What the other site has yet to answer: the request of a switchover, or the order of a failover. */
+  readonly asks: 'handover' | 'undecided' | 'decided' | null;
 }
 
-export const coldRoleOf = (row: RoleRow): ColdRole => ({
-  role: row.role,
-  epoch: row.epoch,
-  isOrdered: row.order !== undefined,
-});
+/** A standby with a decided order counts as the primary that it becomes when it wakes. */
+export function coldRoleOf({ role, epoch, order, handover }: RoleRow): ColdRole {
+  if (order === undefined)
+    return { role, epoch, isOrdered: false, asks: handover === undefined ? null : 'handover' };
+  if (order.isDecided) return { role: 'PRIMARY', epoch: order.epoch, isOrdered: true, asks: 'decided' };
+  return { role, epoch, isOrdered: true, asks: 'undecided' };
+}
 
 export interface ColdEntry extends ColdRecord, ColdRole {
   /** The number of the last change to its record or its role row. */

@@ -131,6 +131,14 @@ export class ColdTable {
     return this.#change(records, () => null);
   }
 
+  /** Those of the tenants whose records stand. */
+  async standing(ids: readonly TenantId[]): Promise<Stored[]> {
+    const pages: Stored[][] = [];
+    for (let start = 0; start < ids.length; start += pageRecordsMax)
+      pages.push(await read(this.#session, ids.slice(start, start + pageRecordsMax)));
+    return pages.flat().filter(({ record }) => record.isPending !== true);
+  }
+
   /** Changes the role rows of those tenants whose records stand, in one transaction. Returns the new rows. */
   rewrite(
     ids: readonly TenantId[],
@@ -266,8 +274,8 @@ const entryOf = ({ record, row }: Stored, change: number): ColdEntry => ({
   change,
 });
 
-async function read({ query }: Statements, ids: readonly TenantId[]): Promise<Stored[]> {
-  const rows = await query(
+async function read(statements: Statements, ids: readonly TenantId[]): Promise<Stored[]> {
+  const rows = await statements.query(
     `${withRoles} WHERE tenant_id IN (SELECT value FROM json_each(?))`,
     JSON.stringify(ids),
   );

@@ -53,6 +53,8 @@ type Verdict = 'keep' | 'confirm' | 'release' | 'wake' | 'doubt' | 'trust';
 function verdictOn(own: ColdEntry, remote: Remote | undefined, site: ColdSite): Verdict {
   if (own.role !== 'PRIMARY' || own.isOrdered) {
     if (remote === undefined) return 'release';
+    // The doubt concerned a primary that has since given the tenant away.
+    if (own.isDoubted === true) return 'trust';
     return own.isPending === true && !remote.isPending ? 'confirm' : 'keep';
   }
   if (own.isPending === true) return 'keep';

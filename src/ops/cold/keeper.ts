@@ -1,5 +1,6 @@
 /** The root service's work for cold tenants: a beat for each paired site, a watermark for each location, and their audits. */
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
+import { isSilence } from '../../base/silence.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
@@ -98,6 +99,7 @@ export class ColdKeeper {
   async #beat(link: Link, from: string, secret: string): Promise<void> {
     const { host, table, view, connect } = this.#options;
     const { clock } = host;
+    const began = clock.now();
     link.dueAt = Number.POSITIVE_INFINITY;
     try {
       link.connection ??= await connect(from, secret);
@@ -107,9 +109,12 @@ export class ColdKeeper {
       if (link.followed?.site !== site)
         link.followed = { site, beat: new Beat({ clock, table, view, peer: site, ask }) };
       await link.followed.beat.round();
+      host.sightings?.heard(site, 'pairing');
       link.dueAt = 0;
     } catch (error) {
       if (!isSurvivable(error)) throw error;
+      if (link.connection !== null && isSilence(error))
+        host.sightings?.fellSilent(link.connection.site, began);
       link.connection?.close();
       link.connection = null;
       const isRefused = /^OBS_(PEER_BAD_REQUEST|SITE_)/.test(error.code);

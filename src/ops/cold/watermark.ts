@@ -98,7 +98,8 @@ export class ColdWatermark {
   tickets(): number[] {
     return this.#members()
       .filter(
-        ({ role, isPending, isDoubted }) => role === 'PRIMARY' && isPending !== true && isDoubted !== true,
+        ({ role, isOrdered, isPending, isDoubted }) =>
+          role === 'PRIMARY' && !isOrdered && isPending !== true && isDoubted !== true,
       )
       .map(({ number }) => number)
       .sort((one, other) => one - other);

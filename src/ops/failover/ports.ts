@@ -6,6 +6,7 @@ import type { Random } from '../../platform/random.ts';
 import type { SiteSightings } from '../../replica/site-sightings.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { GroupControl } from '../group/group-control.ts';
+import type { ColdRoles } from '../site/cold-roles.ts';
 import type { PromotionQueue } from '../site/promotion-queue.ts';
 import type { Pairing } from '../site/site-store.ts';
 import type { FailoverStore } from './failover-store.ts';
@@ -23,6 +24,8 @@ export interface FailoverPorts {
   readonly operations: ServerOperations;
   readonly changeGroup: GroupControl['change'];
   readonly promotions: Pick<PromotionQueue, 'run'>;
+  /** Null unless tenants become cold at this site. */
+  readonly coldRoles?: () => ColdRoles | null;
   /** Whether this leadership of the sys tenant is inside its lease. */
   readonly leads: () => boolean;
   readonly pairings: () => readonly Pairing[];

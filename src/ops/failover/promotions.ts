@@ -1,7 +1,7 @@
 /** The work on tenants that follows a revocation: promoting them here, and reinstating them at the site that was replaced. */
 import type { GroupOutcome } from '../../api/group-types.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
-import { reviveError } from '../../base/errors.ts';
+import { reviveError, unlessFailed } from '../../base/errors.ts';
 import {
   type AutomaticOrder,
   blocksReturn,
@@ -84,8 +84,22 @@ export async function promoteTenants(
       automatic,
     });
   };
+  const cold = ports.coldRoles?.() ?? null;
+  const revisions = new Map(starting.map(({ tenant, revision }) => [tenant, revision]));
+  const standbys = (cold === null ? [] : await cold.standbys(new Set(revisions.keys()))).filter(
+    ({ row }) => row.revision === revisions.get(row.tenant),
+  );
+  const coldNames = new Set(standbys.map(({ row }) => row.tenant));
+  const time = ports.clock.wall();
+  const ordering = cold?.failOver(
+    standbys,
+    row => ({ time, overrides: guards.overrides, automatic: orderFor(row) }),
+    async () => core.confirms({ enrolment: enrolment.id, generation }),
+  );
+  const ordered = ordering && unlessFailed(ordering).then(all => new Set(all?.map(({ tenant }) => tenant)));
   const promoteOne = async (row: RoleRow): Promise<void> => {
     const { tenant, operation, group } = row;
+    if (coldNames.has(tenant) && (await ordered)?.has(tenant) === true) return;
     if (group !== undefined) {
       const outcome = groups.get(group.name) ?? promoteGroup(group.name);
       groups.set(group.name, outcome);
@@ -105,7 +119,9 @@ export async function unfencedTenants(ports: FailoverPorts, peer: string, user: 
   // A tenant that was dropped there never answers its fence notice.
   const there = new Set(await listPeer(user));
   const left = blocking.filter(({ incarnation }) => there.has(incarnation));
-  await forEach(ports, left, promotionsParallel, ({ tenant }) => operations.lossCertificate(tenant));
+  // The root service delivers the orders of cold tenants itself.
+  const notifying = left.filter(({ order }) => order === undefined);
+  await forEach(ports, notifying, promotionsParallel, ({ tenant }) => operations.lossCertificate(tenant));
   return left.map(({ tenant }) => tenant);
 }
 

@@ -44,3 +44,9 @@ export const demandNamesMax = 2_000;
 export const demandedParallel = 16;
 /** Tenants whose protection setting the policy changes at a time. Their changes share commits of the sys tenant. */
 export const policyParallel = 16;
+/** The cold tenants whose roles change in one transaction, and in one request to the paired site. */
+export const coldRolesPageMax = 500;
+/** The interval at which stored orders and requests are sent to the paired site. */
+export const coldSettleMs = 1_000;
+/** A handover may skip the epochs that rolled-back switchovers have reserved, but no more than this. */
+export const handoverEpochsMax = 16;

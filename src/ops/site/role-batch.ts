@@ -6,13 +6,15 @@
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { BatchReport, RoleChangeOutcome, SiteInfo, SiteRoleChange } from '../../api/site-types.ts';
-import { type ActionResult, runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
+import { runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { awakeStatus } from '../../api/awake-status.ts';
 import { type ChangeGroup, type RoleOperations, withGroups } from '../group/batch-operations.ts';
+import { changeColdRoles, type Order, type Outcome, type Result } from './cold-batch.ts';
+import type { ColdRoles } from './cold-roles.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
 import type { PromotionQueue } from './promotion-queue.ts';
 import type { BatchJournal, SiteStore } from './site-store.ts';
@@ -24,13 +26,12 @@ export interface RoleBatchOptions {
   readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
   readonly changeGroup: ChangeGroup;
   readonly promotions: Pick<PromotionQueue, 'run'>;
+  /** Null unless tenants become cold at this site. */
+  readonly coldRoles?: () => ColdRoles | null;
   readonly clock: Clock;
 }
 
-/** A command, and the time as of which its failovers are judged. */
-type Order = SiteRoleChange & { readonly decidedAt: WallMicros };
-
-type Result = ActionResult & Pick<RoleChangeOutcome, 'certificate'>;
+type JournalEntry = BatchJournal['tenants'][number];
 
 const skipped = (detail: string): Result => ({ state: 'skipped', detail });
 
@@ -103,7 +104,13 @@ export class RoleBatch {
     const { journal } = store.state;
     const isFailover = !planOnly && (kind === 'resume' ? journal?.request.kind : kind) === 'failover';
     const queue = isFailover ? promotions : { run: runBatch };
-    const outcomes = await queue.run(tenants, info => this.#change(info, request, journal), {
+    const entries = new Map(journal?.tenants.map(entry => [entry.name, entry]));
+    const entryOf = ({ name, incarnation }: TenantInfo): JournalEntry | undefined =>
+      entries.get(name)?.incarnation === incarnation ? entries.get(name) : undefined;
+    const whileCold = await this.#changeCold(tenants, request, journal, entryOf);
+    const change = async (info: TenantInfo): Promise<Result> =>
+      (await whileCold?.(info.name)) ?? this.#change(info, request, journal, entryOf(info));
+    const outcomes = await queue.run(tenants, change, {
       parallel,
       // The tenants in use do not wait for thousands of idle ones, whose logs stand still.
       priority: ({ log }) => log.endScn,
@@ -131,7 +138,34 @@ export class RoleBatch {
     return outcomes;
   }
 
-  async #change(listed: TenantInfo, request: Order, journal: BatchJournal | null): Promise<Result> {
+  /** Starts the switchover or failover of the cold standbys, if the command is or resumes one. */
+  async #changeCold(
+    tenants: readonly TenantInfo[],
+    request: Order,
+    journal: BatchJournal | null,
+    entryOf: (info: TenantInfo) => JournalEntry | undefined,
+  ): Promise<Outcome | null> {
+    const { operations, coldRoles } = this.#options;
+    const resumes = request.kind === 'resume' && !request.planOnly && journal !== null;
+    const order = resumes ? this.#resumed(journal, request.decidedAt) : request;
+    const cold = coldRoles?.() ?? null;
+    if (cold === null || (order.kind !== 'switchover' && order.kind !== 'failover')) return null;
+    const isSourceSilent = async (name: string): Promise<boolean> =>
+      (await this.#silentSource(await awakeStatus(operations, name), 0)) !== null;
+    const promote = async (name: string): Promise<Result> =>
+      this.#promote(await awakeStatus(operations, name), order);
+    const standbys = tenants.filter(
+      info => info.cold === true && (!resumes || entryOf(info)?.epoch === info.roleEpoch),
+    );
+    return changeColdRoles({ cold, order, isSourceSilent, promote }, standbys);
+  }
+
+  async #change(
+    listed: TenantInfo,
+    request: Order,
+    journal: BatchJournal | null,
+    entry: JournalEntry | undefined,
+  ): Promise<Result> {
     const { kind, planOnly } = request;
     const { operations } = this.#options;
     const isPromotion = kind === 'switchover' || kind === 'failover';
@@ -139,9 +173,6 @@ export class RoleBatch {
     const mustWake = listed.roleEpoch === 0 && (isPromotion || !planOnly);
     const info = mustWake ? await awakeStatus(operations, listed.name) : listed;
     if (isPromotion) return this.#promote(info, request);
-    const entry = journal?.tenants.find(
-      ({ name, incarnation }) => name === info.name && incarnation === info.incarnation,
-    );
     const owed =
       journal !== null && entry !== undefined && info.roleEpoch <= entry.epoch
         ? this.#resumed(journal, request.decidedAt)
@@ -153,7 +184,7 @@ export class RoleBatch {
       return { state: 'planned', detail: `${kind === 'resume' ? 'start' : 'cancel'} the ${owed.kind}` };
     }
     if (kind === 'rollback') return this.#rollBack(info, owed !== null);
-    const steps = await this.#roles.resume(info.name);
+    const steps = isColdAtRest(info) ? [] : await this.#roles.resume(info.name);
     if (steps.length > 0) return resultFor(info, steps, 'role change completed');
     // Without the epoch that the operator saw, it is unknown whether the command still applies.
     if (journal !== null && entry?.epoch === 0 && whyNotPromoted(info) === null) {
@@ -209,23 +240,23 @@ export class RoleBatch {
     };
   }
 
-  async #rollBack({ name, role }: TenantInfo, wasOwed: boolean): Promise<Result> {
+  async #rollBack(info: TenantInfo, wasOwed: boolean): Promise<Result> {
     try {
-      return resultOf(await this.#roles.rollback(name), 'rolled back');
+      if (!isColdAtRest(info)) return resultOf(await this.#roles.rollback(info.name), 'rolled back');
     } catch (error) {
       if (!isObError(error, 'OBS_ROLE_NOTHING_TO_DO')) throw error;
-      if (wasOwed) return { state: 'done', detail: 'cancelled before it started' };
-      return skipped(role === 'PRIMARY' ? 'primary here; nothing to undo' : 'nothing to undo');
     }
+    if (wasOwed) return { state: 'done', detail: 'cancelled before it started' };
+    return skipped(info.role === 'PRIMARY' ? 'primary here; nothing to undo' : 'nothing to undo');
   }
 
   /** Tenants with the same source share one probe, so a dead site costs one timeout instead of several for each tenant. */
-  async #silentSource(info: TenantInfo): Promise<SilentSite | null> {
+  async #silentSource(info: TenantInfo, validMs: number = probeValidMs): Promise<SilentSite | null> {
     const { isSourceSilent, clock } = this.#options;
     const addresses = /^SERVICE=(\S+)/.exec(info.standby?.source ?? '')?.[1];
     if (addresses === undefined) return null;
     let probe = this.#probes.get(addresses);
-    if (probe === undefined || clock.now() - probe.startedAt > probeValidMs) {
+    if (probe === undefined || clock.now() - probe.startedAt >= validMs) {
       const since = clock.wall();
       const silent = isSourceSilent(info).then(isSilent => (isSilent ? { addresses, since } : null));
       probe = { startedAt: clock.now(), silent };
@@ -242,6 +273,9 @@ function whyNotPromoted(tenant: TenantInfo): string | null {
   if (role === 'PRIMARY') return 'already primary here';
   return whyNotFollowing(tenant);
 }
+
+const isColdAtRest = ({ cold, switchoverStatus }: TenantInfo): boolean =>
+  cold === true && switchoverStatus === 'NORMAL';
 
 /** A refusal is final, and the operator has seen it. */
 const isInterrupted = ({ error }: RoleChangeOutcome): boolean =>

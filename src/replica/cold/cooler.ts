@@ -9,12 +9,13 @@
 import { createHash } from 'node:crypto';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { unlessFailed } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type NodeId, scn, type TenantId } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
-import type { ColdEntry, ColdIntent } from '../../sys/cold-record.ts';
+import type { ColdBackup, ColdEntry, ColdIntent } from '../../sys/cold-record.ts';
 import type { TenantHost } from '../host.ts';
 import { destinationsOf } from '../host-store.ts';
 import type { TenantLeader } from '../leader/tenant-leader.ts';
@@ -41,6 +42,7 @@ export interface StandbyRequest {
   readonly epoch: number;
   readonly end: LogPosition;
   readonly token: string | null;
+  readonly archived?: ColdBackup | undefined;
 }
 
 export interface CoolerOptions {
@@ -73,6 +75,15 @@ export const coldWriterOf = (siteId: string, archiveKey: string): string => `col
 /** A location may hold keys, which must not reach the record. */
 export const archiveKeyOf = (location: string): string =>
   createHash('sha256').update(location).digest('hex').slice(0, 16);
+
+function backupOf({ archive }: TenantLeader): ColdBackup | undefined {
+  if (archive.dest?.enabled !== true) return undefined;
+  return {
+    location: publicLocation(archive.dest.location),
+    lastBackupTime: archive.backupTime ?? null,
+    restorableFromScn: archive.status()?.restorableFromScn ?? null,
+  };
+}
 
 export class Cooler {
   readonly #options: CoolerOptions;
@@ -108,7 +119,7 @@ export class Cooler {
   /** Throws OBS_TENANT_NOT_LEADER. */
   async serveStandby(
     peer: string,
-    { name, incarnation, epoch, end, token }: StandbyRequest,
+    { name, incarnation, epoch, end, token, archived }: StandbyRequest,
   ): Promise<boolean> {
     const tenant = this.#options.registry.find(name);
     if (tenant?.record.incarnation !== incarnation) return false;
@@ -119,7 +130,7 @@ export class Cooler {
     if (attempt === null || token === null) return attempt !== null;
     return this.#cool(
       attempt,
-      { token, archive: null },
+      { token, archived, archive: null },
       { before: async () => true, after: async () => true },
     );
   }
@@ -132,17 +143,18 @@ export class Cooler {
     const attempt = await this.#prepare(tenant, end, standby?.site ?? null);
     if (attempt?.leader.serves !== true) return false;
     const { epoch } = attempt.leader.role.view().row;
+    const archived = backupOf(attempt.leader);
     const coolStandby = async (token: string | null): Promise<boolean> =>
       standby === undefined ||
       (standby.localTenant === name &&
-        succeeds(askStandby(standby.site, { name, incarnation, epoch, end, token })));
+        succeeds(askStandby(standby.site, { name, incarnation, epoch, end, token, archived })));
     if (!(await coolStandby(null))) return false;
     const { dest } = attempt.leader.archive;
     const location = dest?.enabled === true ? dest.location : null;
     const token = host.random.uuid();
     return this.#cool(
       attempt,
-      { token, archive: location && archiveKeyOf(location) },
+      { token, archived, archive: location && archiveKeyOf(location) },
       {
         // The standby closes first, or its next login would wake this site again.
         before: () => coolStandby(token),
@@ -199,7 +211,7 @@ export class Cooler {
   /** `before` runs while the tenant still serves, and `after` once its replicas have closed. */
   async #cool(
     attempt: Attempt,
-    intent: Pick<ColdIntent, 'token' | 'archive'>,
+    intent: Pick<ColdIntent, 'token' | 'archive' | 'archived'>,
     { before, after }: Record<'before' | 'after', (entry: ColdEntry) => Promise<boolean>>,
   ): Promise<boolean> {
     const { host, registry, propose, settle } = this.#options;

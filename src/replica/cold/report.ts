@@ -27,14 +27,31 @@ export interface ColdStanding {
 
 export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
   const { hasServed, confirmedBy } = clearanceOf(entry, head);
-  return entry.role === 'PRIMARY' && entry.peer !== null && !hasServed && confirmedBy === null;
+  return (
+    entry.role === 'PRIMARY' && !entry.isOrdered && entry.peer !== null && !hasServed && confirmedBy === null
+  );
 }
 
 export const isHeard = ({ contacts }: ColdHead, peer: string | null, now: WallMicros): boolean =>
   now - (contacts[peer ?? '']?.time ?? 0) <= beatSilenceMs * 1_000;
 
-export function coldInfo(last: TenantInfo, standing: ColdStanding, now: WallMicros): TenantInfo {
+/** Corrects the last status of a tenant whose role has changed while it was cold. */
+function inRole(last: TenantInfo, { role, asks, archived, end }: ColdEntry): TenantInfo {
+  const info: TenantInfo =
+    asks === 'handover' ? { ...last, switchoverStatus: 'PREPARE SWITCHING TO PRIMARY' } : last;
+  if (role === last.role || archived === undefined) return info;
+  const { location, ...backup } = archived;
+  const round = { dest: location.replace(/\?.*$/, ''), roundId: 0, pieceId: 0, comment: '' };
+  const archive: TenantInfo['archive'] =
+    role === 'PRIMARY'
+      ? { ...round, ...backup, state: 'DOING', checkpointScn: end.scn, archivedLsn: end.lsn }
+      : { ...round, state: 'PREPARE', checkpointScn: scn(0), archivedLsn: null };
+  return { ...info, logMode: 'ARCHIVELOG', archive };
+}
+
+export function coldInfo(snapshot: TenantInfo, standing: ColdStanding, now: WallMicros): TenantInfo {
   const { role, epoch } = standing.entry;
+  const last = inRole(snapshot, standing.entry);
   const info = role === 'PRIMARY' ? primaryInfo(last, standing) : standbyInfo(last, standing, now);
   return {
     ...info,
@@ -82,7 +99,7 @@ function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
     ...last,
     syncScn: advanced(last.syncScn, entry, isUnconfirmed ? 0 : head.scn),
     standby: null,
-    followers: peer === null ? [] : [follower(peer)],
+    followers: peer === null || entry.isOrdered ? [] : [follower(peer)],
     archive: last.archive && {
       ...last.archive,
       checkpointScn: advanced(last.archive.checkpointScn, entry, isCovered ? watermark.scn : 0),

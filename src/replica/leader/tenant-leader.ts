@@ -14,7 +14,7 @@ import { type Scn, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { type ApplyBound, applyBoundOf, type Membership } from '../../role/group/membership.ts';
 import { isSynchronous } from '../../role/protection/record.ts';
-import { holdsWrites, type RoleRow } from '../../role/row.ts';
+import { decidedOrder, holdsWrites, type RoleRow } from '../../role/row.ts';
 import { laterScn } from '../../standby/closed-scn.ts';
 import type { PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
@@ -137,12 +137,24 @@ export class TenantLeader extends LeaderServices implements Leadership {
   get outdated(): ObError | null {
     const view = this.role.view();
     const { row, writesRefused } = view;
+    if (row.unfollowed !== undefined) return new ObError('OBS_TENANT_READ_ONLY', { tenant: row.tenant });
     if (writesRefused === null) return null;
     if (olderCopyCodes.has(writesRefused.code))
       return new ObError('OBS_TENANT_DATA_OUTDATED', { why: writesRefused.message }, writesRefused);
-    if (!isUnanswered(view) && !isConfirming(view)) return null;
+    if (!isUnanswered(view) && !isConfirming(view) && row.unopened === undefined) return null;
     const why = `${causeOf(writesRefused)}. Until then it answers only weak reads`;
     return new ObError('OBS_TENANT_WRITES_REFUSED', { tenant: row.tenant, why }, writesRefused);
+  }
+
+  get isUnopened(): boolean {
+    return this.role.view().row.unopened !== undefined;
+  }
+
+  get isTakingRole(): boolean {
+    const { row, writesRefused } = this.role.view();
+    if (decidedOrder(row) !== undefined) return writesRefused === null;
+    if (row.switchoverStatus === 'SWITCHING TO PRIMARY' || row.unopened !== undefined) return this.isOpening;
+    return row.unfollowed !== undefined;
   }
 
   get isOpening(): boolean {

@@ -19,6 +19,8 @@ export class SimArchive {
   state: ArchiveState = 'available';
   /** The round trip of a request. */
   latencyMs = 0;
+  /** The archive is silent for these processes alone. */
+  cutOff: readonly (SimProcess | undefined)[] = [];
   readonly #path: string;
   readonly #directories = new WeakMap<SimProcess, ObjectDirectory>();
   readonly #running = new Set<Promise<unknown>>();
@@ -48,7 +50,7 @@ export class SimArchive {
   }
 
   async #call({ call, parameters, bytes, clock, withinMs, dest, what }: MediaCall): Promise<unknown> {
-    if (this.state === 'silent') {
+    if (this.state === 'silent' || this.cutOff.includes(processOf(clock))) {
       await sleep(clock, withinMs);
       throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest, why: `${what} took longer than ${withinMs} ms` });
     }

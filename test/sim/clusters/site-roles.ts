@@ -10,6 +10,7 @@ import { SimRandom } from '../../support/sim/random.ts';
 import { SimArchive } from './archive.ts';
 import { call } from './cli.ts';
 import { createTable, executeAt } from './clients.ts';
+import type { Cost } from './costs.ts';
 import { Violation } from './history.ts';
 import type { Network } from './network.ts';
 import type { Site } from './server.ts';
@@ -18,6 +19,7 @@ import { SimSites } from './sites.ts';
 export interface SiteRolesOptions {
   readonly tenants: number;
   readonly sizes?: readonly [number, number];
+  readonly cools?: boolean;
   readonly seed?: number;
   readonly trace?: ((line: string) => void) | undefined;
 }
@@ -39,6 +41,8 @@ export class SiteRoles extends SimSites {
     super(options.sizes ?? [1, 1], new SimRandom(options.seed ?? 1), options.trace);
     this.names = Array.from({ length: options.tenants }, (_, index) => `t${index}`);
     this.#script = script;
+    for (const { config } of this.servers)
+      Object.assign(config.tenant, { coolAfterMs: options.cools ? 3_000 : 0 });
   }
 
   protected override async play(): Promise<Record<string, number>> {
@@ -89,10 +93,35 @@ export class SiteRoles extends SimSites {
   }
 
   untilAll(site: Site, what: string, isMet: (tenant: TenantInfo) => boolean): Promise<void> {
+    let others: TenantInfo[] = [];
     return this.eventually(`the tenants of ${site.name} ${what}`, async () => {
       const tenants = await this.call<TenantInfo[]>(site, 'tenant-list');
-      return tenants.filter(each => each.name !== 'sys' && isMet(each)).length === this.names.length;
-    });
+      others = tenants.filter(each => each.name !== 'sys' && !isMet(each));
+      return others.length === 0 && this.names.every(name => tenants.some(each => each.name === name));
+    }).finally(() => others.forEach(each => this.tell(JSON.stringify(each))));
+  }
+
+  async untilCold(): Promise<void> {
+    for (const site of this.sites) await this.untilAll(site, 'are cold', ({ cold }) => cold === true);
+    // The next beat confirms the standbys' records.
+    await this.scheduler.sleep(2_000);
+  }
+
+  /** Tells the costs of these tenants from all others. An election needs a flush. */
+  async concerns(names: readonly string[]): Promise<(cost: Cost) => boolean> {
+    const marks = new Map<string, RegExp>();
+    for (const site of this.sites) {
+      const tenants = (await this.call<TenantInfo[]>(site, 'tenant-list')).filter(({ name }) =>
+        names.includes(name),
+      );
+      const words = tenants.flatMap(({ name, incarnation, tenantId }) => [
+        name,
+        incarnation,
+        `tenants/${tenantId}`,
+      ]);
+      for (const host of site.hosts) marks.set(host, new RegExp(`\\b(${words.join('|')})\\b`));
+    }
+    return ({ server, what }) => marks.get(server)?.test(what) === true;
   }
 
   /** Resolves with whether the site acknowledged a commit. */

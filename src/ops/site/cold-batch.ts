@@ -1,0 +1,134 @@
+/**
+ * The outcomes of a site's role change for its cold standbys. For a failover, one standby of each primary site and
+ * archive is woken and promoted with every guard. Its probes, and the lease that it revokes, stand for the others.
+ */
+import type { RoleChangeOutcome, SiteRoleChange } from '../../api/site-types.ts';
+import type { ActionResult } from '../../api/tenant-batch.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import { must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type { WallMicros } from '../../base/scalars.ts';
+import { skips } from '../../role/overrides.ts';
+import type { RoleRow } from '../../role/row.ts';
+import type { ColdRoles, ColdStandby } from './cold-roles.ts';
+
+/** A command, and the time as of which its failovers are judged. */
+export type Order = SiteRoleChange & { readonly decidedAt: WallMicros };
+export type Result = ActionResult & Pick<RoleChangeOutcome, 'certificate'>;
+
+/** Resolves with null if the tenant must be woken after all. */
+export type Outcome = (name: string) => Promise<Result | null>;
+
+export interface ColdBatchOptions {
+  readonly cold: ColdRoles;
+  readonly order: Order;
+  /** Wakes a standby, and probes its source now. */
+  readonly isSourceSilent: (name: string) => Promise<boolean>;
+  readonly promote: (name: string) => Promise<Result>;
+}
+
+/** These refusals concern the primary's site, so waking the other tenants would only repeat them. */
+const siteRefusals: ReadonlySet<string> = new Set([
+  'OBS_ROLE_PRIMARY_ALIVE',
+  'OBS_FAILOVER_LEASE_HELD',
+  'OBS_FAILOVER_NO_LEASE',
+]);
+
+/** Starts the role change of the cold standbys among `tenants`. */
+export async function changeColdRoles(
+  options: ColdBatchOptions,
+  tenants: readonly TenantInfo[],
+): Promise<Outcome> {
+  const { cold, order } = options;
+  const lags = new Map(tenants.map(info => [info.name, lagMsOf(info, order)]));
+  const limitMs = order.kind === 'failover' && !order.force ? order.maxLagMs : null;
+  const names = tenants.flatMap(({ name }) =>
+    limitMs === null || (lags.get(name) ?? Number.POSITIVE_INFINITY) <= limitMs ? name : [],
+  );
+  const standbys = await cold.standbys(new Set(names));
+  const outcomes = new Map<string, Outcome>();
+  for (const alike of Map.groupBy(
+    standbys,
+    ({ record }) => `${record.peer} ${record.archived?.location}`,
+  ).values()) {
+    const outcome = order.kind === 'failover' ? failOver(options, alike, lags) : switchOver(options, alike);
+    for (const { row } of alike) outcomes.set(row.tenant, outcome);
+  }
+  return async name => (await outcomes.get(name)?.(name)) ?? null;
+}
+
+/** A cold standby had every commit at the last beat of its primary's site. */
+function lagMsOf({ standby }: TenantInfo, { decidedAt }: Order): number | null {
+  const heardAt = standby?.lag.datumTime ?? null;
+  return heardAt === null ? null : Math.max(0, Math.ceil((decidedAt - heardAt) / 1_000));
+}
+
+/** A failure is thrown to each tenant in its turn. */
+function byName(changing: Promise<readonly RoleRow[]>): Promise<ReadonlyMap<string, RoleRow>> {
+  const rows = changing.then(all => new Map(all.map(row => [row.tenant, row])));
+  rows.catch(() => {});
+  return rows;
+}
+
+function switchOver({ cold, order }: ColdBatchOptions, standbys: readonly ColdStandby[]): Outcome {
+  const { site } = must(standbys[0], 'a standby').request.from;
+  const rows = byName(cold.switchOver(site, standbys, order.planOnly));
+  return async name => {
+    const row = (await rows).get(name);
+    if (row === undefined) return null;
+    if (order.planOnly) return { state: 'planned', detail: 'idle, with equal logs at both sites' };
+    return { state: 'done', detail: `primary here, epoch ${row.epoch}` };
+  };
+}
+
+function failOver(
+  { cold, order, isSourceSilent, promote }: ColdBatchOptions,
+  standbys: readonly ColdStandby[],
+  lags: ReadonlyMap<string, number | null>,
+): Outcome {
+  const [latest, ...others] = standbys.toSorted((one, other) => other.record.end.scn - one.record.end.scn);
+  const first = must(latest, 'a standby');
+  let promotion: Promise<Result> | null = null;
+  let refusal: ObError | null = null;
+  const isLost = async (): Promise<boolean> => {
+    try {
+      // A site that responds may have lost only this tenant.
+      const isSilent = skips(order, 'primary') || (await isSourceSilent(first.row.tenant));
+      promotion = promote(first.row.tenant);
+      const { state, certificate } = await promotion;
+      return (
+        isSilent &&
+        (state === 'planned' || (state === 'done' && certificate?.newEpoch === first.request.epoch))
+      );
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      if (siteRefusals.has(error.code)) refusal = error;
+      return false;
+    }
+  };
+  // Unlike `--force`, the overrides never beat a claim that another site makes later.
+  const overrides = order.force ? (['primary', 'archive', 'unapplied'] as const) : order.overrides;
+  const rows = byName(
+    order.planOnly
+      ? isLost().then(is => (is ? others.map(({ row }) => row) : []))
+      : cold.failOver(others, () => ({ time: order.decidedAt, overrides }), isLost),
+  );
+  return async name => {
+    const row = (await rows).get(name);
+    if (name === first.row.tenant) return promotion;
+    if (refusal !== null)
+      throw new ObError(refusal.code, { ...refusal.details, tenant: name, nextStep: undefined });
+    if (row === undefined) return null;
+    const lagMs = lags.get(name) ?? null;
+    const loss =
+      lagMs === null
+        ? "the primary's log end is unknown"
+        : `at most ${lagMs} ms of the primary's log is missing`;
+    if (order.planOnly) return { state: 'planned', detail: loss };
+    return {
+      state: 'done',
+      detail: `primary here, epoch ${row.epoch}; ${loss}`,
+      certificate: row.certificate,
+    };
+  };
+}

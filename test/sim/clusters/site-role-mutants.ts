@@ -1,0 +1,122 @@
+/** Mistakes in the role changes of a whole site. Each seed is the script of `site-role-runs.ts` that finds it. */
+import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
+import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
+import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
+import { RoleDriver } from '../../../src/role/driver.ts';
+import { ColdTable } from '../../../src/sys/cold-table.ts';
+import type { Mutant } from '../mutation.ts';
+import { substitute, wrap } from '../patch.ts';
+
+const seedsMax = 1;
+
+export const siteRoleMutants: readonly Mutant[] = [
+  {
+    mistake: 'a site command wakes its cold standbys',
+    patches: [
+      wrap(
+        ColdRoles.prototype,
+        it => it.standbys,
+        async () => [],
+      ),
+    ],
+    caughtBy: /^Z8/,
+    seed: 1,
+    seedsMax,
+  },
+  {
+    mistake: 'a site gives away a tenant that has woken',
+    patches: [
+      wrap(
+        ColdRoles.prototype,
+        it => it.give,
+        async (real, site, request) => {
+          await real(site, request);
+          return request.tenants.map(({ token }) => token);
+        },
+      ),
+    ],
+    caughtBy: /^Z2/,
+    seed: 2,
+    seedsMax,
+  },
+  {
+    mistake: 'a standby with an order vouches for its primary',
+    patches: [
+      wrap(
+        RoleDriver.prototype,
+        it => it.control,
+        async function (real, op, body) {
+          const reply = await real(op, body);
+          if (reply.kind !== 'vouched') return reply;
+          const { switchoverStatus } = this.view().row;
+          return { ...reply, description: { ...reply.description, switchoverStatus } };
+        },
+      ),
+    ],
+    caughtBy: /^Z3/,
+    seed: 3,
+    seedsMax,
+  },
+  {
+    mistake: 'the beat hides a failover order',
+    patches: [
+      wrap(
+        ColdTable.prototype,
+        it => it.flag,
+        (real, records, flags) => real(flags.isDoubted ? [] : records, flags),
+      ),
+      wrap(
+        ColdRoles.prototype,
+        it => it.settle,
+        async () => {},
+      ),
+    ],
+    caughtBy: /^Z3/,
+    seed: 3,
+    seedsMax,
+  },
+  {
+    mistake: 'an ordered standby opens where its cold record ends',
+    patches: [
+      wrap(
+        SiteArchives.prototype,
+        it => it.copyLog,
+        async () => {},
+      ),
+    ],
+    caughtBy: /^Z4: t\d lacks/,
+    seed: 4,
+    seedsMax,
+  },
+  {
+    mistake: 'a taker opens without looking for a later claim',
+    patches: [
+      wrap(
+        RoleDriver,
+        it => it.start,
+        async (real, { ports, ...options }) => {
+          if ((await ports.store.load()).unopened === undefined) return real({ ...options, ports });
+          const archive = substitute(ports.archive, { configured: async () => null });
+          const archives = substitute(ports.archives, { list: async () => [] });
+          return real({ ...options, ports: { ...ports, archive, archives } });
+        },
+      ),
+    ],
+    caughtBy: /^Z4: t1 has opened/,
+    seed: 5,
+    seedsMax,
+  },
+  {
+    mistake: 'the loss is judged when a tenant has its turn',
+    patches: [
+      wrap(
+        TenantHandlers.prototype,
+        it => it.activateStandby,
+        (real, name, { decidedAt: _, ...options }) => real(name, options),
+      ),
+    ],
+    caughtBy: /^Z6/,
+    seed: 7,
+    seedsMax,
+  },
+];

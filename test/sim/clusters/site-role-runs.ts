@@ -1,0 +1,235 @@
+/** Role changes of a whole site. A seed chooses one script, the sizes of the sites, and the moments of its faults. */
+import { isDeepStrictEqual } from 'node:util';
+import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site-types.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { type Cost, totals } from './costs.ts';
+import { Violation } from './history.ts';
+import type { Site } from './server.ts';
+import { SiteRoles, unlessRefused } from './site-roles.ts';
+
+type Script = (world: SiteRoles, random: SimRandom) => Promise<void>;
+
+function check(holds: boolean, what: string): void {
+  if (!holds) throw new Violation(what);
+}
+
+const succeeded = (outcomes: readonly RoleChangeOutcome[]): boolean =>
+  outcomes.every(({ state }) => state === 'done' || state === 'skipped');
+
+async function mustChange(world: SiteRoles, site: Site, request: Partial<SiteRoleChange>): Promise<void> {
+  check(succeeded(await world.changeRoles(site, request)), `the ${request.kind} at ${site.name} failed`);
+}
+
+async function mustServeAll(world: SiteRoles, site: Site, invariant: string): Promise<void> {
+  for (const name of world.names) {
+    await world.mustWrite(site, name);
+    const missing = await world.missing(site, name);
+    check(missing.length === 0, `${invariant}: ${name} lacks row ${missing.join()} at ${site.name}`);
+  }
+}
+
+async function mustFollowAll(world: SiteRoles, site: Site): Promise<void> {
+  for (const name of world.names)
+    await world.eventually(
+      `${name} follows at ${site.name}`,
+      async () => (await world.missing(site, name)).length === 0,
+    );
+}
+
+/** From now on, no tenant may accept writes at both sites. */
+function forbidTwoPrimaries({ scheduler, names, sites }: SiteRoles): void {
+  const isOpen = (name: string, { servers }: Site): boolean =>
+    servers.some(({ serving }) => serving?.parts.registry.find(name)?.leadership?.serves === true);
+  const watch = async (): Promise<never> => {
+    for (; ; await scheduler.sleep(20))
+      for (const name of names)
+        check(!sites.every(site => isOpen(name, site)), `Z2: both sites have opened ${name}`);
+  };
+  watch().catch((error: unknown) => scheduler.fail(error));
+}
+
+/** The queue outlasts the lag limit and every lease. */
+const longQueue: Script = async world => {
+  const { a, b, names, scheduler } = world;
+  for (const name of names) await world.call(a, 'tenant-protection', { name, mode: 'maximum-availability' });
+  await world.untilAll(a, 'are protected', ({ protection }) => protection?.level === 'maximum-availability');
+  await scheduler.sleep(2_000);
+  await world.call(a, 'tenant-protection', { name: 't0', mode: 'maximum-performance' });
+  world.kill(a);
+  world.archive.latencyMs = 500;
+  const outcomes = await world.changeRoles(b, { kind: 'failover', parallel: 1, maxLagMs: 4_000 });
+  const isCertified = outcomes
+    .slice(1)
+    .every(({ certificate }) => certificate?.protection?.verdict === 'certified');
+  check(succeeded(outcomes) && isCertified, 'Z6: the queue has changed a lag or a verdict');
+};
+
+/** Switchovers race clients at both sites, and a crash or a partition. */
+const handovers: Script = async (world, random) => {
+  const { scheduler, network } = world;
+  forbidTwoPrimaries(world);
+  let [from, to] = world.sites;
+  await world.untilCold();
+  // The request arrives after a commit of which the standby has not heard.
+  network.siteLatencyMs = 200;
+  await Promise.all([
+    world.changeRoles(to, { kind: 'switchover' }),
+    scheduler.sleep(450).then(() => world.write(from, 't0')),
+  ]);
+  await world.mustWrite(to, 't0');
+  check((await world.missing(to, 't0')).length === 0, 'Z2: t0 has lost the commit that raced its handover');
+  network.siteLatencyMs = 1;
+  [from, to] = [to, from];
+  for (let round = 0; round < 3; round += 1, [from, to] = [to, from]) {
+    await world.untilCold();
+    const soon = (): Promise<void> => scheduler.sleep(random.between(0, 60));
+    const victim = [from, to, null][random.between(0, 2)] ?? null;
+    await Promise.all([
+      soon().then(() => (to.isDown ? null : unlessRefused(world.changeRoles(to, { kind: 'switchover' })))),
+      world.write(from, 't0'),
+      soon().then(() => world.write(to, 't1')),
+      soon()
+        .then(soon)
+        .then(async () => {
+          if (victim === null) network.partition(from.hosts, to.hosts);
+          else world.kill(victim);
+          await scheduler.sleep(random.between(100, 15_000));
+          network.heal();
+          if (victim !== null) await world.start(victim);
+        }),
+    ]);
+    for (const site of [from, to]) await world.write(site, `t${random.between(0, 2)}`);
+    await world.eventually('the switchover succeeds', async () =>
+      succeeded(await world.changeRoles(to, { kind: 'switchover' })),
+    );
+  }
+  await mustServeAll(world, from, 'Z2');
+  await mustFollowAll(world, to);
+};
+
+/** The old site returns to standing orders, one of which cannot be carried out for a while. */
+const earlyReturn: Script = async (world, random) => {
+  const { a, b, scheduler } = world;
+  await world.untilCold();
+  world.kill(a);
+  await mustChange(world, b, { kind: 'failover' });
+  // Nothing is claimed while the archive stalls, so only the orders keep the old primaries closed.
+  await scheduler.sleep(2_000);
+  world.archive.cutOff = b.servers.map(({ serving }) => serving?.process);
+  const waking = world.write(b, 't0');
+  await world.start(a);
+  const retry = async (name: string): Promise<void> => {
+    for (const until = scheduler.now + 30_000; scheduler.now < until; await scheduler.sleep(200))
+      check(!(await world.write(a, name)), `Z3: ${name} has opened against a standing order`);
+  };
+  await Promise.all([waking, retry('t0'), scheduler.sleep(random.between(0, 3_000)).then(() => retry('t1'))]);
+  world.archive.cutOff = [];
+  await mustServeAll(world, b, 'Z3');
+  await mustFollowAll(world, a);
+};
+
+/** The primary wakes behind a partition, and only its archive gets the commits. The new site crashes as it promotes. */
+const archiveAhead: Script = async (world, random) => {
+  const { a, b, scheduler } = world;
+  await world.untilCold();
+  world.network.partition(a.hosts, b.hosts);
+  for (const name of ['t0', 't1']) {
+    await world.mustWrite(a, name);
+    await world.call(a, 'backup', { name });
+  }
+  world.kill(a);
+  await mustChange(world, b, { kind: 'failover' });
+  await Promise.all([
+    world.write(b, 't0'),
+    scheduler.sleep(random.between(0, 250)).then(() => world.kill(b)),
+  ]);
+  await world.start(b);
+  await mustServeAll(world, b, 'Z4');
+};
+
+/** The giver takes the tenants back behind a partition. The taker has opened one of them, and must not open another. */
+const takenBack: Script = async world => {
+  const { a, b, network } = world;
+  await world.untilCold();
+  await mustChange(world, b, { kind: 'switchover' });
+  network.partition(a.hosts, b.hosts);
+  await world.mustWrite(b, 't0');
+  await world.call(b, 'backup', { name: 't0', dest: world.archive.location });
+  await world.eventually('t0 is archived', async () => {
+    const { archive, log } = await world.call<TenantInfo>(b, 'tenant-show', { name: 't0' });
+    return (archive?.checkpointScn ?? 0) >= log.endScn;
+  });
+  await mustChange(world, a, { kind: 'failover', overrides: ['primary'] });
+  await world.mustWrite(a, 't1');
+  check(!(await world.write(b, 't1')), 'Z4: t1 has opened over a later claim');
+  network.heal();
+  await mustServeAll(world, a, 'Z4');
+  await mustFollowAll(world, b);
+};
+
+/** Two switchovers, a failover, the return, a switchover back, and the loss of the site that it left. */
+const untouched: Script = async world => {
+  const { a, b, scheduler } = world;
+  await world.untilCold();
+  // A failover wakes the tenant with the latest write, to check the primary's site.
+  const isOfUntouched = await world.concerns(world.names.slice(0, -1));
+  const ofTenants = async (work: () => Promise<unknown>): Promise<Cost[]> => {
+    const costs = await scheduler.costs.during(() => work().then(() => scheduler.sleep(15_000)));
+    return costs.filter(isOfUntouched);
+  };
+  const events = {
+    switchover: () => mustChange(world, b, { kind: 'switchover' }),
+    'switchover back': () => mustChange(world, a, { kind: 'switchover' }),
+    'refused failover': async () => check(!succeeded(await world.changeRoles(b, { kind: 'failover' })), 'W1'),
+    loss: () => world.untilCold().then(() => world.kill(a)),
+    failover: () => mustChange(world, b, { kind: 'failover', maxLagMs: 20_000 }),
+    'resume and rollback': async () => {
+      for (const kind of ['resume', 'rollback'] as const) await mustChange(world, b, { kind });
+    },
+    return: () => world.start(a),
+    'last switchover': () => mustChange(world, a, { kind: 'switchover' }).then(() => world.kill(b)),
+  };
+  for (const [event, work] of Object.entries(events)) {
+    const spent = totals(await ofTenants(work));
+    check(isDeepStrictEqual(spent, totals([])), `Z8: the ${event} cost ${JSON.stringify(spent)}`);
+  }
+  if (a.servers.length === 1) check(await world.write(a, 't0'), 'the first write was refused');
+  await mustServeAll(world, a, 'Z2');
+};
+
+/** The failover itself is interrupted, and the old site may return before it is repeated. */
+const interruptedOrder: Script = async (world, random) => {
+  const { a, b, scheduler } = world;
+  forbidTwoPrimaries(world);
+  await world.untilCold();
+  world.kill(a);
+  await scheduler.sleep(10_000);
+  const crash = scheduler.sleep(random.between(0, 300)).then(() => world.kill(b));
+  await Promise.all([unlessRefused(world.changeRoles(b, { kind: 'failover' })), crash]);
+  await world.start(b);
+  if (random.chance(0.5)) {
+    await world.start(a);
+    await world.eventually(
+      't0 has a primary',
+      async () => (await world.write(a, 't0')) || world.write(b, 't0'),
+    );
+    await scheduler.sleep(5_000);
+    world.kill(a);
+  }
+  await world.eventually('the failover succeeds', async () =>
+    succeeded(await world.changeRoles(b, { kind: 'failover' })),
+  );
+  await mustServeAll(world, b, 'Z2');
+};
+
+const scripts = [untouched, handovers, earlyReturn, archiveAhead, takenBack, interruptedOrder, longQueue];
+
+/** The first seeds run each script once on single servers. Later ones give every second run a cluster. */
+export function runSiteRoles(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
+  const random = new SimRandom(seed);
+  const script = scripts[(seed - 1) % scripts.length] ?? untouched;
+  const size = (): number => (seed > scripts.length && random.chance(0.3) ? 3 : 1);
+  const options = { tenants: 4, sizes: [size(), size()] as const, cools: script !== longQueue, seed, trace };
+  return new SiteRoles(options, world => script(world, random)).run();
+}
