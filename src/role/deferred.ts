@@ -10,7 +10,9 @@ import { type RoleEpoch, roleEpoch, scnUnlimited, type WallMicros } from '../bas
 import { possibleHeirs } from './heir-notice.ts';
 import { unwrittenEpochsMax } from './limits.ts';
 import type { AutomaticOrder } from './observer/eligibility.ts';
+import { judgeAutomatic } from './observer/promotion.ts';
 import { afterFailover, protectionOf, withoutPromise } from './protection/record.ts';
+import { type HeldLease, judgeProtection, type ProtectionVerdict } from './protection/verdict.ts';
 import {
   decidedOrder,
   type EpochStart,
@@ -37,6 +39,8 @@ export interface FailoverOrder extends Handover {
   readonly isDecided: boolean;
   readonly overrides: readonly FailoverOverride[];
   readonly automatic?: AutomaticOrder;
+  /** As judged when the order was stored (Z6). */
+  readonly protection?: ProtectionVerdict | undefined;
 }
 
 /** The tenant's next leader has part of a role change to do. */
@@ -49,12 +53,6 @@ const isPlain = (row: RoleRow): boolean =>
     undefined &&
   row.recoveryUntilScn === scnUnlimited &&
   (row.siblings ?? []).length + possibleHeirs(row).length === 0;
-
-/** Whether the tenant's protection survives a handover without a leader. */
-export function mayStayCold(row: RoleRow): boolean {
-  const { mode, lease, promise, pending } = protectionOf(row);
-  return mode === 'maximum-performance' && (lease ?? promise ?? pending) === undefined;
-}
 
 /** The request of a standby whose log ends at `cut`, to the primary at `site`. Null if it must be woken instead. */
 export function requestOf(
@@ -72,14 +70,29 @@ export function requestOf(
   return { ...terms, oldEpoch, epoch, from: { site: primary.site, address: primary.address } };
 }
 
+/** The row of a standby with an undecided order. An automatic one must be eligible. */
+export function ordered(
+  row: RoleRow,
+  order: Omit<FailoverOrder, 'isDecided'>,
+  lease: HeldLease | null,
+): RoleRow {
+  const { cut, time, automatic } = order;
+  const local = { end: cut, appliedLsn: cut.lsn, replayableScn: cut.scn, applyProblem: null, lease };
+  const protection = automatic
+    ? judgeAutomatic(row, automatic, local, time).protection
+    : judgeProtection(row, local, time);
+  return { ...row, order: { ...order, protection, isDecided: false } };
+}
+
+/** Only the taker can hold the lease or the promise. The beat makes those of the new epoch. */
 const withoutOldPromise = (row: RoleRow): Pick<RoleRow, 'protection'> =>
-  row.protection === undefined ? {} : { protection: withoutPromise(protectionOf(row)) };
+  row.protection === undefined ? {} : { protection: { ...withoutPromise(protectionOf(row)), lease: null } };
 
 /** The row of a primary that gives the tenant to the site at `address`. Null if it cannot do so while cold. */
 export function given(row: RoleRow, oldEpoch: RoleEpoch, start: EpochStart, address: string): RoleRow | null {
   const { epoch, site } = start;
   if (row.role !== 'PRIMARY' || row.epoch !== oldEpoch || epoch <= oldEpoch) return null;
-  if (!isPlain(row) || !mayStayCold(row)) return null;
+  if (!isPlain(row)) return null;
   return {
     ...row,
     ...withoutOldPromise(row),
@@ -124,7 +137,7 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
   if (!('isDecided' in request)) return primary;
   const loss = { lostTransactions: 0, lostLsnEnd: cut.lsn, lostScnEnd: cut.scn };
   const certificate = { ...draftCertificate(row, request), ...loss };
-  return { ...primary, ...afterFailover(primary, time), certificate, replaced: from };
+  return { ...primary, ...afterFailover(row, time), certificate, replaced: from };
 }
 
 /** A row with a decided order, as clients and operators see it. */
@@ -147,6 +160,7 @@ const draftCertificate = ({ tenant, incarnation }: RoleRow, order: FailoverOrder
   lostTransactions: null,
   lostLsnEnd: null,
   lostScnEnd: null,
+  ...(order.protection && { protection: order.protection }),
   ...(order.automatic === undefined
     ? { forced: order.overrides.length > 0 }
     : { forced: false, automatic: true }),

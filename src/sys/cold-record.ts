@@ -1,6 +1,9 @@
 /** What the sys tenant stores about cold tenants. While a record stands, its log does not grow at this site (Z1). Pure. */
 import type { LogPosition } from '../base/log-access.ts';
 import type { RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
+import type { ColdProtection } from '../role/protection/cold.ts';
+import type { ColdStandby } from '../role/protection/primary-core.ts';
+import type { HeldLease } from '../role/protection/verdict.ts';
 import type { RoleRow } from '../role/row.ts';
 
 /** The archive that holds the tenant. Both sites store this, because either may be its primary later. */
@@ -62,6 +65,7 @@ export function coldRoleOf({ role, epoch, order, handover }: RoleRow): ColdRole 
 export interface ColdEntry extends ColdRecord, ColdRole {
   /** The number of the last change to its record or its role row. */
   readonly change: number;
+  readonly protection?: ColdProtection;
 }
 
 /** The last beat of a paired site. It covers every standing record with that peer. */
@@ -122,4 +126,7 @@ export interface Thaw {
   /** Its entries must be above this SCN. */
   readonly floor: Scn;
   readonly clearance: ColdClearance | null;
+  /** Only the leader that removed a standing record gets these: one of a primary, and one of a standby. */
+  readonly standby?: ColdStandby;
+  readonly lease?: HeldLease | null;
 }

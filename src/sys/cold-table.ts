@@ -8,6 +8,7 @@
 import { closedScnMarginMs } from '../base/limits.ts';
 import { type Scn, scn, type TenantId, tenantId } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
+import type { HeldLease } from '../role/protection/verdict.ts';
 import type { RoleRow } from '../role/row.ts';
 import {
   type ColdArchive,
@@ -51,6 +52,11 @@ interface Woken extends ColdClearance {
 export class ColdTable {
   /** The root service keeps this current. It is not stored. */
   readonly archives: Record<string, ColdArchive> = {};
+  /** By paired site, the lease that its last beat has given a cold standby. The root service keeps this current. */
+  readonly leases = new Map<string | null, (row: RoleRow, record: ColdRecord) => HeldLease | null>();
+  /** When each paired site last asked for a beat. The previous leader may have answered one until `#since`. */
+  readonly #askedAt = new Map<string, number>();
+  readonly #since: number;
   readonly #session: SysSession;
   readonly #clock: Clock;
   /** Numbers begin here, so that a sys tenant that was put back does not use any twice. */
@@ -62,6 +68,7 @@ export class ColdTable {
   constructor(session: SysSession, clock: Clock) {
     this.#session = session;
     this.#clock = clock;
+    this.#since = clock.now();
     this.#firstNumber = Math.floor(clock.wall() / 100);
   }
 
@@ -82,7 +89,8 @@ export class ColdTable {
   }
 
   /** The head is taken first. The query succeeds only within the lease, so whatever it shows cold was cold then. */
-  async changes(after: number): Promise<ColdPage> {
+  async changes(after: number, peer: string | null = null): Promise<ColdPage> {
+    if (peer !== null) this.#askedAt.set(peer, this.#clock.now());
     const head = { ...this.#site, scn: this.#close(), archives: { ...this.archives } };
     const sql = `${withRoles} WHERE change > ? ORDER BY change LIMIT ?`;
     const rows = await this.#session.query(sql, after, pageRecordsMax);
@@ -143,6 +151,7 @@ export class ColdTable {
   rewrite(
     ids: readonly TenantId[],
     change: (row: RoleRow, record: ColdRecord) => RoleRow | null,
+    keepsRole = false,
   ): Promise<RoleRow[]> {
     return this.#session.transaction(async statements => {
       const rows: RoleRow[] = [];
@@ -150,10 +159,24 @@ export class ColdTable {
         const changed = record.isPending === true ? null : change(row, record);
         if (changed === null) continue;
         const next = { ...changed, revision: row.revision + 1 };
-        if (await storeRole(statements, record.id, { expected: row, next, journal: [] })) rows.push(next);
+        if (!(await storeRole(statements, record.id, { expected: row, next, journal: [] }))) continue;
+        rows.push(next);
+        if (keepsRole && record.revision === row.revision)
+          await put(statements, record.id, await this.#nextNumber(statements), {
+            ...record,
+            revision: next.revision,
+          });
       }
       return rows;
     });
+  }
+
+  /** As `rewrite`, a page at a time, for changes of protection. These cost a primary no restart check. */
+  async reprotect(ids: readonly TenantId[], change: Parameters<ColdTable['rewrite']>[1]): Promise<RoleRow[]> {
+    const rows: RoleRow[] = [];
+    for (let start = 0; start < ids.length; start += pageRecordsMax)
+      rows.push(...(await this.rewrite(ids.slice(start, start + pageRecordsMax), change, true)));
+    return rows;
   }
 
   async has(id: TenantId): Promise<boolean> {
@@ -165,17 +188,34 @@ export class ColdTable {
   async thaw(id: TenantId): Promise<Thaw | null> {
     const [row] = await this.#session.rowsOf('__obs_cold', id);
     if (row === undefined) return null;
+    let removed: Stored | undefined;
     const woken =
       row['record'] === null
         ? Number(row['change']) > this.#site.run && parsed<Woken>(row, 'note')
-        : await this.#session.transaction(statements => this.#wake(statements, id));
+        : await this.#session.transaction(async statements => {
+            [removed] = await read(statements, [id]);
+            return this.#wake(statements, removed);
+          });
     const isValid = woken && Math.abs(this.#clock.wall() - woken.time) <= clearanceMs * 1_000;
-    return { floor: this.#close(), clearance: isValid ? woken : null };
+    return {
+      floor: this.#close(),
+      clearance: isValid ? woken : null,
+      ...(removed && this.#protectionOf(removed)),
+    };
+  }
+
+  /** Call once the removal is committed, so that no later beat lists the record. */
+  #protectionOf({ record, row }: Stored): Pick<Thaw, 'standby' | 'lease'> {
+    const { peer: site, end, isPending } = record;
+    if (site === null || isPending === true) return {};
+    if (row.role !== 'PRIMARY') return { lease: this.leases.get(site)?.(row, record) ?? null };
+    return { standby: { site, end, silentMs: this.#clock.now() - (this.#askedAt.get(site) ?? this.#since) } };
   }
 
   /** Call in the transaction that removes the tenant, before its rows go. */
   async forget(statements: Statements, id: TenantId): Promise<void> {
-    await this.#wake(statements, id);
+    const [stored] = await read(statements, [id]);
+    await this.#wake(statements, stored);
   }
 
   /** Call once the records that this beat does not cover are removed or doubted. */
@@ -193,8 +233,7 @@ export class ColdTable {
     return this.#closedScn;
   }
 
-  async #wake(statements: Statements, id: TenantId): Promise<Woken | null> {
-    const [stored] = await read(statements, [id]);
+  async #wake(statements: Statements, stored: Stored | undefined): Promise<Woken | null> {
     if (stored === undefined) return null;
     const { record, row } = stored;
     const clearance = clearanceOf(record, this.#site);
@@ -268,9 +307,13 @@ function storedOf(joined: SysRow): Stored | null {
   return record && row && { record, row };
 }
 
+/** A page of entries must fit one message. */
+const withoutHistory = ({ degraded: _degraded, ...rest }: NonNullable<RoleRow['protection']>) => rest;
+
 const entryOf = ({ record, row }: Stored, change: number): ColdEntry => ({
   ...record,
   ...coldRoleOf(row),
+  ...(row.protection && { protection: withoutHistory(row.protection) }),
   change,
 });
 

@@ -6,11 +6,12 @@
 import { z } from 'zod';
 import { ObError } from '../../base/errors.ts';
 import { scn } from '../../base/scalars.ts';
-import type { Clock } from '../../platform/clock.ts';
 import { beatTokensMax } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
+import { coldProtection } from '../../replica/leader/protection-messages.ts';
+import { momentOf } from '../../replica/moment.ts';
 import { type ColdEntry, type ColdPage, type ColdSite, clearanceOf } from '../../sys/cold-record.ts';
-import type { ColdTable } from '../../sys/cold-table.ts';
+import { ColdProtector, type ColdProtectorOptions } from './protection.ts';
 
 const remoteSchema = z.object({
   id: z.int(),
@@ -18,6 +19,7 @@ const remoteSchema = z.object({
   epoch: z.int(),
   isPending: z.boolean(),
   isOrdered: z.boolean(),
+  protection: coldProtection.optional(),
 });
 type Remote = z.output<typeof remoteSchema>;
 
@@ -35,12 +37,13 @@ export const beatPageOf = (
 ): z.output<typeof pageSchema> => ({
   entries: entries
     .filter(({ peer }) => peer === site)
-    .map(({ id, token, epoch, isPending = false, isOrdered }) => ({
+    .map(({ id, token, epoch, isPending = false, isOrdered, role, protection }) => ({
       id,
       token,
       epoch,
       isPending,
       isOrdered,
+      ...(role === 'PRIMARY' && { protection }),
     })),
   gone: [...gone, ...entries.filter(({ peer }) => peer !== site).map(({ id }) => id)],
   cursor,
@@ -69,12 +72,8 @@ function verdictOn(own: ColdEntry, remote: Remote | undefined, site: ColdSite): 
   return isDoubted ? 'doubt' : 'trust';
 }
 
-export interface BeatOptions {
-  readonly clock: Clock;
-  readonly table: ColdTable;
+export interface BeatOptions extends ColdProtectorOptions {
   readonly view: ColdView;
-  /** The id of the paired site. */
-  readonly peer: string;
   readonly ask: (after: number) => Promise<unknown>;
 }
 
@@ -82,6 +81,9 @@ export class Beat {
   readonly #options: BeatOptions;
   /** By the tenant's id at the other site. */
   readonly #remotes = new Map<number, Remote>();
+  readonly #protector: ColdProtector;
+  /** As of the last comparison. */
+  #byToken: ReadonlyMap<string, Remote> = new Map();
   #cursor = 0;
   #run: number | undefined;
   /** Both cursors as of the last comparison. */
@@ -89,6 +91,7 @@ export class Beat {
 
   constructor(options: BeatOptions) {
     this.#options = options;
+    this.#protector = new ColdProtector(options);
   }
 
   /** Throws what the other site and the sys tenant throw. */
@@ -96,7 +99,7 @@ export class Beat {
     const { clock, table, view, peer, ask } = this.#options;
     await view.refresh();
     const { cursor: upTo } = view;
-    const time = clock.wall();
+    const [time, asked] = [clock.wall(), momentOf(clock)];
     for (;;) {
       const page = pageSchema.safeParse(await ask(this.#cursor)).data;
       const isStuck = page?.head === null && page.cursor <= this.#cursor;
@@ -112,6 +115,7 @@ export class Beat {
       // A restarted site may have been put back to an older state, which the changes would not show.
       if (page.head.run !== (this.#run ??= page.head.run)) return this.#forget();
       await this.compare(upTo);
+      await this.#protector.update(view.entries.values(), this.#byToken, asked);
       return table.heard(peer, { scn: page.head.scn, time, peerRun: page.head.run }, this.#remotes.size > 0);
     }
   }
@@ -133,6 +137,7 @@ export class Beat {
     await table.flag(verdicts.trust ?? [], { isDoubted: false });
     await table.confirm(verdicts.confirm ?? []);
     this.#compared = cursors;
+    this.#byToken = remotes;
   }
 
   #forget(): void {

@@ -106,8 +106,9 @@ export class ColdKeeper {
       if (this.#links.get(secret) !== link) return link.connection.close();
       const { site } = link.connection;
       const ask = (after: number): Promise<unknown> => this.askSite(site, { kind: 'beat', after });
+      const terms = () => host.siteLease?.terms ?? null;
       if (link.followed?.site !== site)
-        link.followed = { site, beat: new Beat({ clock, table, view, peer: site, ask }) };
+        link.followed = { site, beat: new Beat({ clock, table, view, peer: site, ask, terms }) };
       await link.followed.beat.round();
       host.sightings?.heard(site, 'pairing');
       link.dueAt = 0;

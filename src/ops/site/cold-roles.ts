@@ -20,7 +20,7 @@ import {
   given,
   type Handover,
   hasGiven,
-  mayStayCold,
+  ordered,
   requestOf,
   taken,
 } from '../../role/deferred.ts';
@@ -117,9 +117,13 @@ export class ColdRoles {
     isLost: () => Promise<boolean>,
   ): Promise<RoleRow[]> {
     return this.#during(standbys, async () => {
-      await this.#rewrite(standbys, (row, { request, row: judged }) =>
+      await this.#rewrite(standbys, (row, { record, request, row: judged }) =>
         row.revision === judged.revision && row.handover === undefined
-          ? { ...row, order: { ...request, ...termsOf(row), isDecided: false } }
+          ? ordered(
+              row,
+              { ...request, ...termsOf(row) },
+              this.#options.table.leases.get(record.peer)?.(row, record) ?? null,
+            )
           : null,
       );
       const isDecided = await isLost();
@@ -136,10 +140,7 @@ export class ColdRoles {
   switchOver(peer: string, standbys: readonly ColdStandby[], planOnly: boolean): Promise<RoleRow[]> {
     return this.#during(planOnly ? [] : standbys, async () => {
       if (!this.#options.hasLease() || !(await this.#responds(peer))) return [];
-      const fit = await this.#withArchive(
-        standbys.filter(({ row }) => mayStayCold(row)),
-        planOnly,
-      );
+      const fit = await this.#withArchive(standbys, planOnly);
       if (planOnly) return fit.map(({ row, request }) => taken(row, request));
       const rows: RoleRow[] = [];
       for (const page of pagesOf(fit)) {
@@ -215,13 +216,11 @@ export class ColdRoles {
       const request = requestIn(row);
       return request === undefined ? [] : { record, row, request };
     });
-    const tenants = asking
-      .filter(({ row }) => mayStayCold(row))
-      .map(({ record, request }) => ({
-        token: record.token,
-        oldEpoch: request.oldEpoch,
-        epoch: request.epoch,
-      }));
+    const tenants = asking.map(({ record, request }) => ({
+      token: record.token,
+      oldEpoch: request.oldEpoch,
+      epoch: request.epoch,
+    }));
     const tokens = new Set(await this.ask(peer, tenants));
     const { granted = [], refused = [] } = Object.groupBy(asking, ({ record }) =>
       tokens.has(record.token) ? 'granted' : 'refused',

@@ -2,9 +2,11 @@
  * The status of a cold tenant: what its leader reported last, brought up to date with what the root service has
  * said on its behalf since. Pure. Must never advance an SCN for a record that is only pending.
  */
+import type { ProtectionInfo } from '../../api/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { type NodeId, roleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
+import { lowered, settingOf } from '../../role/protection/record.ts';
 import { type ColdEntry, type ColdHead, clearanceOf } from '../../sys/cold-record.ts';
 import { beatSilenceMs } from './limits.ts';
 
@@ -59,8 +61,24 @@ export function coldInfo(snapshot: TenantInfo, standing: ColdStanding, now: Wall
     roleEpoch: epoch,
     replayableScn: info.syncScn,
     readableScn: info.syncScn,
+    ...protectionOf(last, standing),
     cold: true,
   };
+}
+
+/** The logs are equal, so the level is the mode. Maximum availability degrades only when the tenant wakes. */
+function protectionOf(last: TenantInfo, { entry, isHeard }: ColdStanding): { protection?: ProtectionInfo } {
+  if (entry.protection === undefined) return {};
+  const setting = (entry.asks === 'decided' ? lowered : settingOf)(entry.protection);
+  const { degraded = [] } = last.protection ?? {};
+  const protection = { ...setting, level: setting.mode, degraded, waitedMs: 0, standby: null, problem: null };
+  if (setting.mode === 'maximum-performance') return { protection };
+  if (entry.role !== 'PRIMARY')
+    return {
+      protection: { ...protection, ...(isHeard ? { isAwaited: true } : { level: 'resynchronization' }) },
+    };
+  const problem = isHeard ? null : `standby site ${entry.peer} does not respond`;
+  return { protection: { ...protection, standby: entry.peer, problem } };
 }
 
 /** The other replicas report what followers do, so that a sum over servers counts the tenant once. */

@@ -11,7 +11,7 @@ import type { Timer } from '../../platform/clock.ts';
 import type { RoleDriver } from '../../role/driver.ts';
 import { definitionOf, isSameGroup } from '../../role/group/membership.ts';
 import { standbyWaitSlackMs } from '../../role/limits.ts';
-import { type Position, PrimaryCore } from '../../role/protection/primary-core.ts';
+import { type ColdStandby, type Position, PrimaryCore } from '../../role/protection/primary-core.ts';
 import {
   isSameStandby,
   isSynchronous,
@@ -33,6 +33,7 @@ export interface PrimaryProtectionOptions {
   readonly log: Pick<LogAccess, 'state' | 'holdsLease'>;
   readonly releases: MemberReleases;
   readonly role: RoleDriver;
+  readonly coldStandby?: ColdStandby | undefined;
 }
 
 /** A standby's request that has not been answered yet. */
@@ -70,6 +71,7 @@ export class PrimaryProtection implements ReplyHold {
     this.#options = options;
     this.#row = role.view().row;
     this.#core = new PrimaryCore(this.#row, log.state().end, host.clock.now());
+    if (options.coldStandby !== undefined) this.#core.woke(options.coldStandby, host.clock.now());
     this.#leader = host.random.uuid();
     this.isOpen = this.#core.isOpen;
     this.#unwatch = host.siteLease?.watch(() => this.#advance());

@@ -24,32 +24,36 @@ export const protectionRequest = z.object({
 });
 export type ProtectionRequest = z.output<typeof protectionRequest>;
 
-export const protectionReply = stamp.extend({
-  /** An opaque value. The source replies at once if its own differs. */
-  state: z.string().max(256),
-  mode: z.enum(modes),
-  level: z.enum([...modes, 'resynchronization', 'pre-maximum-performance']),
-  maxLagMs: whole.min(1).nullable(),
+const standby = z.object({ site: z.string().max(64), tenant: z.string().max(128) });
+const epoch = whole.transform(roleEpoch);
+const goal = z.object({ mode: z.enum(modes), maxLagMs: whole.min(1).nullable() });
+const setting = goal.extend({
   timeoutMs: whole.min(1),
-  pending: z.object({ mode: z.enum(modes), maxLagMs: whole.min(1).nullable() }).optional(),
+  pending: goal.optional(),
   origin: z.enum(['tenant', 'policy']).optional(),
   provisionalReads: z.boolean().optional(),
-  epoch: whole.transform(roleEpoch),
+});
+const promise = z.object({ enrolment: z.string().max(64), standby, maxLagMs: whole, epoch, version: whole });
+
+export const protectionReply = stamp.extend({
+  ...setting.shape,
+  /** An opaque value. The source replies at once if its own differs. */
+  state: z.string().max(256),
+  level: z.enum([...modes, 'resynchronization', 'pre-maximum-performance']),
+  epoch,
   /** Commits wait for this standby rather than another. */
   isChosen: z.boolean(),
   lease: z.object({ ms: whole, floorLsn: whole }).nullable(),
   /** The tenant's group, which the standby stores like the setting. */
   group: groupDefinition.optional(),
   /** Only with automatic failover. */
-  promise: z
-    .object({
-      enrolment: z.string().max(64),
-      standby: z.object({ site: z.string().max(64), tenant: z.string().max(128) }),
-      maxLagMs: whole,
-      epoch: whole.transform(roleEpoch),
-      version: whole,
-      floorLsn: whole.nullable(),
-    })
-    .optional(),
+  promise: promise.extend({ floorLsn: whole.nullable() }).optional(),
 });
 export type ProtectionReply = z.output<typeof protectionReply>;
+
+/** For a cold tenant, the beat between the root services carries this instead. */
+export const coldProtection = setting.extend({
+  standby: standby.nullable(),
+  lease: z.object({ standby, ms: whole }).nullable(),
+  promise: promise.optional(),
+});

@@ -39,8 +39,10 @@ const unknownOpCodes: ReadonlySet<string> = new Set(['OBS_ROLE_REQUEST_INVALID',
 export class StandbyProtection {
   readonly #options: StandbyProtectionOptions;
   #connection: PeerConnection | null = null;
-  #last: { readonly reply: ProtectionReply; readonly asked: Moment } | null = null;
-  #lease: Omit<HeldLease, 'ageMs'> | null = null;
+  #reply: ProtectionReply | null = null;
+  /** Its age is that at the moment `#asked`. */
+  #lease: HeldLease | null = null;
+  #asked: Moment | null = null;
   #watch: Timer | null = null;
 
   constructor(options: StandbyProtectionOptions) {
@@ -49,7 +51,7 @@ export class StandbyProtection {
 
   /** What the source reported last, while it is connected. */
   get report(): { readonly level: ProtectionLevel; readonly isChosen: boolean } | null {
-    return this.#connection?.open === true ? (this.#last?.reply ?? null) : null;
+    return this.#connection?.open === true ? this.#reply : null;
   }
 
   /** The site whose commits wait for this standby, or null. */
@@ -67,11 +69,11 @@ export class StandbyProtection {
   lease(knownEpoch: number): HeldLease | null {
     const { host, log } = this.#options;
     // Outside its own lease, another leader of this site may have given this one up.
-    if (this.#lease === null || this.#last === null || !log.holdsLease()) return null;
+    if (this.#lease === null || this.#asked === null || !log.holdsLease()) return null;
     if (knownEpoch > this.#lease.epoch) return null;
     // All of the log may have been confirmed, and a failover that is rolled back may cut some of it.
     this.#lease = { ...this.#lease, floorLsn: Math.max(this.#lease.floorLsn, log.state().end.lsn) };
-    return { ...this.#lease, ageMs: ageMs(host.clock, this.#last.asked) };
+    return { ...this.#lease, ageMs: this.#lease.ageMs + ageMs(host.clock, this.#asked) };
   }
 
   close(): void {
@@ -96,7 +98,8 @@ export class StandbyProtection {
         );
         if (!isCurrent() || !parsed.success) return;
         const reply = parsed.data;
-        this.#take(reply, asked);
+        this.#reply = reply;
+        this.takeLease(reply.lease && { ...reply.lease, mode: reply.mode, epoch: reply.epoch, ageMs: 0 }, asked);
         await this.#copy(role, connection, reply);
         taken = { leader: reply.leader, serial: reply.serial, state: reply.state };
         // With a bounded RPO the next reply would take long, and only a reply lets this standby accept the promise.
@@ -115,10 +118,10 @@ export class StandbyProtection {
     }
   }
 
-  #take(reply: ProtectionReply, asked: Moment): void {
-    const { lease, mode, epoch } = reply;
-    this.#last = { reply, asked };
-    this.#lease = lease === null ? null : { ...lease, mode, epoch };
+  /** A standby that was cold gets its first lease from the root service, before it polls. */
+  takeLease(lease: HeldLease | null, asked: Moment): void {
+    this.#lease = lease;
+    this.#asked = asked;
     this.#watch?.cancel();
     this.#watchPauses();
   }

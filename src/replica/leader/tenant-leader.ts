@@ -27,6 +27,7 @@ import { LeaderServices, type TenantLeaderOptions } from './leader-services.ts';
 import { LeaseHold } from './lease-hold.ts';
 import { isConfirming, isUnanswered } from './next-step.ts';
 import { peerAdapter } from './peer-adapter.ts';
+import { momentOf } from '../moment.ts';
 import { PrimaryProtection } from './primary-protection.ts';
 import { protectionInfo } from './protection-info.ts';
 import { ShippingWatch } from './shipping-watch.ts';
@@ -66,6 +67,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
   static async begin(options: TenantLeaderOptions): Promise<TenantLeader> {
     const { host, record, replica, term } = options;
     const { log } = replica;
+    const asked = momentOf(host.clock);
     const [stored] = await term.race(
       Promise.all([
         host.store.startState(record.id, true),
@@ -75,10 +77,12 @@ export class TenantLeader extends LeaderServices implements Leadership {
     const { siteLease } = host;
     if (stored.needsLease === true) siteLease?.require();
     const leader = new TenantLeader(options, stored);
+    leader.standbyProtection.takeLease(stored.thaw?.lease ?? null, asked);
     await leader.startRole(view => leader.follow(view));
     const { role, releases } = leader;
     // The role manager reads its row again before it promotes the engine, so no commit can miss this hold.
-    const protection = new PrimaryProtection({ host, log, releases, role });
+    const coldStandby = leader.clearance === null ? undefined : stored.thaw?.standby;
+    const protection = new PrimaryProtection({ host, log, releases, role, coldStandby });
     leader.#protection = protection;
     leader.#hold =
       siteLease === undefined

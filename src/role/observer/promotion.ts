@@ -14,7 +14,7 @@ export const notEligible = ({ tenant }: RoleRow, why: string): ObError =>
 export function judgeAutomatic(
   row: RoleRow,
   order: AutomaticOrder,
-  local: LocalObservation,
+  local: Pick<LocalObservation, 'applyProblem' | 'isDelayed' | 'replayableScn'>,
   now: WallMicros,
 ): { readonly loss: string; readonly protection: ProtectionVerdict | undefined } {
   const found = eligibilityOf(row, order, order.waiver);

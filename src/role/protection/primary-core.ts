@@ -8,7 +8,7 @@
  * With automatic failover it also makes a promise that does not expire. Must never drop that before its waiver is stored (X2).
  */
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
-import { armingLagMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
+import { armingLagMs, beatSlackMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
 import type { PromiseTerms } from '../observer/server-lease.ts';
 import type { RoleRow } from '../row.ts';
 import {
@@ -32,6 +32,12 @@ export interface Position {
   readonly scn: Scn;
 }
 
+export interface ColdStandby {
+  readonly site: string;
+  readonly end: Position;
+  readonly silentMs: number;
+}
+
 export interface LeaseGrant {
   readonly ms: number;
   /** Commits up to this LSN may have been acknowledged already. */
@@ -41,7 +47,7 @@ export interface LeaseGrant {
 /** What the standby of the record has reported to this leader. */
 interface Progress {
   readonly acked: Position | null;
-  readonly heardAt: MonoMs;
+  readonly heardAt: number;
 }
 
 export class PrimaryCore {
@@ -122,6 +128,16 @@ export class PrimaryCore {
     // While the log is idle, the SCN of one LSN grows: it is the closed SCN.
     const isOlder = acked !== null && (acked.lsn - position.lsn || acked.scn - position.scn) > 0;
     this.#progress = { acked: isOlder ? acked : position, heardAt: now };
+  }
+
+  /**
+   * Call first if the tenant was cold, with its log up to `end` at `site` too. That site has not asked for a beat for
+   * `silentMs`, which count towards its lease and the timeout; otherwise each wake during an outage would wait for them.
+   */
+  woke({ site, end, silentMs }: ColdStandby, now: MonoMs): void {
+    if (this.#record.standby?.site !== site) return;
+    this.#progress = { acked: end, heardAt: now - Math.max(0, silentMs - beatSlackMs) };
+    this.#leaseEnd -= silentMs;
   }
 
   /** The log had no entry after `position.lsn` up to `position.scn`. That confirms nothing, but a standby there is not behind. */

@@ -177,12 +177,19 @@ function withSetting(
 }
 
 /** After a failover there is no standby to wait for, so the mode is pending until the old primary follows. */
-export function afterFailover(row: RoleRow, now: WallMicros): Pick<RoleRow, 'protection'> {
-  if (row.protection === undefined) return {};
-  const record = protectionOf(row);
-  const lowered = { mode: 'maximum-performance', maxLagMs: null, pending: wantedOf(record) } as const;
-  return { protection: withSetting(record, { ...settingOf(record), ...lowered }, now) };
-}
+export const lowered = (setting: ProtectionSetting): ProtectionSetting =>
+  settingOf({
+    ...settingOf(setting),
+    mode: 'maximum-performance',
+    maxLagMs: null,
+    pending: wantedOf(setting),
+  });
+
+/** `row` must not have the failover's opening yet. */
+export const afterFailover = (row: RoleRow, now: WallMicros): Pick<RoleRow, 'protection'> =>
+  row.protection === undefined
+    ? {}
+    : { protection: withSetting(withoutPromise(row.protection), lowered(protectionOf(row)), now) };
 
 /** A failover may truncate log that this standby has confirmed, and then be rolled back. */
 export const beforeFailover = ({ protection }: RoleRow): Pick<RoleRow, 'protection'> =>
@@ -246,22 +253,23 @@ export function* changeProtection(context: RoleContext, asked: ProtectionChange)
       throw new ObError('OBS_PROTECTION_NOT_PRIMARY', { tenant: row.tenant });
     } else if (asked.kind === 'inherit' && asked.version !== protectionOf(row).version) throw rowChanged(row);
   };
-  return yield* change(context, guard, row => {
-    if (asked.kind === 'transition') return { ...row, protection: asked.record };
-    const before = protectionOf(row);
-    const now = context.now();
-    const record = { ...withSetting(before, asked.setting, now), epoch: row.epoch };
-    if (asked.kind !== 'copy') return { ...row, protection: record };
-    const synchronizedIn = isUnfinished(row) ? null : (asked.synchronizedIn ?? null);
-    const promise = isFailingOver(row) ? undefined : asked.promise;
-    const copy = {
-      lease: null,
-      degraded: endDegrade(before, now),
-      synchronizedIn,
-      ...(promise && { promise }),
-    };
-    return { ...row, protection: { ...withoutPromise(record), ...copy } };
-  });
+  return yield* change(context, guard, row => withChange(row, asked, context.now()));
+}
+
+export function withChange(row: RoleRow, asked: ProtectionChange, now: WallMicros): RoleRow {
+  if (asked.kind === 'transition') return { ...row, protection: asked.record };
+  const before = protectionOf(row);
+  const record = { ...withSetting(before, asked.setting, now), epoch: row.epoch };
+  if (asked.kind !== 'copy') return { ...row, protection: record };
+  const synchronizedIn = isUnfinished(row) ? null : (asked.synchronizedIn ?? null);
+  const promise = isFailingOver(row) ? undefined : asked.promise;
+  const copy = {
+    lease: null,
+    degraded: endDegrade(before, now),
+    synchronizedIn,
+    ...(promise && { promise }),
+  };
+  return { ...row, protection: { ...withoutPromise(record), ...copy } };
 }
 
 /**

@@ -36,9 +36,10 @@ const whileAway =
 /** Undefined for a tenant in an asynchronous mode. Pulling must be stopped. */
 export function judgeProtection(
   row: RoleRow,
-  local: LocalObservation,
+  local: Pick<LocalObservation, 'lease' | 'end' | 'appliedLsn' | 'replayableScn'>,
   now: WallMicros,
 ): ProtectionVerdict | undefined {
+  if (row.order?.isDecided === true) return row.order.protection;
   const lease = local.lease ?? null;
   const mode = lease?.mode ?? protectionOf(row).mode;
   if (!isSynchronous(mode)) return undefined;

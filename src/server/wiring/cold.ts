@@ -89,7 +89,7 @@ export class ColdComponents {
     ];
     // Only a holder of the cluster's key can make these bodies, some of which carry proxy keys.
     const handlers: Record<string, (body: never) => Promise<unknown>> = {
-      'cold.changes': (after: number) => table().changes(after),
+      'cold.changes': ([after, peer]: [number, string | null]) => table().changes(after, peer),
       'cold.propose': (intent: ColdIntent) => table().propose(intent),
       'cold.confirm': (entry: ColdEntry) => table().confirm([entry]),
       'cold.release': (entry: ColdEntry) => table().release([entry]),
@@ -150,7 +150,7 @@ export class ColdComponents {
       throw new ObError('OBS_PEER_BAD_REQUEST', {
         what: 'the request about cold tenants is malformed, or its credential was revoked',
       });
-    if (request.kind === 'beat') return beatPageOf(await this.#changes(request.after), peer.site);
+    if (request.kind === 'beat') return beatPageOf(await this.#changes(request.after, peer.site), peer.site);
     const id = await node.tenantId(request.name);
     if (id === sysTenantId) return false;
     if (request.kind === 'routes') return this.exchangeRoutes?.(id, request.message) ?? { links: [] };
@@ -170,8 +170,8 @@ export class ColdComponents {
     }
   }
 
-  #changes(after: number): Promise<ColdPage> {
-    return this.#ask(sysTenantId, 'cold.changes', after) as Promise<ColdPage>;
+  #changes(after: number, peer: string | null = null): Promise<ColdPage> {
+    return this.#ask(sysTenantId, 'cold.changes', [after, peer]) as Promise<ColdPage>;
   }
 
   async #ask(id: TenantId, op: string, value: unknown): Promise<unknown> {

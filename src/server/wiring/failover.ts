@@ -44,6 +44,8 @@ const siteBody = z.object({ site: z.string() });
 const relayed = z.object({ user: z.string(), request: z.unknown() });
 
 export class FailoverComponents {
+  /** The simulator replaces this. */
+  connectObserver = connectObserver;
   readonly #options: FailoverComponentsOptions;
   #control: FailoverControl | null = null;
 
@@ -84,7 +86,7 @@ export class FailoverComponents {
       leads,
       record,
       pairings: () => site().pairings,
-      connectObserver,
+      connectObserver: route => this.connectObserver(route),
       connectPeer: user => this.#connectPeer(user),
       listPeer: user => site().incarnationsAt(user),
       canAssure: async peer => this.#isUpgraded && !(await store.hasFollowerBeyond([host.siteId, peer])),
