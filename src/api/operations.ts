@@ -617,6 +617,14 @@ export const operations = {
     method: 'changeRoles',
     route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
+  'site-restore': operation({
+    summary:
+      'Restore the living tenants of an archive at an empty site, and optionally take the archive over.',
+    ...wholeBody(siteInputs.restore),
+    changes: true,
+    method: 'restoreSite',
+    route: { runsAt: 'root', arity: 1, repeatable: false },
+  }),
   'standby-credential': operation({
     summary: 'Return the secret with which another site can follow every tenant of this one.',
     ...wholeBody(siteInputs.pairing),

@@ -164,7 +164,7 @@ export interface ServerOperations
   /** Keeps what a restore to any time in the last `keepMs` needs. */
   purgeArchive(name: string, options: { keepMs: number; planOnly: boolean }): Promise<PurgeOutcome>;
   restore(
-    options: TenantPlacement & { name: string; from: string; untilScn?: Scn },
+    options: TenantPlacement & { name: string; from: string; untilScn?: Scn; origin?: string },
     progress?: Progress,
   ): Promise<void>;
 

@@ -1,6 +1,7 @@
 /** Inputs and results of the operations on a whole site: pairing, the default archive, and role changes of many tenants. */
 import { z } from 'zod';
 import type { ProtectionPolicy } from '../role/protection/policy.ts';
+import { localityLengthMax } from '../base/limits.ts';
 import type { FailoverOverride } from '../role/row.ts';
 import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import type { InvitationOperations } from './invitation-types.ts';
@@ -35,6 +36,18 @@ export const siteInputs = {
     pattern,
     archive: uri.nullable().default(null),
   }),
+  restore: z.strictObject({
+    from: uri,
+    pattern,
+    except: z.array(z.string().max(128)).max(1_000).default([]),
+    untilScn: z.int().min(1).nullable().default(null),
+    parallel: z.int().min(1).max(batchParallelMax).default(batchParallelDefault),
+    locality: z.string().min(1).max(localityLengthMax).optional(),
+    primaryZone: z.string().min(1).max(localityLengthMax).optional(),
+    takeOver: z.boolean().default(false),
+    primaryDown: z.boolean().default(false),
+    includeUncertain: z.boolean().default(false),
+  }),
   pairing: z.strictObject({ site: pairingName }),
   policy: z.strictObject({ site: pairingName.optional(), ...protectionInput }),
   defaultArchive: z.strictObject({ dest: uri.nullable() }),
@@ -49,6 +62,13 @@ export interface PolicyOutcome {
   readonly protection: ProtectionPolicy;
   /** The primaries of this site that keep a mode of their own. */
   readonly exceptions: readonly string[];
+}
+
+export type SiteRestoreRequest = z.output<typeof siteInputs.restore>;
+
+export interface SiteRestoreOutcome {
+  readonly tenants: readonly TenantOutcome[];
+  readonly warnings: readonly string[];
 }
 
 export interface RoleChangeOutcome extends TenantOutcome {
@@ -108,6 +128,7 @@ export interface SiteOperations extends InvitationOperations {
   follow(request: FollowRequest): Promise<{ readonly site: string; readonly tenants: readonly string[] }>;
   /** Ends a pairing at this site and revokes its credential here. No tenant is dropped. */
   unpair(options: { site: string }): Promise<void>;
+  restoreSite(request: SiteRestoreRequest, progress?: Progress): Promise<SiteRestoreOutcome>;
   rotateKey(): Promise<{ readonly pin: string }>;
   /** Resolves when the policy is stored; the tenants' modes then change in the background. */
   setProtectionPolicy(request: PolicyRequest): Promise<PolicyOutcome>;

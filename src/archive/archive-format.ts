@@ -10,6 +10,7 @@ import { parseJson } from '../codec/json-bytes.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
+import { readCatalogue } from './catalogue/objects.ts';
 import { keyPart, keyPartText, TenantLayout, tenantPointerKey, tenantsPrefix } from './layout.ts';
 import { listAll } from './store/listing.ts';
 
@@ -130,8 +131,10 @@ async function readFormat(
  */
 export async function findTenant(store: ObjectStore, wanted: WantedTenant): Promise<ArchivedTenant> {
   const dest = store.name;
-  if (wanted.incarnation !== undefined) {
-    const found = await readFormat(store, wanted.incarnation);
+  // The restore of a whole site must not list all tenants for each of them.
+  const exact = wanted.incarnation ?? /^[\da-f-]{36}$/.exec(wanted.name ?? '')?.[0];
+  if (exact !== undefined) {
+    const found = await readFormat(store, exact);
     if (found !== undefined) return found;
   }
   const pointers = await listTenants(store);
@@ -146,15 +149,22 @@ export async function findTenant(store: ObjectStore, wanted: WantedTenant): Prom
   );
   const [first] = matching;
   if (first === undefined) throw new ObError('OBS_ARCHIVE_FOREIGN', { dest, found: all, wanted: label });
-  if (new Set(matching.map(({ incarnation }) => incarnation)).size > 1)
-    throw new ObError('OBS_ARCHIVE_TENANT_AMBIGUOUS', { dest, found: all });
-  const found = await readFormat(store, first.incarnation);
+  const isUnique = matching.every(({ incarnation }) => incarnation === first.incarnation);
+  const chosen = isUnique ? first.incarnation : wanted.name && (await livingOwner(store, wanted.name));
+  if (!chosen) throw new ObError('OBS_ARCHIVE_TENANT_AMBIGUOUS', { dest, found: all });
+  const found = await readFormat(store, chosen);
   if (found === undefined) throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest, wanted: label });
   return found;
 }
 
+async function livingOwner(store: ObjectStore, name: string): Promise<string | undefined> {
+  const owners = (await readCatalogue(store))?.ownersAt();
+  return owners?.find(({ tenant, rivals }) => tenant.name === name && rivals.length === 0)?.tenant
+    .incarnation;
+}
+
 /** Tenants of an archive, by LIST: may miss very new ones. */
-async function listTenants(
+export async function listTenants(
   store: ObjectStore,
 ): Promise<readonly { readonly name: string; readonly incarnation: string }[]> {
   const keys = await listAll(store, tenantsPrefix);

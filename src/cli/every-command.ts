@@ -23,6 +23,7 @@ import { addObserver } from './commands/observer.ts';
 import { addProtection } from './commands/protection.ts';
 import { addProxy } from './commands/proxy.ts';
 import { addRejoin } from './commands/rejoin.ts';
+import { addRestore } from './commands/restore.ts';
 import { addRoleChanges } from './commands/role.ts';
 import { addServer } from './commands/server.ts';
 import { addSiteCommands } from './commands/site.ts';
@@ -59,6 +60,7 @@ export function addEveryCommand(program: CliCommand): void {
   addObserver(program);
   addRejoin(program);
   addBackup(program);
+  addRestore(program);
   addVerify(program);
   addJobs(program);
   addToken(program);

@@ -17,6 +17,8 @@ export const exitCodes = {
 const guards: ReadonlySet<string> = new Set([
   'OBS_CLI_UNCONFIRMED',
   'OBS_SITE_BUSY',
+  'OBS_SITE_RESTORE_REFUSED',
+  'OBS_SITE_ARCHIVE_IN_USE',
   'OBS_GROUP_MEMBER',
   'OBS_GROUP_REFUSED',
   'OBS_FAILOVER_NO_CONSENT',

@@ -10,7 +10,8 @@ import type { Progress } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { copyForAdoption, finishExport, prepareCopy, readArchive } from '../server/sqlite-files.ts';
+import { ArchiveLocation } from '../server/archive-location.ts';
+import { copyForAdoption, finishExport, prepareCopy } from '../server/sqlite-files.ts';
 
 type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin'> & {
   readonly dialect: 'mysql' | 'sqlite';
@@ -103,9 +104,10 @@ export async function exportTenant(
     printWarning(text);
   };
   await writeExport(to, async path => {
-    if (typeof source === 'string') await readArchive(source, name, untilScn, path, warn);
-    else
-      await pipeline(await source.download(name, untilScn, warn), createWriteStream(path, { mode: 0o600 }));
+    if (typeof source !== 'string')
+      return pipeline(await source.download(name, untilScn, warn), createWriteStream(path, { mode: 0o600 }));
+    await using archive = await ArchiveLocation.open(source);
+    await archive.copy({ name: archive.tenant ?? name }, untilScn ?? null, path, warn);
   });
   return warnings;
 }

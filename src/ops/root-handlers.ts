@@ -113,7 +113,8 @@ export class RootHandlers
   async restore(options: Parameters<RootOperations['restore']>[0], progress: Progress): Promise<void> {
     const { name, from, untilScn = null } = options;
     checkTenantName(name);
-    await this.#copy(name, placeOf(options), { kind: 'restore', from, untilScn }, progress);
+    if (options.origin !== undefined) await this.#root.tenants.clearName(name);
+    await this.#copy(name, placeOf(options), { kind: 'restore', from, untilScn }, progress, options.origin);
   }
 
   async reinstate(
@@ -301,6 +302,7 @@ export class RootHandlers
   readonly invitations: SiteOperations['invitations'] = () => this.#options.site().invitations();
   readonly revokeInvitation: SiteOperations['revokeInvitation'] = id =>
     this.#options.site().revokeInvitation(id);
+  readonly restoreSite: SiteOperations['restoreSite'] = (...all) => this.#options.site().restoreSite(...all);
   readonly changeRoles: SiteOperations['changeRoles'] = (...all) => this.#options.site().changeRoles(...all);
   readonly enableAutoFailover: AutoFailoverOperations['enableAutoFailover'] = request => {
     const invited = request.observer === undefined ? this.#options.site().invitedObserver : null;

@@ -89,7 +89,14 @@ export class LocalProvisioner implements Provisioner {
       const files = await whileSpaceLasts(host, record.name, dropped, signal =>
         service !== null
           ? createFromNetwork(host, record, service, { progress, signal })
-          : createFromArchive(host, record, locationOf(plan, record.name), plan.bound, { progress, signal }),
+          : createFromArchive(
+              host,
+              record,
+              locationOf(plan, record.name),
+              plan.bound,
+              { progress, signal },
+              record.incarnation,
+            ),
       );
       ends = { copiedEnd: files.log.state().end.lsn, sourceEnd: files.sourceEnd ?? lsn(0) };
       await files.log.close();

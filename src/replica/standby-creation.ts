@@ -172,6 +172,7 @@ export async function createFromArchive(
   location: string,
   bound: CopyBound,
   course: CopyCourse,
+  newIncarnation?: string,
 ): Promise<CreatedFiles> {
   const { clock, random, variables } = host;
   const until = bound.kind === 'scn' ? bound.scn : null;
@@ -182,7 +183,7 @@ export async function createFromArchive(
     const reader = new ArchiveReader({ store, clock, identity: wanted === null ? {} : { name: wanted } });
     const head = await (until === null ? reader.head() : reader.completeHead());
     // A restored copy that is opened is another tenant: under the old identity it would fence the one it came from.
-    const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : random.uuid();
+    const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : (newIncarnation ?? random.uuid());
     const paths = makeDirectories(host, tenant);
     let first: FirstState = { lsn: lsn(0), pageBytes: null };
     const backup = await restoreBase({

@@ -33,5 +33,6 @@ export async function verifyLocation(
   location: string,
   onProgress: (line: string) => void,
 ): Promise<ArchiveAudit> {
-  return (await import('./verify-location.ts')).verifyLocation(location, onProgress);
+  await using archive = await (await import('./archive-location.ts')).ArchiveLocation.open(location);
+  return await archive.verify(archive.tenant === null ? {} : { name: archive.tenant }, onProgress);
 }

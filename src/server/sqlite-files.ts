@@ -6,15 +6,9 @@ import { createHash } from 'node:crypto';
 import { statSync, truncateSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import Database from 'better-sqlite3';
-import { openObjectStore } from '../archive/store/open.ts';
-import { parseStoreLocation } from '../archive/store/location.ts';
 import { withCollated, withoutCollated } from '../base/collations.ts';
 import { isObError, ObError } from '../base/errors.ts';
-import { scn } from '../base/scalars.ts';
 import { registerFunctions } from '../builtins/functions/registry.ts';
-import { nodeClock as clock } from '../platform/clock.ts';
-import { nodeRandom as random } from '../platform/random.ts';
-import { copyArchive } from '../replica/transfer/database-copy.ts';
 import { type DialectName, storeDialectSql } from '../sql/native/tenant-dialect.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
@@ -93,36 +87,6 @@ export function finishExport(path: string): void {
     if (dropServerTables(database) === 0) throw new Error('the tenant did not exist yet at that time');
     rewriteSchema(database, withoutCollated);
   });
-}
-
-/** Copies a tenant out of an archive, without a server. Throws OBS_ARCHIVE_*. */
-export async function readArchive(
-  location: string,
-  name: string,
-  untilScn: number | undefined,
-  path: string,
-  warn: (text: string) => void,
-): Promise<void> {
-  const variables = process.env;
-  const identity = { name: parseStoreLocation(location, variables).tenant ?? name };
-  const store = await openObjectStore(location, {
-    clock,
-    random,
-    variables,
-    dataDirectory: null,
-    access: 'read',
-  });
-  try {
-    const warning = await copyArchive(
-      { store, clock, identity },
-      untilScn === undefined ? null : scn(untilScn),
-      path,
-      (backup, error) => warn(`skipping damaged backup ${backup}: ${error.message}`),
-    );
-    if (warning !== null) warn(warning);
-  } finally {
-    await store.close();
-  }
 }
 
 function withDatabase<Result>(path: string, use: (database: Database.Database) => Result): Result {

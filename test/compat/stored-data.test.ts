@@ -87,6 +87,16 @@ describe.each(releases())('release %s', release => {
     await expectRows(sites, allServers, 'orders', expected.orders);
   });
 
+  test('a whole site is restored from an archive, and takes it over', async () => {
+    const { sites, expected } = await open(release, 'archive', ['single']);
+    const from = `file://${join(sites.directory, 'archive')}`;
+    const request = { from, takeOver: true, primaryDown: true, includeUncertain: true };
+    const { tenants } = await sites.api('single').call('site-restore', request);
+    expect(tenants).toMatchObject([{ state: 'done' }]);
+    const row = await append(sites, ['single'], tenants[0].tenant, 1000);
+    await expectRows(sites, ['single'], tenants[0].tenant, [...expected.rows, row]);
+  });
+
   test('an archive is restored to its end and to an earlier SCN, and the restored tenant takes writes', async () => {
     const { sites, expected } = await open(release, 'archive', ['single']);
     const api = sites.api('single');

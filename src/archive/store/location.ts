@@ -168,6 +168,9 @@ export function publicLocation(text: string): string {
   return `${scheme}${place}${shown.length === 0 ? '' : `?${shown.join('&')}`}`;
 }
 
+/** The bucket and prefix, or the directory, whatever the credentials and options. */
+export const archivePlace = (text: string): string => publicLocation(text).replace(/\/*(\?.*)?$/s, '');
+
 /** For people who have to give the location again: it has a word in the place of each key. */
 export function locationToRepeat(text: string): string {
   const shown = publicLocation(text);

@@ -37,6 +37,18 @@ export const siteErrors = {
     message: 'its data is not yet removed from {left}',
     hint: 'The site keeps trying. If that place is gone for good: obstandby tenant erase {tenant} --incarnation {incarnation} --abandon',
   },
+  OBS_SITE_RESTORE_REFUSED: {
+    message: 'a whole site cannot be restored here: {why}',
+    hint: 'Use an empty server or cluster and the URI of the whole archive, or repeat the earlier command. For one tenant: obstandby restore NAME --from URI',
+  },
+  OBS_SITE_ARCHIVE_IN_USE: {
+    message: 'another site still writes tenant {tenant} to {dest}',
+    hint: 'Stop that site, and repeat the command. To fence it while it runs, and lose its last commits, add --primary-down.',
+  },
+  OBS_SITE_TENANT_NOT_ARCHIVED: {
+    message: '{dest} lacks data of {tenant}: {why}',
+    hint: 'If it has a standby or another archive, recover it from there.',
+  },
   OBS_SITE_NOT_PAIRED: {
     message: "this site is not paired with '{site}'",
     hint: 'List the pairings with obstandby status.',

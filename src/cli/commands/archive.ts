@@ -1,13 +1,14 @@
 /** `obstandby archive dest|start|stop|defer|enable|status|list|verify|purge`: log archiving. */
 import type { OperationResult } from '../../api/operations.ts';
+import { isGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation, verifyLocation } from '../../server/entry.ts';
 import { awakeTenant } from '../awake-tenant.ts';
-import { type SelectionOptions, withSelection } from '../batch.ts';
+import { parallelOf, type SelectionOptions, withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { onEachTenant } from '../each-tenant.ts';
@@ -113,40 +114,31 @@ export function addArchive(program: CliCommand): void {
     );
 
   withSelection(withTarget(archive.command('list')))
+    .option('--from <uri>', 'list the tenants of this archive without a server')
     .description('Show the base backups and the time ranges that can be restored')
-    .examples('archive list orders --config site-a.yaml')
-    .runOnServer(
-      onEachTenant(
-        async ({ api, output }, name) => {
-          output.nameSites(await api.about());
-          const listing = await api.call('archive-list', { name });
-          output.result({ tenant: name, ...listing }, listingText(name, listing));
-        },
-        { lines: /^(Restorable|Nothing|No base) / },
-      ),
+    .examples('archive list orders --config site-a.yaml', 'archive list --from s3://backups/site-a')
+    .run((output, name: string | undefined, options: InspectOptions) =>
+      options.from === undefined
+        ? listOnServer({ api: connectTarget(options), output }, name, options)
+        : inspectLocation('list', output, options.from, name, options),
     );
 
   withSelection(withTarget(archive.command('verify')))
     .option('--from <uri>', 'verify this archive without a server: file:///dir or s3://bucket/prefix')
     .description('Read a whole archive and report gaps and damage')
-    .examples(
-      'archive verify orders --config site-a.yaml',
-      'archive verify --from file:///mnt/archive/orders',
-    )
-    .run(
-      async (
-        output,
-        name: string | undefined,
-        options: CommonOptions & SelectionOptions & { from?: string },
-      ) => {
-        const { from } = options;
-        if ((name !== undefined || options.all === true) && from === undefined)
-          return verifyOnServer({ api: connectTarget(options), output }, name, options);
-        if (name === undefined && from !== undefined)
-          return printAudit(output, await verifyLocation(from, output.note));
+    .examples('archive verify orders --config site-a.yaml', 'archive verify --all --from file:///mnt/archive')
+    .run(async (output, name: string | undefined, options: InspectOptions) => {
+      const { from, all = false } = options;
+      if (from === undefined ? name === undefined && !all : name !== undefined && !isGlob(name))
         throw usageError('specify either a tenant or --from URI');
-      },
-    );
+      if (from === undefined) return verifyOnServer({ api: connectTarget(options), output }, name, options);
+      try {
+        if (name === undefined && !all) return printAudit(output, await verifyLocation(from, output.note));
+      } catch (error) {
+        if (!isObError(error, 'OBS_ARCHIVE_TENANT_AMBIGUOUS')) throw error;
+      }
+      return inspectLocation('verify', output, from, name, options);
+    });
 
   withSelection(withTarget(archive.command('purge')))
     .requiredOption('--keep <time>', 'retention window: any point within it stays restorable, e.g. 7d')
@@ -162,6 +154,28 @@ export function addArchive(program: CliCommand): void {
       }),
     );
 }
+
+type InspectOptions = CommonOptions & SelectionOptions & { readonly from?: string };
+
+async function inspectLocation(
+  kind: 'list' | 'verify',
+  output: Output,
+  uri: string,
+  pattern: string | undefined,
+  options: SelectionOptions,
+): Promise<number> {
+  const { inspectAll } = await import('../whole-archive.ts');
+  return inspectAll(output, uri, { pattern: pattern ?? '*', parallel: parallelOf(options) }, kind);
+}
+
+const listOnServer = onEachTenant(
+  async ({ api, output }, name) => {
+    output.nameSites(await api.about());
+    const listing = await api.call('archive-list', { name });
+    output.result({ tenant: name, ...listing }, listingText(name, listing));
+  },
+  { lines: /^(Restorable|Nothing|No base) / },
+);
 
 const verifyOnServer = onEachTenant(async ({ api, output }, name) =>
   printAudit(output, await api.call('archive-verify', { name }, output.progress)),

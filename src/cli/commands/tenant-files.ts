@@ -7,7 +7,7 @@ import type { AdoptOptions } from '../adoption.ts';
 import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
-import { exitCodes, usageError } from '../exit-codes.ts';
+import { exitCodes } from '../exit-codes.ts';
 import { connectTarget } from '../target.ts';
 import { type UntilOptions, untilScnOf } from '../times.ts';
 
@@ -63,7 +63,10 @@ export function addExport(tenant: CliCommand): void {
       const selection = selectionOf(given, options);
       const untilScn = untilScnOf(options);
       if (selection.kind === 'many') {
-        if (options.from !== undefined) throw usageError('--from takes one tenant');
+        if (options.from !== undefined) {
+          const { exportAll } = await import('../whole-archive.ts');
+          return exportAll(output, options.from, selection, untilScn ?? null, options.to);
+        }
         const api = connectTarget(options);
         makeFolder(options.to);
         return forEachTenant({ api, output }, selection, async ({ name }) => {

@@ -5,8 +5,10 @@ import { must } from '../../base/assert.ts';
 import { tenantCollations } from '../../base/collations.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
+import { withSelection } from '../batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, nullOnObError, passwordFrom, withTarget } from '../command.ts';
+import { onEachTenant } from '../each-tenant.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { placementOf, withPlacement } from '../placement.ts';
@@ -108,8 +110,7 @@ export function addTenant(program: CliCommand): void {
   addExport(tenant);
   addTenantData(tenant);
 
-  withTarget(tenant.command('alter'))
-    .argument('<name>')
+  withSelection(withTarget(tenant.command('alter')))
     .option(
       '--locality <text>',
       'replica placement, e.g. F@zone1,F@zone2,R@zone3; pass the previous value to cancel a change',
@@ -118,18 +119,20 @@ export function addTenant(program: CliCommand): void {
     .option('--arbitration <on|off>', 'enable or disable the arbitration service')
     .description('Change the locality, primary zone or arbitration setting of a tenant')
     .examples("tenant alter orders --locality 'F@zone1,F@zone2,F@zone3,R@zone4' --config server-1.yaml")
-    .runOnServer(async ({ api, output }, name: string, options: AlterOptions) => {
-      const { arbitration, ...place } = options;
-      if (arbitration !== undefined && arbitration !== 'on' && arbitration !== 'off')
-        throw usageError('--arbitration must be on or off');
-      const placement = placementOf(
-        arbitration === undefined ? place : { ...place, arbitration: arbitration === 'on' },
-      );
-      if (Object.keys(placement).length === 0)
-        throw usageError('specify --locality, --primary-zone or --arbitration');
-      await api.call('tenant-alter', { name, ...placement }, output.progress);
-      output.result({ ok: true, tenant: name }, `Tenant ${name} updated`);
-    });
+    .runOnServer(
+      onEachTenant(async ({ api, output }, name: string, options: AlterOptions) => {
+        const { arbitration, ...place } = options;
+        if (arbitration !== undefined && arbitration !== 'on' && arbitration !== 'off')
+          throw usageError('--arbitration must be on or off');
+        const placement = placementOf(
+          arbitration === undefined ? place : { ...place, arbitration: arbitration === 'on' },
+        );
+        if (Object.keys(placement).length === 0)
+          throw usageError('specify --locality, --primary-zone or --arbitration');
+        await api.call('tenant-alter', { name, ...placement }, output.progress);
+        output.result({ ok: true, tenant: name }, `Tenant ${name} updated`);
+      }),
+    );
 
   withTarget(tenant.command('jobs'))
     .description('List running and finished locality changes')

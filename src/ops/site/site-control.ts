@@ -11,6 +11,8 @@ import type {
   RoleChangeOutcome,
   SiteInfo,
   SiteOperations,
+  SiteRestoreOutcome,
+  SiteRestoreRequest,
   SiteRoleChange,
 } from '../../api/site-types.ts';
 import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-batch.ts';
@@ -34,6 +36,7 @@ import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
+import { type OpenArchive, SiteRestore } from './site-restore.ts';
 import {
   issuedPairing,
   movedTo,
@@ -51,6 +54,7 @@ export interface SitePorts extends InvitationPorts {
   readonly requestListing: (from: string, secret: string, request: object) => Promise<unknown>;
   /** Throws OBS_SITE_KEY_NOT_ROTATED unless every server of this site has stored the keys. */
   readonly distributeKeys: (state: KeyState) => Promise<void>;
+  readonly openArchive: OpenArchive;
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
   /** Throws unless an archive can be started there. */
   readonly checkArchive: (location: string) => Promise<void>;
@@ -128,6 +132,7 @@ export class SiteControl extends Invitations implements SiteOperations {
   readonly #listings = new Map<string, readonly RemoteTenant[]>();
   /** The addresses that each followed site last sent, by its name. */
   readonly #announced = new Map<string, string>();
+  #isRestoring = false;
 
   constructor(options: SiteControlOptions) {
     super(options);
@@ -343,6 +348,17 @@ export class SiteControl extends Invitations implements SiteOperations {
   changeRoles(request: SiteRoleChange, progress: Progress = () => {}): Promise<readonly RoleChangeOutcome[]> {
     const decidedAt = this.#options.clock.wall();
     return this.catalogue.account(request, () => this.#batch.run(request, progress, decidedAt));
+  }
+
+  async restoreSite(request: SiteRestoreRequest, progress: Progress = () => {}): Promise<SiteRestoreOutcome> {
+    if (this.#isRestoring) throw new ObError('OBS_SITE_BUSY', { kind: 'restore' });
+    this.#isRestoring = true;
+    try {
+      return await new SiteRestore(this.#options, request, progress).run();
+    } finally {
+      this.#isRestoring = false;
+      this.#reconciler.restart();
+    }
   }
 
   /** Null if the credential is unknown or revoked. */

@@ -5,6 +5,7 @@
 import type { InvitationInfo } from '../../api/invitation-types.ts';
 import type { SiteRoleChange } from '../../api/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
+import { archivePlace } from '../../archive/store/location.ts';
 import { splitAddresses } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
 import { roleEpoch, type WallMicros } from '../../base/scalars.ts';
@@ -97,6 +98,15 @@ export interface BatchJournal {
   }[];
 }
 
+/** The `restore --all` that built this site. */
+export interface RestoreJournal {
+  readonly place: string;
+  readonly untilScn: number | null;
+  /** The SCN to which each member of a group was restored, by its archived incarnation. */
+  readonly cuts: Readonly<Record<string, number | undefined>>;
+  readonly isTakenOver: boolean;
+}
+
 export interface SiteState {
   readonly pairings: readonly Pairing[];
   /** Release 0.2.0 keeps this field without reading it. */
@@ -112,6 +122,7 @@ export interface SiteState {
   /** the incarnations whose archive the reconciler has begun to set up */
   readonly archiving: readonly string[];
   readonly journal: BatchJournal | null;
+  readonly restore?: RestoreJournal | undefined;
 }
 
 type StoredRole = Pick<TenantInfo, 'role' | 'switchoverStatus' | 'roleEpoch'> & {
@@ -171,7 +182,14 @@ export class SiteStore {
   }
 
   get state(): SiteState {
-    return { ...this.#state, defaultArchive: this.#state.defaultArchive ?? this.#configuredArchive };
+    const { defaultArchive, restore } = this.#state;
+    // A rehearsal may run with a copy of production's configuration.
+    const isRehearsed =
+      restore?.isTakenOver === false && restore.place === archivePlace(this.#configuredArchive ?? '');
+    return {
+      ...this.#state,
+      defaultArchive: defaultArchive ?? (isRehearsed ? null : this.#configuredArchive),
+    };
   }
 
   /** By tenant id. Unlike a tenant's status, these are known while it is dormant or has no leader. */

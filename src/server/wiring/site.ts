@@ -430,6 +430,7 @@ export class SiteComponents {
       },
       requestListing: (from, secret, request) => askPairedSite(host, from, secret, listOp, request),
       requestProxyAccess: (from, secret, request) => askPairedSite(host, from, secret, proxyOp, request),
+      openArchive: (location, access) => openHostStore(host, location, access),
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
       isSourceSilent: tenant => isSourceSilent(host, tenant),

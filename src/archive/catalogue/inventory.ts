@@ -1,0 +1,154 @@
+/**
+ * The tenants of an archive location, for the commands that work on all of it. The catalogue decides. Where
+ * it is silent, as in an archive of a release before 0.4.0, the name pointers are used, and marked uncertain.
+ * Needs only read access.
+ */
+import { isObError, ObError } from '../../base/errors.ts';
+import { momentText } from '../../base/moment.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { listTenants } from '../archive-format.ts';
+import type { ArchiveHead } from '../chain/archive-head.ts';
+import { ArchiveReader } from '../restore-reader.ts';
+import { pipelined } from '../store/pipeline.ts';
+import { readCatalogue } from './objects.ts';
+import type { Catalogue, TenantRecord } from './records.ts';
+
+const headReadsMax = 16;
+
+/** One incarnation of a tenant. */
+export interface History {
+  readonly name: string;
+  readonly incarnation: string;
+  /**
+   * `uncertain`: it may have been dropped. `rival`: another site's tenant took the name later. `dropped` also
+   * stands for a tenant that did not exist yet at the chosen time.
+   */
+  readonly state: 'living' | 'uncertain' | 'rival' | 'dropped';
+  /** The reason for any state but `living`. */
+  readonly note: string;
+  /** Set if the location has none of its data. */
+  readonly absence: ObError | null;
+  readonly record: TenantRecord | null;
+}
+
+interface Pointer {
+  readonly name: string;
+  readonly incarnation: string;
+}
+
+/** A head that cannot be read must not stop the work on the other tenants. */
+export type Heads = ReadonlyMap<string, Awaited<ReturnType<ArchiveReader['completeHead']>> | ObError>;
+
+export async function readHeads(
+  store: ObjectStore,
+  clock: Clock,
+  tenants: readonly Pointer[],
+): Promise<Heads> {
+  const read = async ({ incarnation }: Pointer) => {
+    const reading = new ArchiveReader({ store, clock, identity: { incarnation } }).completeHead();
+    const head = await reading.catch((error: unknown) => {
+      if (isObError(error) && error.kind !== 'unavailable') return error;
+      throw error;
+    });
+    return [incarnation, head] as const;
+  };
+  const heads = [];
+  for await (const head of pipelined(tenants, headReadsMax, read)) heads.push(head);
+  return new Map(heads);
+}
+
+export class Inventory {
+  readonly catalogue: Catalogue | null;
+  readonly #dest: string;
+  readonly #pointers: readonly Pointer[];
+  /** The heads of the tenants that the catalogue does not list. */
+  readonly #heads: ReadonlyMap<string, ArchiveHead | ObError>;
+
+  constructor(dest: string, catalogue: Catalogue | null, pointers: readonly Pointer[], heads: Heads) {
+    this.#dest = dest;
+    this.catalogue = catalogue;
+    this.#pointers = pointers;
+    this.#heads = heads;
+  }
+
+  /** Throws OBS_ARCHIVE_NO_TENANT, OBS_ARCHIVE_KEY_MISMATCH, and the errors of the store. */
+  static async read(store: ObjectStore, clock: Clock): Promise<Inventory> {
+    const pointers = await listTenants(store);
+    const catalogue = await readCatalogue(store);
+    if (pointers.length === 0 && (catalogue?.tenants.length ?? 0) === 0)
+      throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: 'any tenant' });
+    const unlisted = pointers.filter(
+      ({ incarnation }) => !catalogue?.tenant(incarnation) && !catalogue?.isErased(incarnation),
+    );
+    const heads = await readHeads(store, clock, unlisted);
+    const mismatches = [...heads.values()].filter(head => isObError(head, 'OBS_ARCHIVE_KEY_MISMATCH'));
+    if (catalogue === null && mismatches[0] && mismatches.length === heads.size) throw mismatches[0];
+    return new Inventory(store.name, catalogue, pointers, heads);
+  }
+
+  get warnings(): string[] {
+    if (this.catalogue !== null) return [];
+    return [
+      'This archive has no catalogue. It may include dropped tenants, and it does not name unarchived ' +
+        'tenants, groups, schedules or API tokens. Look for tenants whose archive ends before the others.',
+    ];
+  }
+
+  /** Returns every history by name, with its state at a time in microseconds, or at the end. */
+  at(time: number | null): History[] {
+    const listed = this.#listed(time);
+    const taken = new Set(listed.flatMap(({ name, state }) => (state === 'living' ? name : [])));
+    return [...listed, ...this.#unlisted(time, taken)].sort((one, other) =>
+      one.name.localeCompare(other.name),
+    );
+  }
+
+  #listed(time: number | null): History[] {
+    const stored = new Set(this.#pointers.map(({ incarnation }) => incarnation));
+    const owners = new Map(this.catalogue?.ownersAt(time).map(owner => [owner.tenant.name, owner]));
+    return (this.catalogue?.tenants ?? []).map(record => {
+      const { name, incarnation, periods, drop } = record;
+      const isStored = stored.has(incarnation) && drop?.data !== 'expired';
+      const known = { name, incarnation, record, absence: isStored ? null : this.#absence(record) };
+      const owner = owners.get(name);
+      if (owner?.tenant === record) return { ...known, state: 'living', note: '' };
+      if (owner?.rivals.includes(record))
+        return { ...known, state: 'rival', note: 'a tenant of another site took its name later' };
+      const dropTime = periods.findLast(({ from }) => from <= (time ?? from))?.to ?? null;
+      const note = dropTime === null ? 'created later' : `dropped at ${momentText(dropTime)}`;
+      return { ...known, state: 'dropped', note };
+    });
+  }
+
+  #absence({ name, archives, drop }: TenantRecord): ObError {
+    const place = archives.length === 0 ? 'it was not archived' : `its last archive was ${archives.at(-1)}`;
+    const why = drop?.data === 'expired' ? 'retention has removed it' : place;
+    return new ObError('OBS_SITE_TENANT_NOT_ARCHIVED', { tenant: name, dest: this.#dest, why });
+  }
+
+  /** Of several histories with one name, the one that was archived last has presumably replaced the others. */
+  #unlisted(time: number | null, taken: Set<string>): History[] {
+    const names = new Map(this.#pointers.map(({ incarnation, name }) => [incarnation, name]));
+    const found = [...this.#heads].map(([incarnation, head]) =>
+      // An unreadable history goes first, so that it fails, and an older one is not used in its place.
+      isObError(head)
+        ? { incarnation, name: names.get(incarnation) ?? '', from: 0, to: null }
+        : { incarnation, name: head.tenant.name, from: head.epochs[0]?.wall ?? 0, to: head.checkpointScn },
+    );
+    found.sort((one, other) => (other.to ?? Number.MAX_VALUE) - (one.to ?? Number.MAX_VALUE));
+    return found.map(({ incarnation, name, from, to }) => {
+      const known = { name, incarnation, record: null, absence: null };
+      const reach = `not in the catalogue, ${to === null ? 'unreadable' : `archived until ${momentText(to)}`}`;
+      if (from > (time ?? from))
+        return {
+          ...known,
+          state: 'dropped',
+          note: `not in the catalogue, first archived at ${momentText(from)}`,
+        };
+      if (taken.has(name)) return { ...known, state: 'dropped', note: `${reach}, presumably replaced` };
+      taken.add(name);
+      return { ...known, state: 'uncertain', note: `${reach}, may have been dropped` };
+    });
+  }
+}

@@ -1,0 +1,102 @@
+/** `obstandby restore`: restores one tenant, or a whole site, from an archive. */
+import type { TenantPlacement } from '../../api/cluster-types.ts';
+import type { BatchReport } from '../../api/site-types.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import {
+  type ManyTenants,
+  reportOutcomes,
+  type SelectionOptions,
+  selectionOf,
+  showProgress,
+} from '../batch.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { type CommandContext, withTarget } from '../command.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
+import { placementOf, withPlacement } from '../placement.ts';
+import { restoreWarnings } from '../restore-warnings.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
+
+interface RestoreOptions extends TenantPlacement, UntilOptions, SelectionOptions {
+  readonly from: string;
+  readonly except?: string;
+  readonly takeOver?: boolean;
+  readonly primaryDown?: boolean;
+  readonly includeUncertain?: boolean;
+}
+
+export function addRestore(program: CliCommand): void {
+  withPlacement(withTarget(program.command('restore')))
+    .argument('[tenant]', 'name of the new tenant, or a quoted pattern of archived tenants')
+    .requiredOption(
+      '--from <uri>',
+      'archive with a base backup: file:///dir or s3://bucket/prefix; ?tenant=NAME (or its incarnation) selects one of several tenants',
+    )
+    .option('--until-scn <scn>', 'stop at this SCN (default: the end of the archive)')
+    .option('--until-time <time>', 'stop at this time, e.g. 2026-12-18T15:13:00Z')
+    .option('--all', 'restore every living tenant of the archive at an empty site; repeat it to continue')
+    .option('--except <names>', 'with --all: leave out these tenants, separated by commas')
+    .option('--parallel <count>', 'with --all: tenants to work on at a time')
+    .option('--take-over', 'with --all: fence the old site, open the tenants, and continue the archive')
+    .option('--primary-down', 'with --take-over: go on even if the old site still writes to the archive')
+    .option('--include-uncertain', 'with --take-over: also open the tenants that no catalogue lists')
+    .description(
+      'Restore a tenant or a whole site from an archive, read-only until a failover or --take-over',
+    )
+    .examples(
+      'restore orders_copy --from file:///mnt/archive/orders --until-time 2026-12-18T15:13:00Z --config site-b.yaml',
+      'restore --all --from s3://backups/site-a --config site-c.yaml',
+    )
+    .runOnServer((context, given: string | undefined, options: RestoreOptions) => {
+      const selection = selectionOf(given, options);
+      if (!options.takeOver && (options.primaryDown || options.includeUncertain))
+        throw usageError('--primary-down and --include-uncertain require --take-over');
+      if (selection.kind === 'many') return restoreSite(context, selection, options);
+      if (options.takeOver || options.except)
+        throw usageError('--take-over and --except require --all or a pattern');
+      return restoreTenant(context, selection.name, options);
+    });
+}
+
+async function restoreTenant(
+  { api, output }: CommandContext,
+  name: string,
+  options: RestoreOptions,
+): Promise<number> {
+  const untilScn = untilScnOf(options);
+  const warnings = restoreWarnings(output);
+  await api.call(
+    'restore',
+    { name, from: options.from, ...placementOf(options), untilScn },
+    warnings.progress,
+  );
+  const bound = untilScn === undefined ? undefined : untilReport(untilScn);
+  output.result(
+    { ok: true, tenant: name, untilScn, untilTime: bound?.untilTime, ...warnings.fields() },
+    `Tenant ${name} restored as a standby${bound === undefined ? '' : `, up to ${bound.text}`}. To make it writable: obstandby failover ${name}`,
+  );
+  return exitCodes.done;
+}
+
+async function restoreSite(
+  { api, output }: CommandContext,
+  { pattern, parallel }: ManyTenants,
+  options: RestoreOptions,
+): Promise<number> {
+  const { from, takeOver, primaryDown, includeUncertain, locality, primaryZone } = options;
+  const choice = { from, pattern, except: options.except?.split(','), untilScn: untilScnOf(options) };
+  const request = { ...choice, parallel, takeOver, primaryDown, includeUncertain, locality, primaryZone };
+  const { tenants, warnings } = await api
+    .call('site-restore', request, report => {
+      const { ended, total, step } = report as BatchReport;
+      showProgress(output, ended, total, step);
+    })
+    .catch((error: unknown) => {
+      if (!isObError(error) || error.kind !== 'unknown') throw error;
+      const nextStep = 'When the site responds again, repeat the command.';
+      throw new ObError(error.code, { ...error.details, nextStep }, error);
+    });
+  const exitCode = reportOutcomes(output, tenants, ...warnings);
+  if (!takeOver)
+    output.note('The archive was only read. To replace the old site, repeat this with --take-over.');
+  return exitCode;
+}

@@ -1,0 +1,61 @@
+/** The guard and the fence with which a restored site takes an archive over from the site that wrote it. */
+import { type Heads, readHeads } from '../../archive/catalogue/inventory.ts';
+import { EpochFence } from '../../archive/chain/epoch-fence.ts';
+import type { ArchiveAccess } from '../../archive/archive-format.ts';
+import { idleArchiveMsDefault } from '../../archive/limits.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { roleEpoch } from '../../base/scalars.ts';
+import { sleep } from '../../platform/clock.ts';
+import { archiveSignMsMax, archiveSignSlackMs } from '../../role/limits.ts';
+
+type SiteAccess = Omit<ArchiveAccess, 'tenant'>;
+
+/**
+ * Throws OBS_SITE_ARCHIVE_IN_USE if another site has written since `heads` were read, at the monotonic time
+ * `readAt`. One tenant's sign of life stops the takeover of all, because a dormant tenant may give none. Only
+ * a change counts, because the times in an archive are those of another site's clock.
+ */
+export async function mustBeAbandoned(
+  { store, clock, siteId }: SiteAccess,
+  heads: Heads,
+  readAt: number,
+): Promise<void> {
+  const foreign = [...heads.values()].flatMap(head =>
+    isObError(head) || head.owner?.siteId === siteId ? [] : head,
+  );
+  if (foreign.length === 0) return;
+  const renewals = new Set(
+    foreign.flatMap(({ quiet }) => quiet.map(({ watermark }) => watermark?.renewMs ?? 0)),
+  );
+  const periodMs =
+    Math.min(Math.max(idleArchiveMsDefault, ...renewals), archiveSignMsMax) + archiveSignSlackMs;
+  await sleep(clock, Math.max(0, readAt + periodMs - clock.now()));
+  const latest = await readHeads(
+    store,
+    clock,
+    foreign.map(({ tenant }) => tenant),
+  );
+  for (const { tenant, epoch, checkpointScn } of foreign) {
+    const head = latest.get(tenant.incarnation);
+    if (isObError(head)) throw head;
+    if (head !== undefined && (head.epoch > epoch || head.checkpointScn > checkpointScn))
+      throw new ObError('OBS_SITE_ARCHIVE_IN_USE', { dest: store.name, tenant: tenant.name });
+  }
+}
+
+/** Stops the primary of a history that this site does not continue. All of its log stays restorable. */
+export async function fenceHistory(access: SiteAccess, heads: Heads, incarnation: string): Promise<void> {
+  const head = heads.get(incarnation);
+  if (isObError(head)) throw head;
+  if (head === undefined || head.owner?.siteId === access.siteId) return;
+  const { tenant } = head;
+  const fence = new EpochFence({ ...access, tenant });
+  const { kind } = await fence.claimEpoch({
+    epoch: roleEpoch(head.epoch + 1),
+    operationId: access.random.uuid(),
+    cut: (await fence.head()).end,
+    precedesWrites: true,
+  });
+  if (kind === 'lost')
+    throw new ObError('OBS_SITE_ARCHIVE_IN_USE', { dest: access.store.name, tenant: tenant.name });
+}

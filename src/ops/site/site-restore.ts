@@ -1,0 +1,277 @@
+/**
+ * One run of `restore --all`. A tenant that goes to the end of its archive becomes a standby of that archive,
+ * and its takeover is a failover. A tenant that stops earlier becomes a copy with a new incarnation, so that
+ * the later log stays restorable. That incarnation is marked with its origin, by which a later run knows it.
+ *
+ * Must never write to the archive before the guard of the takeover has passed, open a copy before its origin
+ * is fenced, or report a tenant as restored that lacks archived log.
+ */
+import { awakeStatus } from '../../api/awake-status.ts';
+import type { ServerOperations } from '../../api/operations.ts';
+import type { BatchReport, SiteRestoreOutcome, SiteRestoreRequest } from '../../api/site-types.ts';
+import { type ActionResult, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
+import { isWarning, type Progress, type TenantInfo } from '../../api/tenant-types.ts';
+import { type Heads, Inventory, readHeads } from '../../archive/catalogue/inventory.ts';
+import { archivePlace, type StoreAccess } from '../../archive/store/location.ts';
+import { must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { hasOrigin } from '../../base/origin-mark.ts';
+import { scn } from '../../base/scalars.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { Random } from '../../platform/random.ts';
+import { parseArchiveDest } from '../../sys/archive-dest.ts';
+import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
+import { fenceHistory, mustBeAbandoned } from './archive-takeover.ts';
+import { standbyPollMs } from './limits.ts';
+import { isWanted, type PlannedTenant, planTenants, takeTenant } from './restore-plan.ts';
+import type { RestoreJournal, SiteStore } from './site-store.ts';
+
+export type OpenArchive = (location: string, access: StoreAccess) => Promise<ObjectStore>;
+
+interface SiteRestoreOptions {
+  readonly siteId: string;
+  readonly store: SiteStore;
+  readonly operations: ServerOperations;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly ports: { readonly openArchive: OpenArchive };
+  readonly catalogue: SiteCatalogue;
+}
+
+/** A standby that gets no log for this long is reported as incomplete. */
+const stalledMs = 30_000;
+
+const originOf = (incarnation: string, until: number | null | undefined): string => `${incarnation} ${until}`;
+
+export class SiteRestore {
+  readonly #options: SiteRestoreOptions;
+  readonly #request: SiteRestoreRequest;
+  readonly #progress: Progress;
+  readonly #location: string;
+  #local = new Map<string, TenantInfo>();
+  #heads: Heads = new Map();
+
+  constructor(options: SiteRestoreOptions, request: SiteRestoreRequest, progress: Progress) {
+    this.#options = options;
+    this.#request = request;
+    this.#progress = progress;
+    this.#location = parseArchiveDest(`LOCATION=${request.from}`)?.location ?? request.from;
+  }
+
+  /** Throws OBS_SITE_RESTORE_REFUSED, OBS_SITE_ARCHIVE_IN_USE, OBS_ARCHIVE_*. */
+  async run(): Promise<SiteRestoreOutcome> {
+    const { clock, catalogue, store: site } = this.#options;
+    const { pattern, except, untilScn, takeOver, primaryDown } = this.#request;
+    const journal = await this.#journal();
+    return this.#withArchive('read', async store => {
+      const inventory = await Inventory.read(store, clock);
+      const histories = inventory.at(untilScn);
+      const current = inventory.at(null).filter(isWanted);
+      const watched = new Map(
+        [...current, ...histories.filter(isWanted)].map(each => [each.incarnation, each]),
+      );
+      this.#heads = await readHeads(
+        store,
+        clock,
+        [...watched.values()].filter(({ absence }) => !absence),
+      );
+      const readAt = clock.now();
+      const unknown = except.find(name => !histories.some(each => each.name === name));
+      if (unknown !== undefined) throw new ObError('OBS_SITE_NO_MATCH', { pattern: unknown });
+      const planned = await planTenants({ store, clock }, histories, pattern, untilScn);
+      const tenants = await this.#begin(
+        journal,
+        planned.filter(({ name }) => !except.includes(name)),
+      );
+      const restored = await this.#forEach(tenants, each => takeTenant(each, () => this.#restore(each)));
+      const warnings = [...inventory.warnings];
+      if (untilScn !== null) warnings.push('Passwords and tenant tokens are as they were at that time.');
+      if (!takeOver) return { tenants: restored, warnings };
+      if (!primaryDown) await mustBeAbandoned({ ...this.#options, store }, this.#heads, readAt);
+      const outcomes = await this.#withArchive('write', async writable => {
+        await site.update(({ restore }) => ({ restore: restore && { ...restore, isTakenOver: true } }));
+        return this.#takeOver(writable, tenants, restored);
+      });
+      const records = outcomes.settled.flatMap(({ record }) => record ?? []);
+      if (site.state.defaultArchive === null) await site.update(() => ({ defaultArchive: this.#location }));
+      if (inventory.catalogue)
+        warnings.push(...(await catalogue.adopt(inventory.catalogue, records, { replaces: true })));
+      return { tenants: outcomes.tenants, warnings };
+    });
+  }
+
+  /** Returns the journal of the restore that this run continues, or a new one at an empty site. */
+  async #journal(): Promise<RestoreJournal> {
+    const { operations, store } = this.#options;
+    const { untilScn } = this.#request;
+    const refusal = (why: string): ObError => new ObError('OBS_SITE_RESTORE_REFUSED', { why });
+    if (/[?&]tenant=/.test(this.#location)) throw refusal('the URI names one tenant');
+    const local = (await operations.tenants()).filter(
+      ({ name, status }) => name !== 'sys' && status === 'NORMAL',
+    );
+    this.#local = new Map(local.map(info => [info.name, info]));
+    const place = archivePlace(this.#location);
+    const { restore } = store.state;
+    if (local.length === 0) return { place, untilScn, cuts: {}, isTakenOver: false };
+    if (restore === undefined) throw refusal('this site has tenants');
+    if (restore.place === place && restore.untilScn === untilScn) return restore;
+    const point = restore.untilScn === null ? 'its end' : `SCN ${restore.untilScn}`;
+    throw refusal(`this site has tenants from a restore of ${restore.place} to ${point}`);
+  }
+
+  /** Stores the journal. Until the takeover, a run replaces the standbys that the archive has outdated. */
+  async #begin(journal: RestoreJournal, planned: readonly PlannedTenant[]): Promise<PlannedTenant[]> {
+    const { operations, store } = this.#options;
+    const roles = await store.roles();
+    const cuts = { ...journal.cuts };
+    const tenants: PlannedTenant[] = [];
+    for (const tenant of planned) {
+      const { name, incarnation } = tenant;
+      const local = this.#local.get(name);
+      const before = journal.untilScn ?? cuts[incarnation] ?? null;
+      const isSame = local?.incarnation === incarnation;
+      const isRestored = isSame || hasOrigin(local?.incarnation ?? '', originOf(incarnation, before));
+      const isStandby = local !== undefined && roles.get(local.tenantId)?.role === 'STANDBY';
+      const isFinal = journal.isTakenOver ? isRestored || before !== null : isRestored && !isStandby;
+      const until = isFinal ? before : tenant.until;
+      if (isRestored && !isFinal && tenant.absence === null && (!isWanted(tenant) || until !== before)) {
+        await operations.dropTenant(name, { force: true, ifExists: true });
+        this.#local.delete(name);
+      }
+      if (journal.untilScn === null && tenant.absence === null) cuts[incarnation] = until ?? undefined;
+      // After the takeover, a new tenant of this site is not a history to give up.
+      if (!isSame || isWanted(tenant) || !isFinal)
+        tenants.push({
+          ...tenant,
+          until: until === null ? null : scn(until),
+          ...(isSame && { absence: null }),
+        });
+    }
+    await store.update(() => ({ restore: { ...journal, cuts } }));
+    return tenants;
+  }
+
+  async #restore({ name, incarnation, until }: PlannedTenant): Promise<ActionResult> {
+    const { operations } = this.#options;
+    const { locality, primaryZone } = this.#request;
+    const tenant = { name, ...(locality && { locality }), ...(primaryZone && { primaryZone }) };
+    const from = `${this.#location}${this.#location.includes('?') ? '&' : '?'}tenant=${incarnation}`;
+    const [source, origin] = [`LOCATION=${from}`, originOf(incarnation, until)];
+    const local = this.#local.get(name);
+    const notes = [local === undefined ? 'restored' : 'restored earlier'];
+    const note: Progress = report => void (isWarning(report) && notes.push(report.detail));
+    if (local === undefined) {
+      if (until === null)
+        await operations.createStandbyTenant({ ...tenant, source, ifNotExists: false }, note);
+      else await operations.restore({ ...tenant, from, untilScn: until, origin }, note);
+    } else if (local.incarnation === incarnation) {
+      // A rehearsal may have had other credentials.
+      if ((await awakeStatus(operations, name)).role === 'STANDBY')
+        await operations.setLogRestoreSource(name, source);
+    } else if (!hasOrigin(local.incarnation, origin)) {
+      throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
+    }
+    if (until === null) await this.#untilComplete(name, incarnation);
+    return { state: 'done', detail: notes.join('; ') };
+  }
+
+  /** A standby exists even if it cannot read the log after its base backup. */
+  async #untilComplete(name: string, incarnation: string): Promise<void> {
+    const { operations, clock } = this.#options;
+    const head = this.#heads.get(incarnation);
+    if (isObError(head)) throw head;
+    const lsn = head?.end?.lsn ?? 0;
+    for (let last = { lsn: -1, at: 0 }; ; await sleep(clock, standbyPollMs)) {
+      const { log, applied, standby } = await awakeStatus(operations, name);
+      if (log.endLsn >= lsn) return;
+      if (log.endLsn > last.lsn) last = { lsn: log.endLsn, at: clock.now() };
+      const status = `${standby?.syncStatus}: ${standby?.comment}`;
+      const isBroken = /^(SOURCE HAS A GAP|STANDBY LOG NOT MATCH)/.test(status);
+      if (isBroken || clock.now() - last.at > stalledMs)
+        throw new ObError('OBS_STANDBY_NOT_CAUGHT_UP', {
+          lsn,
+          flushed: log.endLsn,
+          applied: applied.lsn,
+          status,
+        });
+    }
+  }
+
+  /** `settled` lists the histories that are primary here, and then those that were fenced and given up. */
+  async #takeOver(
+    store: ObjectStore,
+    tenants: readonly PlannedTenant[],
+    restored: readonly TenantOutcome[],
+  ): Promise<{ tenants: TenantOutcome[]; settled: PlannedTenant[] }> {
+    const { operations } = this.#options;
+    const before = new Map(tenants.map((tenant, index) => [tenant, restored[index]]));
+    const failed = tenants.filter(tenant => before.get(tenant)?.state === 'failed');
+    const failedGroups = new Set(failed.flatMap(({ record }) => record?.group ?? []));
+    const failedNames = new Set(failed.map(({ name }) => name));
+    const settled: PlannedTenant[] = [];
+    const fence = ({ incarnation }: PlannedTenant): Promise<void> =>
+      fenceHistory({ ...this.#options, store }, this.#heads, incarnation);
+    // These tenants were created after the chosen time, and one may have the name of a restored tenant.
+    for (const tenant of tenants) {
+      if (tenant.state !== 'dropped' || !this.#heads.has(tenant.incarnation) || failedNames.has(tenant.name))
+        continue;
+      await fence(tenant);
+      settled.push(tenant);
+    }
+    const outcomes = await this.#forEach(tenants, async tenant => {
+      const { name, state, until, record } = tenant;
+      const outcome = must(before.get(tenant), 'the outcome of a restore');
+      if (outcome.state !== 'done') return outcome;
+      const result = (state: ActionResult['state'], text: string): ActionResult => ({
+        state,
+        detail: `${text}; ${outcome.detail}`,
+      });
+      const { role, switchoverStatus, ...info } = await awakeStatus(operations, name);
+      const isOpen = role === 'PRIMARY' && switchoverStatus === 'NORMAL';
+      if (!isOpen && state === 'uncertain' && !this.#request.includeUncertain)
+        return result('incomplete', 'not opened without --include-uncertain');
+      if (failedGroups.has(record?.group ?? '')) return result('incomplete', 'not opened without its group');
+      if (until !== null) await fence(tenant);
+      // The guard of the whole archive has replaced the probe of each primary.
+      const options = { maxLagMs: null, force: false, overrides: ['primary'], verify: false } as const;
+      const { steps, damage } = isOpen
+        ? { steps: [], damage: info.damage }
+        : await operations.activateStandby(name, options);
+      settled.unshift(tenant);
+      const problem = damage?.message ?? steps.find(step => step.state === 'failed')?.detail;
+      return problem === undefined ? result('done', 'primary here') : result('incomplete', problem);
+    });
+    return { tenants: outcomes, settled };
+  }
+
+  #forEach(
+    tenants: readonly PlannedTenant[],
+    action: (tenant: PlannedTenant) => Promise<ActionResult>,
+  ): Promise<TenantOutcome[]> {
+    return runBatch(tenants, action, {
+      parallel: this.#request.parallel,
+      now: () => this.#options.clock.now(),
+      onOutcome: ({ tenant: step, state, detail, ms }, ended, total) => {
+        const report: BatchReport = {
+          step,
+          site: '',
+          state: state === 'failed' ? state : 'done',
+          detail,
+          ms,
+          ended,
+          total,
+        };
+        this.#progress(report);
+      },
+    });
+  }
+
+  async #withArchive<Result>(
+    access: StoreAccess,
+    use: (store: ObjectStore) => Promise<Result>,
+  ): Promise<Result> {
+    const store = await this.#options.ports.openArchive(this.#location, access);
+    return use(store).finally(() => store.close());
+  }
+}

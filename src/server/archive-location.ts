@@ -1,0 +1,87 @@
+/** Reads an archive location without a server, so it also works after all servers are lost. It never writes. */
+import type { ActionResult } from '../api/tenant-batch.ts';
+import { findTenant, type WantedTenant } from '../archive/archive-format.ts';
+import { readCatalog } from '../archive/backup/catalog.ts';
+import { type History, Inventory } from '../archive/catalogue/inventory.ts';
+import { parseStoreLocation } from '../archive/store/location.ts';
+import { openObjectStore } from '../archive/store/open.ts';
+import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
+import { ObError } from '../base/errors.ts';
+import { momentText } from '../base/moment.ts';
+import { scn } from '../base/scalars.ts';
+import { type PlannedTenant, planTenants } from '../ops/site/restore-plan.ts';
+import { nodeClock as clock } from '../platform/clock.ts';
+import type { ObjectStore } from '../platform/object-store.ts';
+import { nodeRandom as random } from '../platform/random.ts';
+import { copyArchive } from '../replica/transfer/database-copy.ts';
+
+export { takeTenant } from '../ops/site/restore-plan.ts';
+
+/** Every method throws OBS_ARCHIVE_*. */
+export class ArchiveLocation implements AsyncDisposable {
+  /** The name or the incarnation in the `tenant` parameter of the URI. */
+  readonly tenant: string | null;
+  readonly #store: ObjectStore;
+
+  private constructor(store: ObjectStore, tenant: string | null) {
+    this.#store = store;
+    this.tenant = tenant;
+  }
+
+  static async open(uri: string): Promise<ArchiveLocation> {
+    const variables = process.env;
+    const store = await openObjectStore(uri, {
+      clock,
+      random,
+      variables,
+      dataDirectory: null,
+      access: 'read',
+    });
+    return new ArchiveLocation(store, parseStoreLocation(uri, variables).tenant);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#store.close();
+  }
+
+  async inventory(time: number | null): Promise<{ histories: History[]; warnings: string[] }> {
+    const inventory = await Inventory.read(this.#store, clock);
+    const isNamed = ({ name, incarnation }: History): boolean =>
+      [null, name, incarnation].includes(this.tenant);
+    return { histories: inventory.at(time).filter(isNamed), warnings: inventory.warnings };
+  }
+
+  plan(histories: readonly History[], pattern: string, time: number | null): Promise<PlannedTenant[]> {
+    return planTenants({ store: this.#store, clock }, histories, pattern, time);
+  }
+
+  /** Damage is reported in the result. */
+  async verify(wanted: WantedTenant, onProgress?: (line: string) => void): Promise<ArchiveAudit> {
+    return verifyArchive(this.#store, await findTenant(this.#store, wanted), onProgress);
+  }
+
+  /** Describes the times that can be restored. Throws OBS_ARCHIVE_NO_BACKUP if there are none. */
+  async restorable(wanted: WantedTenant): Promise<ActionResult & { ranges: readonly object[] }> {
+    const store = this.#store;
+    const { ranges } = await readCatalog({ store, clock, tenant: await findTenant(store, wanted) });
+    if (ranges.length === 0) throw new ObError('OBS_ARCHIVE_NO_BACKUP', { dest: store.name });
+    const times = ranges.map(({ fromScn, toScn }) => `from ${momentText(fromScn)} to ${momentText(toScn)}`);
+    return { state: 'done', detail: `restorable ${times.join(' and ')}`, ranges };
+  }
+
+  /** Writes a tenant to a new file, which still has the server's own tables. */
+  async copy(
+    identity: WantedTenant,
+    until: number | null,
+    path: string,
+    warn: (text: string) => void,
+  ): Promise<void> {
+    const warning = await copyArchive(
+      { store: this.#store, clock, identity },
+      until === null ? null : scn(until),
+      path,
+      (backup, error) => warn(`skipping damaged backup ${backup}: ${error.message}`),
+    );
+    if (warning !== null) warn(warning);
+  }
+}

@@ -1,0 +1,170 @@
+/** `restore --all` on whole sites under virtual time. Site b loses its disks, and is rebuilt from the archive. */
+import { globSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { must } from '../../../src/base/assert.ts';
+import { runCommand } from '../clusters/cli.ts';
+import type { Site } from '../clusters/server.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+
+const play = (script: (world: SiteRoles) => Promise<void>, servers = 1) =>
+  new SiteRoles({ tenants: 3, sizes: [1, servers] }, async world => {
+    await run(world.a, 'standby unfollow b');
+    const { id } = world.b;
+    await empty(world);
+    for (const name of world.names) await run(world.a, `standby forget ${name} --site ${id}`);
+    await script(world);
+  }).run();
+
+async function empty(world: SiteRoles): Promise<void> {
+  const { b, scheduler } = world;
+  world.kill(b);
+  await scheduler.sleep(1);
+  for (const { config } of b.servers) {
+    rmSync(config.dataDirectory, { recursive: true });
+    mkdirSync(config.dataDirectory);
+  }
+  scheduler.block(b.bootstrap());
+  await world.start(b);
+  await scheduler.sleep(5_000);
+}
+
+async function run(site: Site, line: string, expected = 0): Promise<string> {
+  const { exitCode, output } = await runCommand(must(site.servers[0].serving, 'a server'), line.split(' '));
+  expect(exitCode, `${line}\n${output}`).toBe(expected);
+  return output;
+}
+
+const restore = ({ b, archive }: SiteRoles, options = '', expected = 0): Promise<string> =>
+  run(b, `restore --all --from ${archive.location} ${options}`.trim(), expected);
+
+const tenantsOf = (world: SiteRoles) => world.call<TenantInfo[]>(world.b, 'tenant-list');
+const rolesOf = async (world: SiteRoles): Promise<string[]> =>
+  (await tenantsOf(world)).map(({ name, role }) => `${name} ${role}`).sort();
+const primaries = ['t0 PRIMARY', 't1 PRIMARY', 't2 PRIMARY'];
+const archivePath = ({ archive }: SiteRoles): string => archive.location.replace('file://', '');
+
+async function lose(world: SiteRoles): Promise<void> {
+  await world.scheduler.sleep(25_000);
+  world.kill(world.a);
+}
+
+test('a rehearsal only reads, and a takeover waits for the end of production', { tags: 'shard1' }, () =>
+  play(async world => {
+    const { a, b, scheduler } = world;
+    await run(a, 'group create pair t0 t1');
+    await scheduler.sleep(25_000);
+    const costs = vi.spyOn(scheduler.costs, 'add');
+    onTestFinished(() => costs.mockRestore());
+    await restore(world);
+    expect(await restore(world, '--take-over', 3)).toContain('OBS_SITE_ARCHIVE_IN_USE');
+    const calls = costs.mock.calls.flatMap(([kind, who, what]) =>
+      kind === 'archive' && who === 'b1' ? what : [],
+    );
+    expect(calls).not.toEqual([]);
+    expect(calls.filter(call => !/^(get|list|preflight read)/.test(call))).toEqual([]);
+    expect(await run(a, `restore --all --from ${world.archive.location}`, 3)).toContain('has tenants');
+
+    for (const name of world.names) await world.mustWrite(a, name);
+    await run(a, 'tenant drop t2 --force');
+    await lose(world);
+    for (let repeats = 0; repeats < 2; repeats += 1) {
+      expect(await restore(world, '--take-over')).not.toContain('not restored');
+      expect(await rolesOf(world)).toEqual(['t0 PRIMARY', 't1 PRIMARY']);
+      await scheduler.sleep(25_000);
+    }
+    expect(await tenantsOf(world)).toMatchObject(
+      Array(2).fill({ group: { name: 'pair' }, logMode: 'ARCHIVELOG' }),
+    );
+    expect([await world.missing(b, 't0'), await world.missing(b, 't1')]).toEqual([[], []]);
+    await world.start(a);
+    await scheduler.sleep(5_000);
+    expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
+  }),
+);
+
+test(
+  'a takeover at an earlier time gives the tenants of that time, also to the next restore',
+  { tags: 'shard2' },
+  () =>
+    play(async world => {
+      const { a, b, scheduler } = world;
+      const untilScn = Math.floor(must(a.servers[0].serving, 'a server').process.clock.wall());
+      await scheduler.sleep(2_000);
+      await world.mustWrite(a, 't0');
+      for (const line of ['drop t1 --force', 'drop t2 --force', 'create t2', 'create later'])
+        await run(a, `tenant ${line}`);
+      await lose(world);
+      await restore(world, `--until-scn ${untilScn}`);
+      expect(await restore(world, '--take-over', 3)).toContain(`to SCN ${untilScn}`);
+      for (let repeats = 0; repeats < 2; repeats += 1) {
+        await restore(world, `--until-scn ${untilScn} --take-over`);
+        await world.mustWrite(b, 't1');
+        await scheduler.sleep(25_000);
+      }
+      await empty(world);
+      await restore(world, '--take-over');
+      expect(await rolesOf(world)).toEqual(primaries);
+      const missing = await Promise.all(world.names.map(name => world.missing(b, name)));
+      expect(missing.map(({ length }) => length)).toEqual([1, 0, 0]);
+    }),
+);
+
+test('a cluster that is killed again and again finishes the takeover', { tags: 'shard3' }, () =>
+  play(async world => {
+    const { b, scheduler } = world;
+    await lose(world);
+    const request = { from: world.archive.location, takeOver: true, primaryDown: true, parallel: 1 };
+    const isAtWork = async (stage: (tenant: TenantInfo) => boolean) => (await tenantsOf(world)).some(stage);
+    for (const stage of [
+      ({ name }: TenantInfo) => name === 't1',
+      ({ switchoverStatus }: TenantInfo) => switchoverStatus.includes('FLASHBACK'),
+    ]) {
+      const outcome = world.call(b, 'site-restore', request).catch(() => 'interrupted');
+      for (let polls = 0; polls < 3_000 && !(await isAtWork(stage)); polls += 1) await scheduler.sleep(5);
+      world.kill(b);
+      expect(await outcome).toBe('interrupted');
+      await world.start(b);
+      await scheduler.sleep(5_000);
+    }
+    await restore(world, '--take-over');
+    expect(await rolesOf(world)).toEqual(primaries);
+    for (const name of world.names) expect(await world.missing(b, name)).toEqual([]);
+  }, 3),
+);
+
+test(
+  'without a catalogue, the last history of a name is restored, and opened only on request',
+  { tags: 'shard4' },
+  () =>
+    play(async world => {
+      for (const line of ['drop t1 --force', 'drop t2 --force', 'create t2'])
+        await run(world.a, `tenant ${line}`);
+      const { incarnation } = await world.call<TenantInfo>(world.a, 'tenant-show', { name: 't2' });
+      await lose(world);
+      await world.scheduler.sleep(1);
+      rmSync(join(archivePath(world), 'catalogue'), { recursive: true });
+      expect(await restore(world, '--take-over', 4)).toMatch(/presumably replaced[^]*no catalogue/);
+      await restore(world, '--take-over --include-uncertain --except t1');
+      expect(await rolesOf(world)).toEqual(['t0 PRIMARY', 't1 STANDBY', 't2 PRIMARY']);
+      expect(await tenantsOf(world)).toContainEqual(expect.objectContaining({ incarnation }));
+    }),
+);
+
+test(
+  'a tenant whose data the archive has lost is named, and does not stop the others',
+  { tags: 'shard1' },
+  () =>
+    play(async world => {
+      const { incarnation } = await world.call<TenantInfo>(world.a, 'tenant-show', { name: 't2' });
+      await lose(world);
+      await world.scheduler.sleep(1);
+      for (const path of globSync(
+        join(archivePath(world), `{tenants/t1,tenant-${incarnation}/{round-*,backup,manifest}}`),
+      ))
+        rmSync(path, { recursive: true });
+      expect(await restore(world, '--take-over', 4)).toMatch(/t1 +failed[^]*t2 +failed/);
+      expect(await rolesOf(world)).toEqual(['t0 PRIMARY']);
+    }),
+);
