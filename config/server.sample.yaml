@@ -159,6 +159,10 @@ archive:
   location: null
   # Default target for the maximum archive lag. (10 … 7200000)
   lagTargetMs: 1000
+  # If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. A destination with its own LAG_TARGET keeps that. (0 … 7200000)
+  standbyLagTargetMs: 0
+  # Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location. (inherit | new | all)
+  inlineLog: "inherit"
 
 # Background jobs. A schedule from obstandby jobs schedule overrides these defaults.
 jobs:

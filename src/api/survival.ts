@@ -290,7 +290,9 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null): Answe
   const check = jobs.find(({ kind, failed }) => failed && ['restore-test', 'archive-verify'].includes(kind));
   if (check !== undefined)
     return no(`The last ${check.kind} job failed.`, `See why with obstandby jobs history ${name}.`);
-  return lag.seconds > atRiskWarningSeconds
+  // A restore makes the primary archive the log that it holds back.
+  const heldSeconds = archive.holdsLogBack === true ? (archive.lagTargetMs ?? 0) / 1_000 : 0;
+  return lag.seconds > atRiskWarningSeconds + heldSeconds
     ? { ...partly(`The archive ${lagging}.`, see), ...figures }
     : { ...yes('The archive can restore a copy from just before the DELETE.'), ...figures };
 }

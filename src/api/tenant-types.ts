@@ -120,6 +120,12 @@ export interface TenantInfo {
      * unknown. Absent if the leader runs a release before 0.3.0.
      */
     readonly restorableFromScn?: Scn | null;
+    /** The lag target in force. Absent while no archiver runs, and if the leader runs a release before 0.4.0. */
+    readonly lagTargetMs?: number;
+    /** Present while that is the longer target, because standbys have the log. A restore ends it. */
+    readonly holdsLogBack?: true;
+    /** The archiver's PUT and LIST requests, averaged over about five minutes. Present only for S3. */
+    readonly requestsPerMinute?: number;
   } | null;
   /** the target placement; null if only the local replica was queried */
   readonly placement: {

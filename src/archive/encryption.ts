@@ -1,6 +1,6 @@
 /**
  * Client-side encryption of the objects that hold data: segments and backup pieces. Manifests and records hold only names,
- * positions and hashes, and stay readable.
+ * positions and hashes, and stay readable, apart from a segment inside a manifest.
  *
  * An object is `OBEN`, the key's id (8 bytes), a random salt (32), the AES-256-GCM ciphertext and its tag (16). Each object
  * has its own key, derived from the salt, so the number of objects is not limited by the size of a nonce.
@@ -9,8 +9,9 @@ import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:
 import { readFile, stat } from 'node:fs/promises';
 import { assert } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
+import { splitManifest } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
-import { holdsData } from './layout.ts';
+import { holdsData, isManifestKey } from './layout.ts';
 import { keyFileBytesMax } from './limits.ts';
 
 const magic = Buffer.from('OBEN');
@@ -76,11 +77,19 @@ export class ArchiveKey {
   }
 }
 
+function withInline(key: string, bytes: Uint8Array, change: (inline: Uint8Array) => Uint8Array): Uint8Array {
+  if (!isManifestKey(key)) return bytes;
+  const { manifest, inline } = splitManifest(bytes);
+  return inline.length === 0 ? bytes : Buffer.concat([manifest, change(inline)]);
+}
+
 /** The format object has the key's id, so a wrong key is refused before any data is read (`archive-format.ts`). */
 export function encryptedStore(store: ObjectStore, archiveKey: ArchiveKey): ObjectStore {
   const get = async (key: string): Promise<Uint8Array | undefined> => {
     const stored = await store.get(key);
-    if (stored === undefined || !holdsData(key)) return stored;
+    if (stored === undefined) return undefined;
+    // Damaged inline log fails its hash check later, and must not make the chain unreadable.
+    if (!holdsData(key)) return withInline(key, stored, inline => archiveKey.decrypt(inline) ?? inline);
     const plain = archiveKey.decrypt(stored);
     if (plain !== undefined) return plain;
     throw new ObError('OBS_ARCHIVE_CORRUPT', { dest: store.name, key, why: 'decryption failed' });
@@ -96,7 +105,10 @@ export function encryptedStore(store: ObjectStore, archiveKey: ArchiveKey): Obje
     put: (key, bytes) => store.put(key, holdsData(key) ? archiveKey.encrypt(bytes) : bytes),
     putIfAbsent: (key, bytes) => {
       assert(!holdsData(key), 'data objects are written unconditionally');
-      return store.putIfAbsent(key, bytes);
+      return store.putIfAbsent(
+        key,
+        withInline(key, bytes, inline => archiveKey.encrypt(inline)),
+      );
     },
     delete: key => store.delete(key),
     list: (prefix, options) => store.list(prefix, options),

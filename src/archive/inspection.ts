@@ -46,7 +46,7 @@ export async function inspectArchive(
   if (scope === 'full' && !(await new ManifestChain(store, layout, tenant).holds(head))) return 'stale';
   return {
     hasManifestHole: absent.size > 0,
-    missing: await missingSegments(store, head, from),
+    missing: await missingSegments(archive, head, from, absent.size === 0 ? head.fullAt : undefined),
     base: scope === 'full' ? await restoreBase(archive, head) : null,
   };
 }
@@ -63,11 +63,14 @@ export async function auditArchive(
   const layout = new TenantLayout(tenant.incarnation);
   const segments = keysOf(head.state.segments);
   const unseen = new Set([layout.format, ...neededManifests(layout, head), ...segments, ...backups.keys]);
+  const inline = new Map(
+    head.state.segments.map(({ inManifest, key }) => [inManifest && layout.manifest(inManifest), key]),
+  );
   const next = layout.manifest(head.state.number + 1);
   let [requests, records, hasNext] = [0, 0, false];
   for await (const page of listPages(store, layout.directory)) {
     requests += 1;
-    for (const key of page) unseen.delete(key);
+    for (const key of [...page, ...page.flatMap(each => inline.get(each) ?? [])]) unseen.delete(key);
     records += page.filter(key => key.startsWith(layout.backups) && key.endsWith('/record')).length;
     hasNext ||= page.includes(next);
   }
@@ -86,7 +89,7 @@ export async function mustBeRestorable(archive: InspectedArchive, backup: Backup
     new ObError('OBS_ARCHIVE_NOT_RESTORABLE', { dest: store.name, backup: backup.backupId, why });
   if (begin === null || end === null || begin.lsn > backup.start.lsn || end.lsn < backup.minimum.lsn)
     throw refuse(`the archive lacks log between LSN ${backup.start.lsn} and ${backup.minimum.lsn}`);
-  const [segment] = await missingSegments(store, head, lsn(backup.start.lsn + 1));
+  const [segment] = await missingSegments(archive, head, lsn(backup.start.lsn + 1));
   if (segment !== undefined) throw refuse(missingSegment(segment).message);
   const [piece] = await missingPieces(store, backup);
   if (piece !== undefined) throw refuse(`${piece} is missing`);
@@ -141,12 +144,22 @@ async function earliestRestorable(
   return newest.minimum.scn;
 }
 
+/** The manifests from `checkedFrom` on are known to exist. */
 async function missingSegments(
-  store: ObjectStore,
+  { store, tenant }: InspectedArchive,
   { state }: ChainHead,
   from: Lsn,
+  checkedFrom = Number.POSITIVE_INFINITY,
 ): Promise<Inspection['missing']> {
-  const segments = state.segments.filter(({ end }) => end.lsn >= from);
+  const layout = new TenantLayout(tenant.incarnation);
+  const wanted = state.segments.filter(
+    ({ end, inManifest = 0 }) => end.lsn >= from && inManifest < checkedFrom,
+  );
+  const gone = await missingKeys(
+    store,
+    wanted.flatMap(({ inManifest }) => (inManifest ? layout.manifest(inManifest) : [])),
+  );
+  const segments = wanted.filter(({ inManifest }) => !inManifest || gone.has(layout.manifest(inManifest)));
   const missing = await missingKeys(store, keysOf(segments));
   return segments.filter(({ key }) => missing.has(key));
 }

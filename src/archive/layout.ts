@@ -2,6 +2,7 @@
  * The key layout of an archive. A tenant's directory is named after its incarnation, which never changes and is the same on
  * every site, so sites that use different tenant names share one chain.
  *
+ *     inline-log                                       see `inline-log.ts`
  *     tenants/<name>/<incarnation>                     pointer for lookup by name
  *     tenant-<incarnation>/format                      tenant identity and format version
  *     tenant-<incarnation>/head                        hint: number of a recent manifest
@@ -10,15 +11,18 @@
  *     tenant-<incarnation>/backup/<start SCN>-<nonce>/{record,piece-…}             base backups
  *     catalogue/<key id>/{small,full}-<nonce>.<hash>   the catalogue of the sites that write here
  *     quiet/<incarnation>/<epoch>-<SCN>{.<writer>.<ticket>,=final}   marker of an idle tenant
+ *     quiet/<incarnation>/<epoch>-<SCN>.<writer>.<ticket>.beacon     see `beacon.ts`
  *     clock/<incarnation>/<from>-<to>                  times for which a wrong clock spoiled the SCNs
  *     watermarks/<writer>                              how long the tenants with this writer's tickets stayed idle
  *     watermarks/<writer>.{anchor,notice}-<number>     see `watermark-writer.ts`
+ *     watermarks/<writer>.call                         a notice for a beacon is waiting
  *
  * The names of segments and backup chunks include a hash of their content, so a repeated or late write stores the same
  * bytes.
  */
 import { assert } from '../base/assert.ts';
 import type { LogStreamId, Lsn, Scn } from '../base/scalars.ts';
+import { isBeacon } from './watermark/beacon.ts';
 import type { QuietMarker, Ticket } from './watermark/format.ts';
 
 const digits = (value: number, width: number): string => {
@@ -53,6 +57,7 @@ export const keyPartText = (part: string): string => {
   return new TextDecoder().decode(Uint8Array.from(bytes));
 };
 
+export const inlineLogKey = 'inline-log';
 export const tenantsPrefix = 'tenants/';
 export const tenantPointerKey = (name: string, incarnation: string): string =>
   `${tenantsPrefix}${keyPart(name)}/${keyPart(incarnation)}`;
@@ -62,14 +67,21 @@ export const cataloguePrefix = 'catalogue/';
 export const holdsData = (key: string): boolean =>
   key.startsWith(cataloguePrefix) || /^tenant-[^/]+\/(round-|backup\/[^/]+\/piece-)/.test(key);
 
+export const isManifestKey = (key: string): boolean => /^tenant-[^/]+\/manifest\//.test(key);
+
 export const clockSpansPrefix = (incarnation: string): string => `clock/${keyPart(incarnation)}/`;
 export const markersPrefix = 'quiet/';
 export const watermarksPrefix = 'watermarks/';
 
 /** Null unless the key is that of a marker with a ticket. */
-export function parseMarkerKey(key: string): { readonly epoch: number; readonly ticket: Ticket } | null {
-  const [, epoch, writer, number] = /\/(\d{10})-\d+\.([\w-]+)\.(\d{1,15})$/.exec(key) ?? [];
-  return writer === undefined ? null : { epoch: Number(epoch), ticket: { writer, number: Number(number) } };
+export function parseMarkerKey(
+  key: string,
+): { readonly epoch: number; readonly ticket: Ticket; readonly isBeacon: boolean } | null {
+  const [, epoch, writer, number, beacon] =
+    /\/(\d{10})-\d+\.([\w-]+)\.(\d{1,15})(\.beacon)?$/.exec(key) ?? [];
+  return writer === undefined
+    ? null
+    : { epoch: Number(epoch), ticket: { writer, number: Number(number) }, isBeacon: beacon !== undefined };
 }
 
 export const writerOfKey = (key: string): string => key.slice(watermarksPrefix.length).split('.')[0] ?? '';
@@ -82,6 +94,10 @@ export class WriterLayout {
   constructor(writer: string) {
     this.watermark = `${watermarksPrefix}${writer}`;
     this.prefix = `${this.watermark}.`;
+  }
+
+  get call(): string {
+    return `${this.prefix}call`;
   }
 
   anchor(number: number): string {
@@ -109,9 +125,10 @@ export class TenantLayout {
   }
 
   /** A marker sorts after those that it replaces. */
-  marker({ epoch, scn, ticket }: QuietMarker): string {
+  marker({ epoch, end, scn, ticket }: QuietMarker): string {
     const key = `${this.markers}${digits(epoch, 10)}-${digits(scn, 16)}`;
-    return ticket === null ? `${key}=final` : `${key}.${ticket.writer}.${ticket.number}`;
+    if (ticket === null) return `${key}=final`;
+    return `${key}.${ticket.writer}.${ticket.number}${isBeacon({ end }) ? '.beacon' : ''}`;
   }
 
   get format(): string {

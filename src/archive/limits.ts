@@ -77,6 +77,22 @@ export const archiverWaitersMax = 1_024;
 /** How long STOP and DEFER wait for their record to be stored. */
 export const archiverStopMs = 5_000;
 
+// --- billed requests ---
+/** A segment of up to this size may be stored inside its manifest. Readers of the chain download it too. */
+export const inlineBytesMax = 65_536;
+/** With inline log, the head hint is written after this many batches. */
+export const inlineHintBatches = 16;
+/** With inline log, a tenant that commits at shorter intervals than this does not go quiet in between. */
+export const slowQuietMs = 8_000;
+/** Under the longer lag, the newest objects are inspected after this many times that lag. */
+export const longLagInspections = 5;
+export const confirmationMsMin = 100;
+/** How long the usual lag applies after a reader has asked for the log. */
+export const longLagPauseMs = 30_000;
+/** How often a server with beacons looks for such a request, and how long the reader waits for the log. */
+export const callPollMs = 1_000;
+export const callAwaitedMs = 15_000;
+
 // --- idle tenants ---
 /** On an overloaded server an archiver gathers log for at least this long, unless a caller waits or a segment is full. */
 export const overloadedCollectMs = 5_000;

@@ -13,7 +13,7 @@ import type { ArchiveState } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchiveAccess } from './archive-format.ts';
 import { backupIds, chooseBackup, listBaseBackups, readBackupFile } from './backup/base-backup.ts';
-import { ownerOf } from './chain/chain-core.ts';
+import { inlineRange, ownerOf, removableBelow } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listAll } from './store/listing.ts';
 import { manifestRaceMax } from './limits.ts';
@@ -146,7 +146,8 @@ async function retire(
   keys: readonly string[],
 ): Promise<ArchiveState['segments']> {
   const dest = store.name;
-  const chain = new ManifestChain(store, new TenantLayout(tenant.incarnation), tenant);
+  const layout = new TenantLayout(tenant.incarnation);
+  const chain = new ManifestChain(store, layout, tenant);
   let head = await chain.load();
   for (let attempt = 0; attempt < manifestRaceMax; attempt += 1) {
     const { state } = head;
@@ -162,7 +163,13 @@ async function retire(
       siteId,
       nonce: random.uuid(),
       wall: clock.wall(),
-      records: [{ kind: 'purged', below, keys }],
+      records: [
+        {
+          kind: 'purged',
+          below,
+          keys: [...keys, ...inlineCopies(state, below).map(number => layout.manifest(number))],
+        },
+      ],
     });
     if (next !== 'lost') return gone;
     head = await chain.load(head);
@@ -171,6 +178,19 @@ async function retire(
     dest,
     why: `lost ${manifestRaceMax} races for the next manifest`,
   });
+}
+
+/** The manifests that contain purged log and are not about to be deleted. Retiring one removes only that log. */
+function inlineCopies({ segments, forked, number }: ArchiveState, below: Lsn): number[] {
+  const all = [...segments, ...forked];
+  const copies = new Set<number>();
+  for (const segment of all.filter(({ end }) => end.lsn <= below)) {
+    const { first, last } = inlineRange([segment]) ?? { first: 1, last: 0 };
+    for (let at = Math.max(first, removableBelow(number)); at <= Math.min(last, number); at += 1)
+      copies.add(at);
+  }
+  for (const { end, inManifest = 0 } of all) if (end.lsn > below) copies.delete(inManifest);
+  return [...copies];
 }
 
 const sumOf = (objects: readonly { readonly storedBytes: number }[]): number =>

@@ -6,23 +6,24 @@
  * Maintains D1 (only the chain's own history is returned) and D7 (history truncated by a newer epoch is rejected).
  */
 import { assert, unreachable } from '../base/assert.ts';
-import { isObError, ObError } from '../base/errors.ts';
+import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
-import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../base/scalars.ts';
+import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn, scnUnlimited } from '../base/scalars.ts';
 import { samePosition } from '../codec/clog.ts';
 import type { EpochRecord, SegmentRecord } from '../codec/manifest.ts';
-import type { Clock } from '../platform/clock.ts';
+import { type Clock, sleep } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { type ArchivedTenant, findTenant, type WantedTenant } from './archive-format.ts';
 import { type ArchiveHead, cutSince, headOf, locate } from './chain/archive-head.ts';
 import type { ChainHead } from './chain/chain-core.ts';
 import { ClockSpans } from './clock-spans.ts';
 import { TenantLayout } from './layout.ts';
-import { archivePollMs, readerRecheckMs } from './limits.ts';
+import { archivePollMs, callAwaitedMs, callPollMs, readerRecheckMs } from './limits.ts';
 import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
 import { QuietMarkers } from './watermark/quiet-markers.ts';
 import type { SegmentRun } from './segment-file.ts';
 import { SegmentShelf } from './segment-shelf.ts';
+import { type ArchiveLife, lifeOf } from './watermark/beacon.ts';
 import { describesChain, type QuietEvidence } from './watermark/core.ts';
 
 export interface ArchiveReaderOptions {
@@ -33,6 +34,11 @@ export interface ArchiveReaderOptions {
   /** a head of this tenant's chain that the caller has read already */
   readonly known?: ChainHead | null;
   readonly onHead?: (head: ChainHead) => void;
+}
+
+export interface CompleteHead extends ArchiveHead {
+  readonly quiet: readonly QuietEvidence[];
+  readonly life: ArchiveLife;
 }
 
 interface OpenArchive {
@@ -73,7 +79,7 @@ export class ArchiveReader {
   }
 
   /** As `head`, with the checkpoint SCN of an idle tenant. Also returns the evidence that describes this head. */
-  async completeHead(): Promise<ArchiveHead & { readonly quiet: readonly QuietEvidence[] }> {
+  async completeHead(): Promise<CompleteHead> {
     const { tenant } = await this.#open();
     const evidence = await new QuietMarkers(this.#store, tenant.incarnation).evidence();
     // If the store was put back, a claim may have a lower number than the known head.
@@ -81,12 +87,36 @@ export class ArchiveReader {
     await this.#refresh();
     const { state } = this.#head;
     const quiet = evidence.filter(({ marker }) => describesChain(marker, state));
-    return { ...headOf(tenant, state, quiet), quiet };
+    const head = { ...headOf(tenant, state, quiet), quiet };
+    return { ...head, life: lifeOf(head, evidence, this.#clock.wall()) };
+  }
+
+  /**
+   * The head for a restore up to `until`, or up to now. A primary that holds that log back is asked to archive
+   * it first. If it has died, or this reader may not write, the head is that of the archive as it is.
+   */
+  async currentHead(until: Scn | null): Promise<ArchiveHead> {
+    const wanted = Math.min(until ?? Number.POSITIVE_INFINITY, this.#clock.wall());
+    const giveUpAt = this.#clock.now() + callAwaitedMs;
+    let head = await this.completeHead();
+    const { beacon } = head.life;
+    const markers = new QuietMarkers(this.#store, head.tenant.incarnation);
+    while (beacon !== null && head.checkpointScn < wanted && this.#clock.now() < giveUpAt) {
+      try {
+        if (head.life.beacon !== null) await markers.sendNotice(head.life.beacon, true);
+      } catch (error) {
+        if (!isSurvivable(error)) throw error;
+        break;
+      }
+      await sleep(this.#clock, callPollMs);
+      head = await this.completeHead();
+    }
+    return until === null ? headOf(head.tenant, this.#head.state) : head;
   }
 
   /** The epochs of the chain, each with the SCN up to which the archive is known to hold that epoch's history. */
   async archivedEpochs(): Promise<(EpochRecord & { readonly untilScn: Scn })[]> {
-    const { epochs, checkpointScn } = await this.completeHead();
+    const { epochs, checkpointScn } = await this.currentHead(scnUnlimited);
     const { segments } = this.#head.state;
     return epochs.map((own, index) => {
       const later = epochs.slice(index + 1);

@@ -5,18 +5,23 @@
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
-import type { SegmentRecord } from '../codec/manifest.ts';
+import { type ManifestRecord, type SegmentRecord, splitManifest } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { type LogRun, runBuffers } from './archiver/log-run.ts';
-import type { TenantLayout } from './layout.ts';
-import { type ArchivedLog, packSegment, type SegmentRun, unpackSegment } from './segment-file.ts';
+import { isManifestKey, type TenantLayout } from './layout.ts';
+import { inlineBytesMax } from './limits.ts';
+import { type ArchivedLog, packSegment, type SegmentRun, sha256, unpackSegment } from './segment-file.ts';
 
 const parallelReads = 8;
+
+const isIntact = (record: SegmentRecord, bytes: Uint8Array | undefined): boolean =>
+  bytes !== undefined && sha256(bytes) === record.sha256;
 
 export class SegmentShelf {
   readonly #store: ObjectStore;
   readonly #layout: TenantLayout;
   readonly #log: ArchivedLog;
+  readonly #unwritten = new WeakMap<SegmentRecord, Uint8Array>();
 
   constructor(store: ObjectStore, layout: TenantLayout, log: ArchivedLog) {
     this.#store = store;
@@ -24,10 +29,14 @@ export class SegmentShelf {
     this.#log = log;
   }
 
-  /** Uses up a pooled run: its bytes are overwritten, and its buffer is reused. */
+  /**
+   * Uses up a pooled run: its bytes are overwritten, and its buffer is reused. With `inManifest`, a small segment
+   * is only kept for `takeInline`.
+   */
   async store(
     run: LogRun,
     where: { readonly roundId: number; readonly pieceId: number; readonly epoch: RoleEpoch },
+    inManifest: number | null = null,
   ): Promise<SegmentRecord> {
     const packed = await packSegment(this.#log, where.epoch, run, run.pooled);
     const { start, end } = run;
@@ -38,14 +47,49 @@ export class SegmentShelf {
       end: end.lsn,
       sha256: packed.sha256,
     });
-    await this.#store.put(key, packed.bytes, packed.sha256);
+    const isInline = inManifest !== null && packed.bytes.length <= inlineBytesMax;
+    const stored = { key, sha256: packed.sha256, storedBytes: packed.bytes.length, ...where, start, end };
+    const record = isInline ? { ...stored, inManifest } : stored;
+    if (isInline) this.#unwritten.set(record, new Uint8Array(packed.bytes));
+    else await this.#store.put(key, packed.bytes, packed.sha256);
     if (run.pooled !== undefined) runBuffers.give(run.pooled);
-    return { key, sha256: packed.sha256, storedBytes: packed.bytes.length, ...where, start, end };
+    return record;
+  }
+
+  /** Returns the segment that must be stored with the manifest of these records, if there is one. */
+  takeInline(records: readonly ManifestRecord[]): Uint8Array | undefined {
+    const segment = records.find(record => record.kind === 'segmentsAdded')?.segments[0];
+    if (segment?.inManifest === undefined) return undefined;
+    const bytes = must(this.#unwritten.get(segment), 'the bytes of an inline segment');
+    this.#unwritten.delete(segment);
+    return bytes;
+  }
+
+  /** Gives an inline segment an object of its own, so that its manifest can be deleted. */
+  async moveOut(record: SegmentRecord): Promise<void> {
+    const inline = await this.#readInline(record);
+    if (inline !== undefined && isIntact(record, inline))
+      await this.#store.put(record.key, inline, record.sha256);
+  }
+
+  /** Deletes a retired object. A manifest stays in the chain, and loses only its log. */
+  async delete(key: string): Promise<void> {
+    if (!isManifestKey(key)) return this.#store.delete(key);
+    const { manifest, inline } = splitManifest((await this.#store.get(key)) ?? new Uint8Array(0));
+    if (inline.length > 0) await this.#store.put(key, manifest);
+  }
+
+  async #readInline({ inManifest }: SegmentRecord): Promise<Uint8Array | undefined> {
+    const stored =
+      inManifest === undefined ? undefined : await this.#store.get(this.#layout.manifest(inManifest));
+    const inline = stored && splitManifest(stored).inline;
+    return inline?.length === 0 ? undefined : inline;
   }
 
   /** The checked groups of a segment. Throws OBS_ARCHIVE_OBJECT_MISSING, OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_FOREIGN. */
   async fetch(record: SegmentRecord): Promise<SegmentRun> {
-    const bytes = await this.#store.get(record.key);
+    const inline = await this.#readInline(record);
+    const bytes = isIntact(record, inline) ? inline : ((await this.#store.get(record.key)) ?? inline);
     const dest = this.#store.name;
     if (bytes === undefined) throw new ObError('OBS_ARCHIVE_OBJECT_MISSING', { dest, key: record.key });
     return unpackSegment(dest, this.#log, record, bytes);

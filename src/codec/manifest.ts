@@ -1,6 +1,7 @@
 /**
  * A manifest is one link in an archive's chain; this file also defines the state that a chain folds to. The envelope (magic,
  * version, lengths, checksum) is binary. The content is compressed JSON, which an operator can read with `obstandby dump`.
+ * In version 2, a small segment may follow. The chain's hashes leave it out, so that a purge can remove it.
  *
  * Decoding never throws: untrusted or damaged bytes return a problem. `archive/chain/chain-core.ts` checks that a manifest is a
  * valid successor of the earlier ones.
@@ -12,7 +13,9 @@ import type { LogStreamId, Lsn, RoleEpoch, Scn, WallMicros } from '../base/scala
 import { branded, hash, key, type Parsed, position, whole } from './archive-schema.ts';
 import { manifestBytesMax } from './limits.ts';
 
-const manifestVersion = 1;
+/** Only a manifest that depends on inline log has this version. The others keep version 1, which every release reads. */
+const inlineVersion = 2;
+const namesInlineLog = /"inManifest":|"copiesIn":|\/manifest\/\d{20}"/;
 const magic = 0x464d424f; // "OBMF"
 const envelopeBytes = 24;
 
@@ -31,6 +34,10 @@ const segment = z.strictObject({
   epoch,
   start: position,
   end: position,
+  /** It follows the manifest of this number. It moves to `key` before that one is deleted. */
+  inManifest: whole.min(1).optional(),
+  /** It was merged from inline segments, whose bytes are still in this range of manifests. */
+  copiesIn: z.strictObject({ first: whole.min(1), last: whole.min(1) }).optional(),
 });
 export type SegmentRecord = Parsed<typeof segment>;
 
@@ -136,19 +143,31 @@ export type ManifestDecoding =
 export function encodeManifest(manifest: Manifest): Uint8Array {
   assert(manifest.fullAt <= manifest.number, 'the last full state is not ahead');
   assert((manifest.state !== null) === (manifest.fullAt === manifest.number), 'a full state names itself');
-  const raw = new TextEncoder().encode(JSON.stringify(manifest));
+  const json = JSON.stringify(manifest);
+  const raw = new TextEncoder().encode(json);
   assert(raw.length <= manifestBytesMax, 'a manifest is bounded');
   const body = zstdCompressSync(raw);
   const bytes = new Uint8Array(envelopeBytes + body.length);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, magic, true);
-  view.setUint16(4, manifestVersion, true);
+  view.setUint16(4, namesInlineLog.test(json) ? inlineVersion : 1, true);
   view.setUint32(8, raw.length, true);
   view.setUint32(12, body.length, true);
   view.setUint32(16, crc32(body), true);
   view.setUint32(20, crc32(bytes.subarray(0, 20)), true);
   bytes.set(body, envelopeBytes);
   return bytes;
+}
+
+/** Separates a stored manifest from the segment that follows it, which is empty if there is none. */
+export function splitManifest(bytes: Uint8Array): {
+  readonly manifest: Uint8Array;
+  readonly inline: Uint8Array;
+} {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const mayHaveLog = bytes.length >= envelopeBytes && view.getUint16(4, true) === inlineVersion;
+  const end = mayHaveLog ? envelopeBytes + view.getUint32(12, true) : bytes.length;
+  return { manifest: bytes.subarray(0, end), inline: bytes.subarray(end) };
 }
 
 export function decodeManifest(bytes: Uint8Array): ManifestDecoding {
@@ -158,10 +177,10 @@ export function decodeManifest(bytes: Uint8Array): ManifestDecoding {
   if (view.getUint32(0, true) !== magic) return problem('not a manifest');
   if (view.getUint32(20, true) !== crc32(bytes.subarray(0, 20))) return problem('header checksum mismatch');
   const version = view.getUint16(4, true);
-  if (version > manifestVersion) return { kind: 'newer', version };
+  if (version > inlineVersion) return { kind: 'newer', version };
   const rawBytes = view.getUint32(8, true);
   if (rawBytes > manifestBytesMax) return problem('too long');
-  const body = bytes.subarray(envelopeBytes);
+  const body = splitManifest(bytes).manifest.subarray(envelopeBytes);
   if (body.length !== view.getUint32(12, true)) return problem('length');
   if (crc32(body) !== view.getUint32(16, true)) return problem('body checksum mismatch');
   let content: unknown;

@@ -9,6 +9,8 @@ export interface ObjectStore {
   readonly traits?: {
     /** deleted objects stay as old versions; known after the first write */
     readonly keepsVersions?: boolean;
+    /** each request costs money */
+    readonly isBilled?: boolean;
     /** of the key that encrypts segments and backups */
     readonly keyId?: string;
   };

@@ -3,6 +3,7 @@
  * identity, the settings and the sys tenant's tables.
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
+import type { InlineLog } from '../archive/inline-log.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { StreamServices } from '../logstream/stream-services.ts';
@@ -44,6 +45,8 @@ export interface TenantSettings {
   readonly pageBytes: number;
   readonly engine: Partial<EngineLimits>;
   readonly archiveLagTargetMs: number;
+  readonly archiveStandbyLagTargetMs?: number;
+  readonly archiveInlineLog?: InlineLog;
   readonly drainMs: number;
   readonly catchUpMs: number;
   readonly recoverMs: number;

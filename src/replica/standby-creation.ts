@@ -181,7 +181,7 @@ export async function createFromArchive(
   let log: LogStream | null = null;
   try {
     const reader = new ArchiveReader({ store, clock, identity: wanted === null ? {} : { name: wanted } });
-    const head = await (until === null ? reader.head() : reader.completeHead());
+    const head = await reader.currentHead(until);
     // A restored copy that is opened is another tenant: under the old identity it would fence the one it came from.
     const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : (newIncarnation ?? random.uuid());
     const paths = makeDirectories(host, tenant);

@@ -388,6 +388,9 @@ function archiveInfo(leadership: TenantLeader): TenantInfo['archive'] {
     ...(fault === null ? {} : { fault }),
     ...(backupTime === undefined ? {} : { lastBackupTime: backupTime }),
     restorableFromScn: status?.restorableFromScn ?? null,
+    ...(status && { lagTargetMs: status.lagTargetMs }),
+    ...(status?.holdsLogBack === true && { holdsLogBack: true }),
+    ...(typeof status?.requestsPerMinute === 'number' && { requestsPerMinute: status.requestsPerMinute }),
   };
 }
 

@@ -143,6 +143,8 @@ export interface ChainHead extends EpochClaim {
   readonly log: { readonly begin: Lsn; readonly end: LogPosition } | null;
   /** The closed SCN of the log's end, if the primary was idle after it. */
   readonly closedScn?: Scn;
+  /** The primary's latest sign of life. It is later than the closed SCN while the primary holds log back. */
+  readonly aliveScn?: Scn;
 }
 
 /** The chain this site can claim an epoch in: that of its restore source's LOCATION, else of its own archive dest. */

@@ -71,7 +71,7 @@ export function* watchArchives(
   for (const { name, head } of archives) {
     if (head.log === null || head.epoch < row.epoch || head.site === row.site) continue;
     const { lastMessage } = yield* call('life', 'evidence', null);
-    if (outlivesSubscription(head.closedScn ?? head.log.end.scn, lastMessage))
+    if (outlivesSubscription(head.aliveScn ?? head.closedScn ?? head.log.end.scn, lastMessage))
       waitedMs += yield* watchArchive(row, name);
   }
   return waitedMs;

@@ -1,5 +1,9 @@
 /** What each operation on one small tenant may cost, at both sites together and with the work that follows it. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { FileObjectStore } from '../../src/archive/file/object-store.ts';
+import { isBeacon } from '../../src/archive/watermark/beacon.ts';
+import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
 import { type CostKind, totals } from './clusters/costs.ts';
 import { MeasuredSites } from './clusters/measured.ts';
 
@@ -39,4 +43,75 @@ test('each operation stays within its budget', async () => {
     await check('return', async () => b.start());
     expect([await sites.write(a, name), await sites.write(b, name)]).toEqual([true, false]);
   }).run();
+});
+
+test('role changes stop writes for few round trips', async () => {
+  await new MeasuredSites(async sites => {
+    const { a, b, archive, network, scheduler } = sites;
+    const tripMs = 500;
+    const within = (trips: number, ms: number) => {
+      expect.soft(Math.floor(ms / tripMs)).toBeLessThanOrEqual(trips);
+    };
+    await sites.adopt(name);
+    await sites.createStandby(name);
+    archive.latencyMs = tripMs;
+    await sites.startArchive(b, name);
+    within(12, await sites.switchoverPauseMs(name, a, b));
+
+    archive.latencyMs = 0;
+    await sites.measure(() => sites.call(b, 'tenant-protection', { name, mode: 'maximum-protection' }));
+    network.siteLatencyMs = tripMs / 2;
+    within(7, await sites.switchoverPauseMs(name, b, a));
+
+    await sites.measure(() => sites.write(a, name));
+    await sites.measure(async () => a.kill());
+    archive.latencyMs = tripMs;
+    const requests = await scheduler.costs.during(() => sites.call(b, 'failover', { name }));
+    const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
+    within(17, Math.max(...starts) - Math.min(...starts));
+  }).run();
+});
+
+test('a primary that holds log back is not taken for dead, and its archive has no gap after it dies', async () => {
+  Object.assign(FileObjectStore.prototype, { traits: { isBilled: true } });
+  onTestFinished(() => void Reflect.deleteProperty(FileObjectStore.prototype, 'traits'));
+  const world = new MeasuredSites(async sites => {
+    const { a, b, scheduler } = sites;
+    const archiveAt = async (server: typeof a) =>
+      ((await sites.call(server, 'tenant-show', { name })) as TenantInfo).archive;
+    await sites.adopt(name);
+    await sites.createStandby(name);
+    await sites.startArchive(b, name);
+    await sites.call(b, 'standby-create', { name: 'far', source: `LOCATION=${sites.archive.location}` });
+    const writing = async () => {
+      while (await sites.write(a, name)) await scheduler.sleep(1_000);
+    };
+    void writing();
+    await scheduler.sleep(5_000);
+    expect(await archiveAt(a)).toMatchObject({ lagTargetMs: 60_000, holdsLogBack: true });
+    const plan = () => sites.call(b, 'failover', { name: 'far', verify: true });
+    await expect(plan()).rejects.toMatchObject({
+      code: 'OBS_ROLE_PRIMARY_ALIVE',
+      details: { witnesses: 'archive' },
+    });
+
+    // A reader that ignores beacons would promote the standby.
+    const { evidence } = QuietMarkers.prototype;
+    const mutant = vi.spyOn(QuietMarkers.prototype, 'evidence').mockImplementation(async function (
+      this: QuietMarkers,
+    ) {
+      return (await evidence.call(this)).filter(({ marker }) => !isBeacon(marker));
+    });
+    await expect(plan().finally(() => mutant.mockRestore())).resolves.toMatchObject({ certificate: null });
+
+    const before = await archiveAt(a);
+    a.kill();
+    await sites.measure(() => sites.call(b, 'failover', { name }));
+    const after = await archiveAt(b);
+    expect(after).toMatchObject({ state: 'DOING', roundId: before?.roundId, lagTargetMs: 1_000 });
+    expect(await sites.call(b, 'archive-verify', { name })).toMatchObject({ problems: [], holes: [] });
+  });
+  for (const { config } of [world.a, world.b])
+    Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog: 'new' });
+  await world.run();
 });

@@ -49,6 +49,9 @@ import {
   archiverRetryMsMin,
   archiverStalledMs,
   archiverStopMs,
+  inspectionMsMax,
+  longLagInspections,
+  manifestMilestone,
   sealAwaitedMs,
   segmentTargetBytes,
   overloadedCollectMs,
@@ -107,12 +110,17 @@ export class ArchiveCore {
     assert(settings.epoch > 0 && settings.siteId !== '', 'an archiver writes under an epoch of a site');
     assert(settings.lagTargetMs >= 0 && settings.pieceSwitchMicros > 0, 'archive intervals are positive');
     this.#settings = settings;
-    this.#quiet = new Quiescence(settings.quietMs);
+    this.#quiet = new Quiescence(settings);
   }
 
   step(input: ArchiverInput, now: ArchiverTime): readonly ArchiverEffect[] {
     this.#effects = [];
     this.#take(input, now);
+    const { longLagMs, inlinesLog } = this.#settings;
+    this.#integrity.pauseMs = Math.max(
+      (longLagMs ?? 0) * longLagInspections,
+      inlinesLog ? inspectionMsMax : 0,
+    );
     if (this.#quiet.isOn && !this.#isSettled()) this.#endQuiet(now);
     this.#advance(now);
     if (this.#quiet.isOn && !this.#isSettled()) this.#endQuiet(now);
@@ -157,6 +165,7 @@ export class ArchiveCore {
         this.#headIsStale ||= this.#quiet.isOn;
         return;
       case 'quietEnded':
+        this.#quiet.hurry();
         this.#headIsStale ||= this.#activity.kind !== 'quiet';
         this.#endQuiet(now);
         return;
@@ -194,7 +203,7 @@ export class ArchiveCore {
 
   #onCommitted(end: LogPosition, now: ArchiverTime): void {
     this.#committed = end;
-    this.#quiet.restart(now.mono);
+    this.#quiet.moved(now.mono);
     // A claim of an earlier release leaves no notice.
     this.#headIsStale ||= this.#quiet.isOn;
     const archived = this.#archivedEnd();
@@ -535,9 +544,14 @@ export class ArchiveCore {
   }
 
   /** Half of the target is for gathering, half for the way to the media. A batch costs as much as many commits. */
-  #collectMs(): number {
-    const { lagTargetMs, isOverloaded = false } = this.#settings;
-    return Math.max(lagTargetMs / 2, isOverloaded ? overloadedCollectMs : 0);
+  #collectMs(longLagMs = this.#settings.longLagMs): number {
+    const { lagTargetMs, optionalHoldBytes, isOverloaded = false } = this.#settings;
+    // Log that is held back must not come near the quota, here or at a standby.
+    const hasRoom = (this.#committed?.lsn ?? 0) - this.#archivedEnd() < optionalHoldBytes / 4;
+    return Math.max(
+      ((hasRoom ? longLagMs : null) ?? lagTargetMs) - lagTargetMs / 2,
+      isOverloaded ? overloadedCollectMs : 0,
+    );
   }
 
   #batchPlan(now: ArchiverTime): BatchPlan {
@@ -577,15 +591,20 @@ export class ArchiveCore {
       waited < this.#settings.idleMs
     ) {
       this.#abandon();
-      this.#lookAgainAt = after(now.mono, Math.max(1, this.#collectMs()));
+      this.#lookAgainAt = after(now.mono, Math.max(1, this.#collectMs(null)));
       return;
     }
     batch = withRun(batch, run);
     this.#activity = { kind: 'batch', batch };
+    const number = must(this.#head, 'a chain').state.number + 1;
+    // A milestone is never deleted.
+    const mayInline =
+      this.#settings.inlinesLog === true && batch.runs.length === 1 && number % manifestMilestone !== 0;
     this.#effects.push({
       kind: 'storeRun',
       generation: this.#generation,
       run,
+      inManifest: mayInline ? number : null,
       roundId: batch.roundId,
       epoch: this.#settings.epoch,
     });
@@ -602,7 +621,7 @@ export class ArchiveCore {
     if (batch.reading || batch.stored.size < batch.runs.length) return;
     if (batch.runs.length === 0) {
       this.#abandon();
-      this.#lookAgainAt = after(now.mono, Math.max(1, this.#collectMs()));
+      this.#lookAgainAt = after(now.mono, Math.max(1, this.#collectMs(null)));
       return;
     }
     this.#flight.arrived(nextRead(batch).from - batch.from, now.mono - batch.since);
@@ -622,7 +641,8 @@ export class ArchiveCore {
   }
 
   #keepHouse(now: ArchiverTime): void {
-    const { state } = must(this.#head, 'a chain');
+    const head = must(this.#head, 'a chain');
+    const { state } = head;
     const merge = this.#compaction.next(state, this.#flight.bytesMax);
     if (merge !== undefined) {
       this.#activity = { kind: 'merge', merge };
@@ -635,7 +655,7 @@ export class ArchiveCore {
       this.#effects.push({ kind: 'deleteObjects', generation: this.#next(), keys: removal.keys });
     } else if (removal.kind === 'manifests') {
       this.#activity = { kind: 'sweep' };
-      this.#effects.push({ kind: 'deleteManifests', generation: this.#next(), range: removal.range });
+      this.#effects.push({ kind: 'deleteManifests', generation: this.#next(), range: removal.range, head });
     } else this.#housekeepAt = removal.at;
   }
 

@@ -26,6 +26,7 @@ import type {
 import { headOf } from '../chain/archive-head.ts';
 import type { ChainHead } from '../chain/chain-core.ts';
 import { EpochFence } from '../chain/epoch-fence.ts';
+import { type InlineLog, inlinesLog } from '../inline-log.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
 import {
@@ -33,9 +34,11 @@ import {
   archiverQuietMs,
   checkKeptMs,
   idleArchiveMsDefault,
+  inlineHintBatches,
   manifestDeletionsMax,
 } from '../limits.ts';
 import { type LogRun, readLogRange, readLogRun } from './log-run.ts';
+import { LongLag, type LongLagTerms } from './long-lag.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
 import type { RecentHead } from '../chain/recent-head.ts';
 import { compareHistory, type OpenedEpoch } from './missed-epochs.ts';
@@ -43,6 +46,7 @@ import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { QuietPeriod } from './quiet-period.ts';
 import { RunBudget, type RunClaim } from './run-budget.ts';
 import { SegmentShelf } from '../segment-shelf.ts';
+import { RequestMeter } from '../store/request-meter.ts';
 import type { WatermarkWriter } from '../watermark/writer.ts';
 
 export interface ArchiverOptions extends ArchiveAccess {
@@ -57,6 +61,9 @@ export interface ArchiverOptions extends ArchiveAccess {
   readonly binding: 'Optional' | 'Mandatory';
   readonly pieceSwitchIntervalMs: number;
   readonly lagTargetMs: number;
+  /** These two apply only to a store that bills its requests. */
+  readonly longLag?: LongLagTerms;
+  readonly inlineLog?: InlineLog;
   /** begin a new round even where an open one could go on (ALTER SYSTEM ARCHIVELOG) */
   readonly newRound?: boolean;
   readonly idleMs?: number;
@@ -90,9 +97,20 @@ export interface ArchiverStatus {
   /** the archive can be restored up to this SCN, which advances while the tenant is idle */
   readonly checkpointScn: Scn;
   readonly lagBytes: number;
+  /** the target that is in force now */
+  readonly lagTargetMs: number;
+  readonly holdsLogBack: boolean;
+  /** writes and listings; null if the store does not bill them */
+  readonly requestsPerMinute: number | null;
   readonly manifestNumber: number;
   readonly sealed: SealRecord | null;
 }
+
+const routineRecords: ReadonlySet<string | undefined> = new Set([
+  'segmentsAdded',
+  'segmentsMerged',
+  'objectsDeleted',
+]);
 
 interface Caller {
   readonly resolve: () => void;
@@ -106,6 +124,11 @@ export class Archiver {
   readonly #chain: ManifestChain;
   readonly #shelf: SegmentShelf;
   readonly #clockSpans: ClockSpans | undefined;
+  readonly #meter: RequestMeter | null;
+  readonly #longLag: LongLag | null;
+  /** The store as the server's tenants share it, without the meter. */
+  readonly #sharedStore: ArchiveAccess['store'];
+  #inlinesLog = false;
   readonly #nonce: string;
   readonly #runs = new Map<number, { readonly chunk: LogRun; readonly claim: RunClaim }>();
   readonly #budget: RunBudget;
@@ -129,8 +152,14 @@ export class Archiver {
   #isStepping = false;
   readonly #inputs: ArchiverInput[] = [];
 
-  constructor(options: ArchiverOptions) {
+  constructor(given: ArchiverOptions) {
+    this.#sharedStore = given.store;
+    this.#meter = given.store.traits?.isBilled === true ? new RequestMeter(given.store, given.clock) : null;
+    const options = { ...given, store: this.#meter?.store ?? given.store };
     this.#options = options;
+    const longLag = this.#createLongLag();
+    this.#longLag = longLag;
+    const inlines = (): boolean => this.#inlinesLog;
     this.#nonce = options.random.uuid();
     this.#budget = options.budget ?? new RunBudget(archiveRunBytesMax);
     const layout = new TenantLayout(options.tenant.incarnation);
@@ -150,12 +179,34 @@ export class Archiver {
       lagTargetMs: options.lagTargetMs,
       idleMs: Math.max(options.lagTargetMs, options.idleMs ?? idleArchiveMsDefault),
       ...(options.watermark === undefined ? {} : { quietMs: archiverQuietMs }),
+      get longLagMs() {
+        return longLag?.ms ?? null;
+      },
+      get inlinesLog() {
+        return inlines();
+      },
       get isOverloaded() {
         return options.isOverloaded?.() === true;
       },
       get optionalHoldBytes() {
-        return options.optionalHoldBytes ?? optionalHoldBytesDefault;
+        return given.optionalHoldBytes ?? optionalHoldBytesDefault;
       },
+    });
+  }
+
+  #createLongLag(): LongLag | null {
+    const { longLag, lagTargetMs, watermark: writer, store, tenant, log, epoch, clock } = this.#options;
+    if (!longLag || longLag.ms <= lagTargetMs || writer === undefined || this.#meter === null) return null;
+    return new LongLag({
+      ...longLag,
+      writer,
+      markers: new QuietMarkers(store, tenant.incarnation),
+      log,
+      epoch,
+      clock,
+      confirmMs: lagTargetMs / 2,
+      onUnconfirmed: () => this.#step({ kind: 'wake' }),
+      onExpelled: isSuspect => this.#expelled(isSuspect),
     });
   }
 
@@ -178,7 +229,9 @@ export class Archiver {
     const archived = view.head?.state.end ?? null;
     // An archive of another history holds no known part of this log.
     const end = view.fault === 'diverged' || (archived?.lsn ?? 0) > committed ? null : archived;
-    const problem = this.#quiet === null ? null : (this.#options.watermark?.problem ?? null);
+    const longLagMs = this.#longLag?.ms ?? null;
+    const problem =
+      this.#quiet === null && longLagMs === null ? null : (this.#options.watermark?.problem ?? null);
     const before = this.#quietUntil !== null && this.#quietUntil.lsn === end?.lsn ? this.#quietUntil.scn : 0;
     return {
       dest: this.#options.store.name,
@@ -192,6 +245,9 @@ export class Archiver {
       archivedLsn: end?.lsn ?? lsn(0),
       checkpointScn: scn(Math.max(end?.scn ?? 0, before, this.#quiet?.completeScn ?? 0)),
       lagBytes: committed - (end?.lsn ?? 0),
+      lagTargetMs: longLagMs ?? this.#options.lagTargetMs,
+      holdsLogBack: longLagMs !== null,
+      requestsPerMinute: this.#meter && Math.round(this.#meter.perMinute * 100) / 100,
       manifestNumber: view.head?.state.number ?? 0,
       sealed: view.sealed,
     };
@@ -251,6 +307,7 @@ export class Archiver {
     this.#hold?.release();
     this.#wake?.cancel();
     this.#notice?.cancel();
+    this.#longLag?.end();
     this.#endQuiet();
     this.#forgetRuns();
     for (const token of this.#callers.keys()) this.#answer(token, { kind: 'stopped', state: 'STOP' });
@@ -330,7 +387,11 @@ export class Archiver {
         return this.#work(effect.generation, async () => {
           const { chunk, claim } = must(this.#runs.get(effect.run.runId), 'a run in hand');
           const { roundId, epoch, run } = effect;
-          const record = await this.#shelf.store(chunk, { roundId, pieceId: run.pieceId, epoch });
+          const record = await this.#shelf.store(
+            chunk,
+            { roundId, pieceId: run.pieceId, epoch },
+            effect.inManifest,
+          );
           this.#runs.delete(run.runId);
           claim.release();
           return { kind: 'segmentStored', runId: run.runId, record };
@@ -344,12 +405,18 @@ export class Archiver {
         }));
       case 'deleteObjects':
         return this.#work(effect.generation, async () => {
-          for (const key of effect.keys) await this.#options.store.delete(key);
+          for (const key of effect.keys) await this.#shelf.delete(key);
           return { kind: 'objectsDeleted' };
         });
       case 'deleteManifests':
         return this.#work(effect.generation, async () => {
           const { from, below } = effect.range;
+          const { segments, forked } = effect.head.state;
+          const end = from === null ? below : Math.min(below, from + manifestDeletionsMax);
+          const isAffected = ({ inManifest = 0 }: SegmentRecord) =>
+            inManifest >= (from ?? 1) && inManifest < end;
+          for (const segment of [...segments, ...forked].filter(isAffected))
+            await this.#shelf.moveOut(segment);
           return {
             kind: 'manifestsDeleted',
             next: await this.#chain.removeOld(from, below, manifestDeletionsMax),
@@ -373,6 +440,10 @@ export class Archiver {
         this.#answer(effect.token, effect.outcome);
         return;
       case 'stateChanged':
+        if (effect.state !== 'DOING' && this.#longLag !== null) {
+          this.#longLag.end();
+          this.#step({ kind: 'wake' });
+        }
         this.#options.logger.info(
           { state: effect.state, comment: effect.comment },
           'archive round changed state',
@@ -388,9 +459,12 @@ export class Archiver {
   }
 
   async #loadChain(known: ChainHead | null): Promise<ActivityResult> {
-    const { store, tenant, recent } = this.#options;
+    const { store, tenant, recent, inlineLog = 'inherit' } = this.#options;
     const inherited = known ?? recent?.within(store, checkKeptMs) ?? null;
-    if (!this.#formatIsChecked) await (inherited === null ? ensureFormat : checkFormat)(store, tenant);
+    if (!this.#formatIsChecked) {
+      this.#inlinesLog = await inlinesLog(this.#sharedStore, inlineLog);
+      await (inherited === null ? ensureFormat : checkFormat)(store, tenant);
+    }
     this.#formatIsChecked = true;
     const head = await this.#chain.reload(inherited);
     // An emptied store needs its format object again. A missing mount also looks empty, and fails here.
@@ -413,6 +487,7 @@ export class Archiver {
   async #goQuiet(head: ChainHead): Promise<ActivityResult> {
     const { store, tenant, log, epoch, watermark } = this.#options;
     const end = must(head.state.end, 'an archived end');
+    this.#longLag?.end();
     this.#quiet = new QuietPeriod({
       writer: must(watermark, 'a watermark writer'),
       markers: new QuietMarkers(store, tenant.incarnation),
@@ -424,10 +499,7 @@ export class Archiver {
         return !view.fenced && view.head?.state.end?.lsn === end.lsn;
       },
       audit: () => this.#audit(),
-      onExpelled: isSuspect => {
-        if (isSuspect) this.inspect();
-        this.#step({ kind: 'quietEnded' });
-      },
+      onExpelled: isSuspect => this.#expelled(isSuspect),
     });
     if (!(await this.#quiet.begin())) {
       this.#step({ kind: 'quietEnded' });
@@ -436,6 +508,11 @@ export class Archiver {
     // A claim that did not see the marker has left no notice.
     const { hash } = await this.#chain.reload(head);
     return { kind: hash === head.hash ? 'wentQuiet' : 'manifestLost' };
+  }
+
+  #expelled(isSuspect: boolean): void {
+    if (isSuspect) this.inspect();
+    this.#step({ kind: 'quietEnded' });
   }
 
   #endQuiet(): void {
@@ -523,11 +600,23 @@ export class Archiver {
     if (!(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };
     const wall = clock.wall();
     const draft = { epoch, siteId, nonce: this.#nonce, wall, records };
-    const head = await this.#chain.append(effect.head, draft);
+    const head = await this.#chain.append(effect.head, draft, this.#shelf.takeInline(records));
     if (head === 'lost') return { kind: 'manifestLost' };
     this.#options.recent?.note(this.#options.store, head);
-    void this.#writeHint(head.state.number);
+    const { number } = head.state;
+    const isRoutine = records.length === 1 && routineRecords.has(first?.kind);
+    if (!this.#inlinesLog || !isRoutine || number % inlineHintBatches === 0) void this.#writeHint(number);
     if (first?.kind === 'claim') await new EpochFence(this.#options).announce(epoch);
+    const isBatch = isRoutine && first?.kind === 'segmentsAdded';
+    if (isBatch && this.#isOpen && this.#core.view().state === 'DOING') {
+      const hasBeacon = await this.#longLag?.archived(
+        effect.head.state.end?.lsn ?? 0,
+        head.state.end?.lsn ?? 0,
+      );
+      // A claim that did not see the beacon has left no notice.
+      if (hasBeacon === true && (await this.#chain.load(head)).hash !== head.hash)
+        return { kind: 'manifestLost' };
+    }
     return { kind: 'manifestWritten', head };
   }
 

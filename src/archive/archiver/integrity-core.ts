@@ -52,6 +52,8 @@ export interface Damage {
 }
 
 export class Integrity {
+  /** The least interval between routine inspections, where requests are to be saved. */
+  pauseMs = 0;
   #wanted: InspectionScope | null = 'full';
   #inspectedAt = monoMs(0);
   #fullAt = monoMs(0);
@@ -131,9 +133,8 @@ export class Integrity {
   dueAt(isQuiet: boolean): MonoMs | null {
     if (isQuiet && this.unrestorable === '') return null;
     if (this.#isDiverged) return monoMs(this.#inspectedAt + archiverRetryMsMax);
-    return monoMs(
-      this.#inspectedAt + (this.#batches >= inspectionBatches ? inspectionMsMin : inspectionMsMax),
-    );
+    const usualMs = this.#batches >= inspectionBatches ? inspectionMsMin : inspectionMsMax;
+    return monoMs(this.#inspectedAt + Math.max(usualMs, this.unrestorable === '' ? this.pauseMs : 0));
   }
 
   /** The inspection to start now, if one is due. It covers the segments that end at `from` or later. */

@@ -49,6 +49,10 @@ export interface ArchiverSettings {
   readonly lagTargetMs: number;
   /** may change at any step */
   readonly isOverloaded?: boolean;
+  /** The longer lag, while it is in force. It may change at any step. */
+  readonly longLagMs?: number | null;
+  /** Small segments go inside their manifests. It is known once the chain is loaded. */
+  readonly inlinesLog?: boolean;
   /** log that holds keep-alives only may wait this long */
   readonly idleMs: number;
   /** go quiet when the log has stood still for this long; default: never */
@@ -142,6 +146,8 @@ export type ArchiverEffect =
       readonly run: ReadRun;
       readonly roundId: number;
       readonly epoch: RoleEpoch;
+      /** the manifest that takes the run if it is small */
+      readonly inManifest: number | null;
     }
   | {
       readonly kind: 'writeManifest';
@@ -162,7 +168,12 @@ export type ArchiverEffect =
   /** the store has lost manifests: all log must stay again, until the next `holdFrom` */
   | { readonly kind: 'putBack'; readonly from: number; readonly to: number }
   | { readonly kind: 'deleteObjects'; readonly generation: number; readonly keys: readonly string[] }
-  | { readonly kind: 'deleteManifests'; readonly generation: number; readonly range: ManifestRange }
+  | {
+      readonly kind: 'deleteManifests';
+      readonly generation: number;
+      readonly range: ManifestRange;
+      readonly head: ChainHead;
+    }
   /** join the watermark, store a marker, and check that the chain still ends with `head` */
   | { readonly kind: 'goQuiet'; readonly generation: number; readonly head: ChainHead }
   | { readonly kind: 'endQuiet' }

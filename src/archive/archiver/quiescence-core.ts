@@ -1,14 +1,35 @@
 /** Tracks for how long an archiver's log has stood still, and whether the archiver is quiet. Pure. */
 import { type MonoMs, monoMs } from '../../base/scalars.ts';
+import { slowQuietMs } from '../limits.ts';
+import type { ArchiverSettings } from './language.ts';
 
 export class Quiescence {
-  readonly #afterMs: number;
+  readonly #settings: ArchiverSettings;
   #stillSince = monoMs(0);
+  #movedAt = Number.NEGATIVE_INFINITY;
+  /** The last pause of the log was too short to be worth the requests of going quiet. */
+  #pausesBriefly = false;
   #isOn = false;
 
-  /** Without `afterMs`, the archiver never goes quiet. */
-  constructor(afterMs = Number.POSITIVE_INFINITY) {
-    this.#afterMs = afterMs;
+  constructor(settings: ArchiverSettings) {
+    this.#settings = settings;
+  }
+
+  get #afterMs(): number {
+    const { quietMs = Number.POSITIVE_INFINITY, longLagMs, inlinesLog } = this.#settings;
+    return Math.max(quietMs, longLagMs ?? (inlinesLog === true && this.#pausesBriefly ? slowQuietMs : 0));
+  }
+
+  moved(now: MonoMs): void {
+    const pauseMs = now - this.#movedAt;
+    if (pauseMs >= (this.#settings.quietMs ?? 0)) this.#pausesBriefly = pauseMs < slowQuietMs;
+    this.#movedAt = now;
+    this.restart(now);
+  }
+
+  /** A reader may be waiting for the next marker. */
+  hurry(): void {
+    this.#pausesBriefly = false;
   }
 
   get isOn(): boolean {

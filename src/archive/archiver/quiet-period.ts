@@ -1,6 +1,7 @@
 /** One idle period of an archiver: its ticket in the server's watermark, and its marker in the store (`watermark-core.ts`). */
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
 import { type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
+import { isBeacon } from '../watermark/beacon.ts';
 import type { QuietMarkers } from '../watermark/quiet-markers.ts';
 import type { WatermarkMember, WatermarkWriter } from '../watermark/writer.ts';
 
@@ -9,7 +10,7 @@ export interface QuietPeriodOptions {
   readonly markers: QuietMarkers;
   readonly log: LogReader;
   readonly epoch: RoleEpoch;
-  /** of the log and of the archive */
+  /** of the log and of the archive, or `beaconEnd` */
   readonly end: LogPosition;
   /** as far as the archiver knows, the chain still has this end and epoch */
   readonly isArchiveAtEnd: () => boolean;
@@ -29,6 +30,10 @@ export class QuietPeriod implements WatermarkMember {
 
   get end(): LogPosition {
     return this.#options.end;
+  }
+
+  get isBeacon(): boolean {
+    return isBeacon(this);
   }
 
   get completeScn(): Scn {
@@ -58,7 +63,7 @@ export class QuietPeriod implements WatermarkMember {
 
   closedScn(): Scn | null {
     const { log, end } = this.#options;
-    return log.state().end.lsn === end.lsn ? log.closedScn() : null;
+    return this.isBeacon || log.state().end.lsn === end.lsn ? log.closedScn() : null;
   }
 
   expelled(isSuspect: boolean): void {

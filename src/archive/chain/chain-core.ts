@@ -62,6 +62,14 @@ export const pieceOf = (round: PieceRule, scn: number): number =>
 export const removableBelow = (number: number): number =>
   Math.max(0, number - (number % manifestMilestone) - manifestMilestone);
 
+/** The manifests that were written with the log of these adjacent segments inside them. */
+export function inlineRange(segments: readonly SegmentRecord[]): { first: number; last: number } | null {
+  const numbers = segments.flatMap(
+    ({ inManifest, copiesIn }) => inManifest ?? (copiesIn ? [copiesIn.first, copiesIn.last] : []),
+  );
+  return numbers.length === 0 ? null : { first: Math.min(...numbers), last: Math.max(...numbers) };
+}
+
 /** The state after `manifest`. The caller has compared `previousHash`. */
 export function applyManifest(state: ArchiveState, manifest: Manifest): ChainStep {
   if (manifest.number !== state.number + 1) return broken(`number ${manifest.number} after ${state.number}`);
@@ -257,9 +265,11 @@ function applyMerge(
       return broken('a merge spans a gap');
   const stillNamed = new Set(state.forked.map(({ key }) => key));
   const retired = removed.filter(key => !stillNamed.has(key)).map(key => ({ key, wall }));
+  const copiesIn = inlineRange(run);
+  const merged = copiesIn === null ? by : { ...by, copiesIn };
   return goOn({
     ...state,
-    segments: [...state.segments.slice(0, first), by, ...state.segments.slice(first + run.length)],
+    segments: [...state.segments.slice(0, first), merged, ...state.segments.slice(first + run.length)],
     retired: [...state.retired, ...retired],
   });
 }

@@ -59,6 +59,12 @@ export class EpochFence {
     return headOf(tenant, (this.#recent.within(store, ageMsMax) ?? (await this.#read())).state);
   }
 
+  /** Reads the head after a seal, while writes are stopped. A busy primary has written a manifest or so a second. */
+  async sealedHead(): Promise<ArchiveHead> {
+    const { state } = await this.#read(Math.ceil(this.#recent.ageMs / 1_000));
+    return headOf(this.#options.tenant, state);
+  }
+
   /** Only a write proves that a known head was still the newest, so a claim that would write nothing reads. */
   async #headBelow(epoch: RoleEpoch): Promise<ChainHead> {
     const known = this.#recent.within(this.#options.store, justReadMs);
@@ -66,9 +72,9 @@ export class EpochFence {
     return isUsable ? known : this.#read();
   }
 
-  async #read(): Promise<ChainHead> {
+  async #read(expected = 0): Promise<ChainHead> {
     const { store, mustBeMounted } = this.#options;
-    const head = await this.#chain.reload(this.#recent.within(store, knownHeadMs));
+    const head = await this.#chain.reload(this.#recent.within(store, knownHeadMs), expected);
     this.#recent.note(store, head);
     if (head.state.number === 0) await mustBeMounted?.();
     return head;

@@ -22,6 +22,7 @@ import {
   type Manifest,
   type ManifestRecord,
   noHash,
+  splitManifest,
 } from '../../codec/manifest.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { applyManifest, type ChainHead, emptyArchive } from './chain-core.ts';
@@ -45,6 +46,8 @@ export interface ManifestLink {
 }
 
 const parallelReads = 16;
+
+const hashOf = (stored: Uint8Array): string => sha256(splitManifest(stored).manifest);
 
 export class ManifestChain {
   readonly #store: ObjectStore;
@@ -75,14 +78,17 @@ export class ManifestChain {
     }
   }
 
-  /** As `load`, and also right if the store has lost `known`, or the manifest after it. Two more requests. */
-  async reload(known: ChainHead | null): Promise<ChainHead> {
+  /**
+   * As `load`, and also right if the store has lost `known`, or the manifest after it. Two more requests. The
+   * `expected` new manifests are read together.
+   */
+  async reload(known: ChainHead | null, expected = 0): Promise<ChainHead> {
     if (known === null || known.state.number === 0) return this.load();
     const hinting = this.#readHint();
     const [isHeld, hint, head] = await Promise.all([
       this.holds(known),
       hinting,
-      this.#follow(known, hinting),
+      this.#follow(known, hinting, expected),
     ]);
     if (!isHeld || head === undefined) return this.load();
     return hint > head.state.number && (await this.#exists(hint)) ? this.load() : head;
@@ -92,7 +98,7 @@ export class ManifestChain {
   async holds({ state, hash }: ChainHead): Promise<boolean> {
     if (state.number === 0) return true;
     const bytes = await this.#store.get(this.#layout.manifest(state.number));
-    return bytes !== undefined && sha256(bytes) === hash;
+    return bytes !== undefined && hashOf(bytes) === hash;
   }
 
   /** One manifest, checked by itself; undefined if there is none of that number. */
@@ -115,14 +121,14 @@ export class ManifestChain {
         wanted: `tenant incarnation ${this.#log.incarnation}`,
       });
     }
-    return { manifest, hash: sha256(bytes) };
+    return { manifest, hash: hashOf(bytes) };
   }
 
   /**
    * Creates the manifest after `head`. Returns the new head, or `lost` when another manifest of that number was there
    * first, or the chain went on so far that only a `load` tells. Throws OBS_ARCHIVE_DIVERGED (a claim's cut is not on the archived history), OBS_ARCHIVE_OUTCOME_UNKNOWN or OBS_ARCHIVE_UNAVAILABLE; then only a fresh `load` tells.
    */
-  async append(head: ChainHead, draft: ManifestDraft): Promise<ChainHead | 'lost'> {
+  async append(head: ChainHead, draft: ManifestDraft, inline?: Uint8Array): Promise<ChainHead | 'lost'> {
     const number = head.state.number + 1;
     const link: Omit<Manifest, 'fullAt' | 'state'> = {
       number,
@@ -142,10 +148,11 @@ export class ManifestChain {
     const walk = Math.min(manifestWalkMax, Math.max(manifestWalkMin, state.segments.length >>> 3));
     const isFull = head.fullAt === 0 || number - head.fullAt >= walk;
     const fullAt = isFull ? number : head.fullAt;
-    const bytes = encodeManifest({ ...link, fullAt, state: isFull ? state : null });
+    const manifest = encodeManifest({ ...link, fullAt, state: isFull ? state : null });
+    const bytes = inline === undefined ? manifest : Buffer.concat([manifest, inline]);
     if ((await this.#store.putIfAbsent(this.#layout.manifest(number), bytes)) === 'exists') return 'lost';
     if (await this.#isPassedAfterWrite(number)) return 'lost';
-    return { state, hash: sha256(bytes), fullAt };
+    return { state, hash: hashOf(bytes), fullAt };
   }
 
   /** Tells readers where to begin. Losing or overtaking each other is harmless. */
@@ -187,9 +194,9 @@ export class ManifestChain {
   }
 
   /** Reads more manifests at a time the further the chain has moved, or its hint says that it has. */
-  async #follow(known: ChainHead, hint?: Promise<number>): Promise<ChainHead | undefined> {
+  async #follow(known: ChainHead, hint?: Promise<number>, expected = 0): Promise<ChainHead | undefined> {
     let head = known;
-    for (let length = 1, walked = 0; walked < manifestWalkMax; ) {
+    for (let length = Math.min(parallelReads, expected + 1), walked = 0; walked < manifestWalkMax; ) {
       const first = head.state.number + 1;
       for (const link of await Promise.all(Array.from({ length }, (_, index) => this.read(first + index)))) {
         const next = link === undefined ? undefined : linked(head, link);

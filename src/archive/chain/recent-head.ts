@@ -15,6 +15,10 @@ export class RecentHead {
     this.#last = head.state.number === 0 ? null : { dest: name, head, at: this.#clock.now() };
   }
 
+  get ageMs(): number {
+    return this.#last === null ? 0 : this.#clock.now() - this.#last.at;
+  }
+
   /** Returns the head if it was current less than `ms` ago. */
   within({ name }: ObjectStore, ms: number): ChainHead | null {
     const last = this.#last;

@@ -37,7 +37,7 @@ export interface S3StoreOptions extends StoreSurroundings {
 
 export class S3ObjectStore implements ObjectStore {
   readonly name: string;
-  readonly traits = { keepsVersions: false };
+  readonly traits = { keepsVersions: false, isBilled: true };
   readonly #options: S3StoreOptions;
   readonly #connection: S3Connection;
   readonly #bucket: string;

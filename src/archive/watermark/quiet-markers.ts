@@ -5,7 +5,14 @@ import { parseMarkerKey, TenantLayout, WriterLayout } from '../layout.ts';
 import { listAll } from '../store/listing.ts';
 import { markersReadMax } from '../limits.ts';
 import type { QuietEvidence } from './core.ts';
-import { decodeMarker, decodeWatermark, encodeMarker, type QuietMarker, type Watermark } from './format.ts';
+import {
+  decodeMarker,
+  decodeWatermark,
+  encodeMarker,
+  type QuietMarker,
+  type Ticket,
+  type Watermark,
+} from './format.ts';
 
 /** Null if it is missing or damaged. */
 export async function readWatermark(store: ObjectStore, writer: string): Promise<Watermark | null> {
@@ -60,8 +67,14 @@ export class QuietMarkers {
   async #notify(markerKey: string, claimed: RoleEpoch): Promise<void> {
     const marked = parseMarkerKey(markerKey);
     if (marked === null || marked.epoch >= claimed) return;
-    const { writer, number } = marked.ticket;
-    await this.#store.put(new WriterLayout(writer).notice(number), new Uint8Array(1));
+    await this.sendNotice(marked.ticket, marked.isBeacon);
+  }
+
+  /** Makes the writer close the ticket in its next round, or at once for a beacon. */
+  async sendNotice({ writer, number }: Ticket, isBeacon: boolean): Promise<void> {
+    const layout = new WriterLayout(writer);
+    await this.#store.put(layout.notice(number), new Uint8Array(1));
+    if (isBeacon) await this.#store.put(layout.call, new Uint8Array(1));
   }
 
   #keys(): Promise<string[]> {

@@ -15,10 +15,12 @@ import { type MonoMs, type Scn, scn } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import { WriterLayout } from '../layout.ts';
 import {
   archiverInterruptedMs,
   archiverStalledMs,
+  callPollMs,
   crowdedPublishGapMs,
   crowdedRenewRounds,
   crowdedTenants,
@@ -39,6 +41,8 @@ import { sweepWatermarks } from './sweep.ts';
 
 /** One idle period of one tenant. */
 export interface WatermarkMember {
+  /** It holds log back, so its notices are urgent. */
+  readonly isBeacon?: boolean;
   /** The log's closed SCN; null if the log has moved. */
   closedScn(): Scn | null;
   /** The writer has closed the ticket. With `isSuspect`, the archive may have lost objects. */
@@ -65,6 +69,8 @@ export class WatermarkWriter {
   /** the longest without an audit first */
   readonly #members = new Map<number, WatermarkMember>();
   readonly #unsettled = new Map<number, WatermarkMember>();
+  readonly #beacons = new Set<number>();
+  readonly #calls: Periodic;
   #published = { scn: scn(0), issued: 0 };
   #isChanged = false;
   /** of the anchor that is known to be stored; 0 for none */
@@ -87,6 +93,7 @@ export class WatermarkWriter {
   constructor(options: WatermarkWriterOptions) {
     this.#options = options;
     this.#layout = new WriterLayout(options.id);
+    this.#calls = new Periodic(options.clock, callPollMs, () => this.#lookForCall(), options.onFatal);
   }
 
   /** Why the watermark has not been renewed for long; null if all is well. */
@@ -105,6 +112,8 @@ export class WatermarkWriter {
     if (this.#members.size === 0) this.#auditAt = clock.now() + quietAuditMs;
     const number = this.#book.issue(closedScn);
     this.#members.set(number, member);
+    if (member.isBeacon === true) this.#beacons.add(number);
+    if (this.#beacons.size > 0) this.#calls.start();
     this.#changed();
     return { ticket: { writer: id, number }, scn: closedScn };
   }
@@ -119,6 +128,8 @@ export class WatermarkWriter {
     const member = this.#members.get(ticket);
     if (member === undefined) return;
     this.#members.delete(ticket);
+    this.#beacons.delete(ticket);
+    if (this.#beacons.size === 0) this.#calls.stop();
     this.#unsettled.set(ticket, member);
     // Readers use a closed ticket only together with the chain.
     this.#book.renew(ticket, member.closedScn() ?? scn(0));
@@ -140,6 +151,7 @@ export class WatermarkWriter {
   /** Tries once to publish the last changes. The watermark stays, for the markers that name it. */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#calls.stop();
     this.#timer?.cancel();
     await this.#work;
     if (this.#isChanged) await this.#attempt(() => this.#publish());
@@ -147,6 +159,15 @@ export class WatermarkWriter {
 
   get #isCrowded(): boolean {
     return this.#members.size >= crowdedTenants;
+  }
+
+  /** A read costs a twelfth of a listing. The round deletes the call. */
+  async #lookForCall(): Promise<void> {
+    await this.#attempt(async () => {
+      if ((await this.#options.store.get(this.#layout.call)) === undefined) return;
+      this.#roundAt = 0;
+      this.#schedule();
+    });
   }
 
   #changed(): void {

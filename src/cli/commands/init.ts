@@ -54,7 +54,7 @@ export function portsFrom(text: string): FirstSettings['ports'] {
 /** Returns the paths of the configuration and of the password, and the archive's location. */
 export function writeFirstFiles(
   directory: string,
-  options: InitOptions & Pick<FirstSettings, 'routeTo'>,
+  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'isFirstSite'>,
 ): { readonly files: readonly [string, string]; readonly location: string | null } {
   const { name, data, archive = null, keep, host } = options;
   const ports = portsFrom(options.port);
@@ -73,6 +73,7 @@ export function writeFirstFiles(
     libsql: options.libsql === true,
     host,
     routeTo: options.routeTo,
+    isFirstSite: options.isFirstSite,
     ports,
   });
   const parsed = parseConfig(text, resolve(directory));
@@ -92,7 +93,7 @@ export function writeFirstFiles(
 }
 
 function init(output: Output, directory: string, options: InitOptions): void {
-  const { files, location } = writeFirstFiles(directory, options);
+  const { files, location } = writeFirstFiles(directory, { ...options, isFirstSite: true });
   const [config, password] = files;
   const isHere = resolve(directory) === process.cwd();
   const next = `${isHere ? '' : `cd ${shellWord(directory)} && `}obstandby server`;

@@ -16,6 +16,7 @@ import { answerText, figureTexts } from '../../client/survival-text.ts';
 import { timeText } from '../../client/time-text.ts';
 import { clusterProblems } from '../../server/entry.ts';
 import { abridge, abridgeNames, listAllOption } from '../abridge.ts';
+import { archiveCostLines, archiveCostText } from '../archive-cost-text.ts';
 import { autoFailoverAlarm, autoFailoverLines } from '../auto-failover-lines.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { columnstoreLines, serversText } from '../cluster-text.ts';
@@ -102,6 +103,7 @@ export function addStatus(program: CliCommand): void {
         const lines = [
           ...autoFailoverLines(autoFailover),
           ...siteLines(output, site, abridgeNames(output, unprotected)),
+          ...archiveCostLines(tenants),
           ...steps.shown,
           ...steps.rest,
         ];
@@ -271,6 +273,8 @@ function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly
       'archive',
       `${dest}: ${state}${archivedLsn === null ? '' : `, round ${roundId}, piece ${pieceId}, to LSN ${archivedLsn}`}${comment === '' ? '' : ` (${comment})`}`,
     ]);
+    const cost = archiveCostText([info]);
+    if (cost !== null) lines.push(['archive cost', cost]);
     const { lastBackupTime: time } = info.archive;
     if (time !== undefined) lines.push(['last backup', time === null ? 'none' : timeText(time)]);
   }

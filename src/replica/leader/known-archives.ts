@@ -5,9 +5,8 @@
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
-import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
 import { checkKeptMs } from '../../archive/limits.ts';
-import { ArchiveReader, type ArchiveReaderOptions } from '../../archive/restore-reader.ts';
+import { ArchiveReader, type ArchiveReaderOptions, type CompleteHead } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs } from '../../base/limits.ts';
@@ -88,11 +87,14 @@ export class SiteArchives implements KnownArchives {
       const head = complete ?? (await reader.head());
       if (head.owner === null)
         throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: tenant.name });
-      return { ...chainHeadOf(head), ...(complete && { closedScn: complete.checkpointScn }) };
+      return {
+        ...chainHeadOf(head),
+        ...(complete && { closedScn: complete.checkpointScn, aliveScn: complete.life.scn }),
+      };
     });
   }
 
-  completeHead(name: string): ReturnType<ArchiveReader['completeHead']> {
+  completeHead(name: string): Promise<CompleteHead> {
     return this.#using(name, 'read', inspectTiming, store => this.#nextReader(store).completeHead());
   }
 
@@ -130,7 +132,7 @@ export class SiteArchives implements KnownArchives {
   }
 
   /** Costs requests, so it is left out if the subscription has just heard the primary, or if it cannot be read. */
-  async #completeHead(reader: ArchiveReader): Promise<ArchiveHead | null> {
+  async #completeHead(reader: ArchiveReader): Promise<CompleteHead | null> {
     const { host, pull } = this.#options;
     const heardAt = pull.lastMessage?.at ?? Number.NEGATIVE_INFINITY;
     if ((host.clock.now() - heardAt) * 1_000 <= sourceSilenceMicros) return null;

@@ -45,8 +45,9 @@ export class PrimaryWitnesses implements LifeWitnesses {
     const { clock, sites, archives } = this.#options;
     const at = clock.now();
     try {
-      const { owner, checkpointScn: scn, quiet } = await archives.completeHead(name);
-      const gapMs = Math.max(idleArchiveMsDefault, ...quiet.map(({ watermark }) => watermark?.renewMs ?? 0));
+      const { owner, life } = await archives.completeHead(name);
+      const { scn, renewMs } = life;
+      const gapMs = Math.max(idleArchiveMsDefault, renewMs);
       const periodMs = Math.min(gapMs, archiveSignMsMax) + archiveSignSlackMs;
       const unchangedSince = sites.archiveUnchangedSince(owner?.siteId ?? '', name, scn, periodMs);
       return { at, scn, unchangedSince, periodMs };

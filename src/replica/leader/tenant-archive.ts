@@ -279,7 +279,7 @@ export class TenantArchive implements ArchiveFence {
   }
 
   async sealed(): Promise<SealRecord | null> {
-    const head = await (await this.#openFence()).head();
+    const head = await (await this.#openFence()).sealedHead();
     const { sealed } = head;
     if (sealed === null) return null;
     const sealer = head.epochs.find(record => record.sealed?.switchoverId === sealed.switchoverId);
@@ -379,6 +379,11 @@ export class TenantArchive implements ArchiveFence {
       binding: dest.binding,
       pieceSwitchIntervalMs: dest.pieceSwitchIntervalMs,
       lagTargetMs: dest.lagTargetMs ?? host.settings.archiveLagTargetMs,
+      longLag: {
+        ms: dest.lagTargetMs === null ? (host.settings.archiveStandbyLagTargetMs ?? 0) : 0,
+        standbys: () => host.followers(tenant.incarnation).filter(({ site }) => site !== host.siteId),
+      },
+      inlineLog: host.settings.archiveInlineLog ?? 'inherit',
       newRound,
       isOverloaded: () => host.load?.wasSaturated === true,
       // At most half of the quota, so that an unreachable Optional archive never stops the primary.

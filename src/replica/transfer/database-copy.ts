@@ -117,7 +117,7 @@ export async function copyArchive(
 ): Promise<string | null> {
   const { store } = archive;
   const reader = new ArchiveReader(archive);
-  const head = await (until === null ? reader.head() : reader.completeHead());
+  const head = await reader.currentHead(until);
   const backup = await restoreBase({
     store,
     reader,

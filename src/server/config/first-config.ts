@@ -6,6 +6,8 @@ export interface FirstSettings {
   readonly dataDirectory: string;
   readonly sysPasswordFile: string;
   readonly archive: string | null;
+  /** No server of an earlier release can be using the archive. */
+  readonly isFirstSite?: boolean | undefined;
   readonly keep: string;
   readonly libsql: boolean;
   /** The address at which other machines reach this one. */
@@ -57,6 +59,10 @@ cluster:
 archive:
   # Every tenant archives its log here and gets a base backup every day. Without it there are no backups.
   ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}
+  # These two save requests in S3. While a standby at another site has the log, the archive may lag by this much.
+  standbyLagTargetMs: 60s
+  # Store small batches of log with one request in a new location (new), or where another server does (inherit).
+  inlineLog: ${settings.isFirstSite === true ? 'new' : 'inherit'}
 jobs:
   # Any moment within this window can be restored. Older backups and log are deleted.
   retentionMs: ${scalar(keep)}

@@ -47,5 +47,7 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
     idleInTransactionMs: config.sql.idleInTransactionMs,
   },
   archiveLagTargetMs: config.archive.lagTargetMs,
+  archiveStandbyLagTargetMs: config.archive.standbyLagTargetMs,
+  archiveInlineLog: config.archive.inlineLog,
   restartFencing: config.role.restartFencing,
 });

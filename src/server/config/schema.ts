@@ -272,6 +272,21 @@ export const configSchema = z.strictObject({
           'Use the same value on all servers. obstandby archive default overrides it.',
       ),
       lagTargetMs: whole(10, 7_200_000, 1000, 'Default target for the maximum archive lag.'),
+      standbyLagTargetMs: whole(
+        0,
+        7_200_000,
+        0,
+        'If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. ' +
+          'A destination with its own LAG_TARGET keeps that.',
+      ),
+      inlineLog: z
+        .enum(['inherit', 'new', 'all'])
+        .default('inherit')
+        .register(notes, {
+          description:
+            'Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), ' +
+            'empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location.',
+        }),
     },
     'Log archiving.',
   ),

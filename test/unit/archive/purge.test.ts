@@ -6,7 +6,7 @@ import {
   readBackupFile,
   writeBaseBackup,
 } from '../../../src/archive/backup/base-backup.ts';
-import { TenantLayout } from '../../../src/archive/layout.ts';
+import { isManifestKey, TenantLayout } from '../../../src/archive/layout.ts';
 import { retiredKeepMs } from '../../../src/archive/limits.ts';
 import { purgeArchive, type PurgeOptions } from '../../../src/archive/purge.ts';
 import { restoreBase } from '../../../src/archive/backup/restore-base.ts';
@@ -14,6 +14,7 @@ import { verifyArchive } from '../../../src/archive/verify.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { lsn, roleEpoch, type Scn, scn } from '../../../src/base/scalars.ts';
+import { splitManifest } from '../../../src/codec/manifest.ts';
 import { ArchiveWorld, tenant } from '../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
 
@@ -36,11 +37,11 @@ function snapshotAt(start: LogPosition, minimum: LogPosition): SnapshotSource {
 }
 
 /** Three backups among much log, archived in many small segments. */
-async function archived(seed: number) {
+async function archived(seed: number, isBilled = false) {
   const world = new ArchiveWorld(seed);
   const log = new MemoryClog();
-  const store = world.store('north');
-  const archiver = world.archiver(log, store);
+  const store = Object.assign(world.store('north'), { traits: { isBilled } });
+  const archiver = world.archiver(log, store, { inlineLog: 'new' });
   archiver.start();
   const write = async (): Promise<LogPosition> => {
     const end = world.write(log, 2);
@@ -91,12 +92,29 @@ async function archived(seed: number) {
     log,
     archiver,
     write,
+    take,
     purge,
     first: must(first, 'a backup'),
     second: must(second, 'a backup'),
     third: must(third, 'a backup'),
   };
 }
+
+test('purged log also goes from the manifests that contain it, merged or not', async () => {
+  const { world, write, take, purge } = await archived(1, true);
+  const copies = () =>
+    [...world.medium.objects].filter(
+      ([key, bytes]) => isManifestKey(key) && splitManifest(bytes).inline.length > 0,
+    );
+  for (let turn = 0; turn < 10; turn += 1) await write();
+  const { minimum } = await take();
+  expect(copies()).toHaveLength(38);
+  expect(await purge(minimum.scn)).toMatchObject({ segments: 6 });
+  await write();
+  await world.time.run(2 * retiredKeepMs);
+  expect(copies()).toHaveLength(2);
+  expect(await world.audit()).toMatchObject({ problems: [], segments: 2 });
+});
 
 test('what no time of the window needs goes, later and by itself; each time of it can be restored at any moment', async () => {
   const { world, log, archiver, write, purge, first, second, third } = await archived(1);
