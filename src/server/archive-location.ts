@@ -1,4 +1,4 @@
-/** Reads an archive location without a server, so it also works after all servers are lost. It never writes. */
+/** Reads an archive location without a server, so it also works after all servers are lost. */
 import type { ActionResult } from '../api/tenant-batch.ts';
 import { findTenant, type WantedTenant } from '../archive/archive-format.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';

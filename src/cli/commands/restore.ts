@@ -97,6 +97,6 @@ async function restoreSite(
     });
   const exitCode = reportOutcomes(output, tenants, ...warnings);
   if (!takeOver)
-    output.note('The archive was only read. To replace the old site, repeat this with --take-over.');
+    output.note('Nothing was taken over. To replace the old site, repeat this with --take-over.');
   return exitCode;
 }

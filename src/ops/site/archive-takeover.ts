@@ -24,9 +24,7 @@ export async function mustBeAbandoned(
     isObError(head) || head.owner?.siteId === siteId ? [] : head,
   );
   if (foreign.length === 0) return;
-  const renewals = new Set(
-    foreign.flatMap(({ quiet }) => quiet.map(({ watermark }) => watermark?.renewMs ?? 0)),
-  );
+  const renewals = new Set(foreign.map(({ life }) => life.renewMs));
   const periodMs =
     Math.min(Math.max(idleArchiveMsDefault, ...renewals), archiveSignMsMax) + archiveSignSlackMs;
   await sleep(clock, Math.max(0, readAt + periodMs - clock.now()));
@@ -35,10 +33,10 @@ export async function mustBeAbandoned(
     clock,
     foreign.map(({ tenant }) => tenant),
   );
-  for (const { tenant, epoch, checkpointScn } of foreign) {
+  for (const { tenant, epoch, life } of foreign) {
     const head = latest.get(tenant.incarnation);
     if (isObError(head)) throw head;
-    if (head !== undefined && (head.epoch > epoch || head.checkpointScn > checkpointScn))
+    if (head !== undefined && (head.epoch > epoch || head.life.scn > life.scn))
       throw new ObError('OBS_SITE_ARCHIVE_IN_USE', { dest: store.name, tenant: tenant.name });
   }
 }

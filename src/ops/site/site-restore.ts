@@ -3,7 +3,7 @@
  * and its takeover is a failover. A tenant that stops earlier becomes a copy with a new incarnation, so that
  * the later log stays restorable. That incarnation is marked with its origin, by which a later run knows it.
  *
- * Must never write to the archive before the guard of the takeover has passed, open a copy before its origin
+ * Must never change a history before the guard of the takeover has passed, open a copy before its origin
  * is fenced, or report a tenant as restored that lacks archived log.
  */
 import { awakeStatus } from '../../api/awake-status.ts';
@@ -15,6 +15,7 @@ import { type Heads, Inventory, readHeads } from '../../archive/catalogue/invent
 import { archivePlace, type StoreAccess } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { momentText } from '../../base/moment.ts';
 import { hasOrigin } from '../../base/origin-mark.ts';
 import { scn } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
@@ -172,19 +173,20 @@ export class SiteRestore {
     } else if (!hasOrigin(local.incarnation, origin)) {
       throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     }
-    if (until === null) await this.#untilComplete(name, incarnation);
+    if (until === null) notes.push(...(await this.#untilComplete(name, incarnation)));
     return { state: 'done', detail: notes.join('; ') };
   }
 
-  /** A standby exists even if it cannot read the log after its base backup. */
-  async #untilComplete(name: string, incarnation: string): Promise<void> {
+  /** A standby exists even if it cannot read the log after its base backup. Returns how far it reaches. */
+  async #untilComplete(name: string, incarnation: string): Promise<string[]> {
     const { operations, clock } = this.#options;
     const head = this.#heads.get(incarnation);
     if (isObError(head)) throw head;
-    const lsn = head?.end?.lsn ?? 0;
+    if (head === undefined) return [];
+    const lsn = head.end?.lsn ?? 0;
     for (let last = { lsn: -1, at: 0 }; ; await sleep(clock, standbyPollMs)) {
       const { log, applied, standby } = await awakeStatus(operations, name);
-      if (log.endLsn >= lsn) return;
+      if (log.endLsn >= lsn) return [`complete up to ${momentText(head.checkpointScn)}`];
       if (log.endLsn > last.lsn) last = { lsn: log.endLsn, at: clock.now() };
       const status = `${standby?.syncStatus}: ${standby?.comment}`;
       const isBroken = /^(SOURCE HAS A GAP|STANDBY LOG NOT MATCH)/.test(status);

@@ -3,7 +3,10 @@ import { globSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { readHeads } from '../../../src/archive/catalogue/inventory.ts';
 import { must } from '../../../src/base/assert.ts';
+import { mustBeAbandoned } from '../../../src/ops/site/archive-takeover.ts';
+import { openHostStore } from '../../../src/replica/host-store.ts';
 import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -82,6 +85,27 @@ test('a rehearsal only reads, and a takeover waits for the end of production', {
     await scheduler.sleep(5_000);
     expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
   }),
+);
+
+test(
+  'a takeover sees a primary that delays its archive while a standby has the log',
+  { tags: 'shard2' },
+  () =>
+    new SiteRoles({ tenants: 1 }, async world => {
+      const { host } = must(world.b.servers[0].serving, 'a server').parts;
+      const store = await openHostStore(host, world.archive.location, 'read');
+      const writeFor = async (seconds: number): Promise<void> => {
+        for (let left = seconds * 2; left > 0; left -= 1)
+          await Promise.all([world.mustWrite(world.a, 't0'), world.scheduler.sleep(500)]);
+      };
+      await writeFor(20);
+      const heads = await readHeads(store, host.clock, await tenantsOf(world));
+      const guard = mustBeAbandoned({ ...host, store }, heads, host.clock.now());
+      await Promise.all([
+        expect(guard).rejects.toMatchObject({ code: 'OBS_SITE_ARCHIVE_IN_USE' }),
+        writeFor(15),
+      ]);
+    }).run(),
 );
 
 test(
