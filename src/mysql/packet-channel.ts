@@ -9,9 +9,8 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { assert } from '../base/assert.ts';
 import { answerBacklogBytesMax, answerStallMsMax, pipelinedBytesMax } from '../base/limits.ts';
 import type { Clock } from '../platform/clock.ts';
-import { readDirectly, writeDirectly } from '../platform/direct-socket.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
-import { onChunk } from '../platform/socket-reading.ts';
+import { onChunk, stopReading } from '../platform/socket-reading.ts';
 import { type Packet, PacketReader } from './packet-reader.ts';
 
 const answerPieceBytes = 1_048_576;
@@ -33,8 +32,7 @@ export class PacketChannel {
   #receivedBytes = 0;
 
   /** `onClose` is called once, when the socket is gone, whoever ended it. */
-  constructor(accepted: Socket, options: { payloadBytesMax: number; clock: Clock; onClose: () => void }) {
-    const socket = readDirectly(accepted, chunk => this.#received(chunk));
+  constructor(socket: Socket, options: { payloadBytesMax: number; clock: Clock; onClose: () => void }) {
     this.#socket = socket;
     this.#clock = options.clock;
     this.#onClose = options.onClose;
@@ -42,6 +40,7 @@ export class PacketChannel {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, 60_000);
     this.#watch(socket);
+    socket.resume();
   }
 
   get remoteAddress(): string {
@@ -90,7 +89,7 @@ export class PacketChannel {
   /** Writes an answer. With too much waiting there is something to wait for: that the client reads some of it. */
   send(bytes: Buffer): Promise<void> | undefined {
     if (this.closed) return undefined;
-    if (bytes.length <= answerPieceBytes) writeDirectly(this.#socket, bytes);
+    if (bytes.length <= answerPieceBytes) this.#socket.write(bytes);
     else {
       // In pieces, so that progress shows while a slow client takes them.
       for (let at = 0; at < bytes.length; at += answerPieceBytes) {
@@ -120,9 +119,10 @@ export class PacketChannel {
   /** Stops reading and gives the socket to the caller, who must destroy it. Undefined while input or output is buffered. */
   detach(): Socket | undefined {
     assert(!this.encrypted && !this.closed, 'only an open plain socket can change its owner');
-    if (this.#reader.bufferedBytes > 0 || this.#socket.writableLength > 0) return undefined;
+    if (this.#reader.bufferedBytes + this.#socket.readableLength + this.#socket.writableLength > 0)
+      return undefined;
     this.#ended = true;
-    this.#socket.pause();
+    stopReading(this.#socket);
     this.#settle();
     return this.#socket;
   }
@@ -140,11 +140,11 @@ export class PacketChannel {
     const secure = new TLSSocket(plain, { isServer: true, secureContext });
     secure.disableRenegotiation();
     this.#socket = secure;
-    onChunk(secure, chunk => this.#received(chunk));
     this.#watch(secure);
   }
 
   #watch(socket: Socket): void {
+    onChunk(socket, chunk => this.#received(chunk));
     // A broken connection is an ordinary end; `close` follows.
     socket.on('error', () => socket.destroy());
     socket.on('close', () => {

@@ -1,7 +1,15 @@
-/** V8 settings that a server overrides. They must affect only speed, and each needs a measured gain in `docs/internals/optimising.md`. */
+/** The V8 flags that are set at run time. Those for speed each need a measured gain. */
 import { setFlagsFromString } from 'node:v8';
 
+/** Another version of V8 may lack a flag, or crash if it changes after the start. */
+const testedNodeMajors = [24];
+
+/** Does nothing on a version of Node with which the flags have not been tested. */
+export function setV8Flag(flag: string): void {
+  if (testedNodeMajors.includes(Number.parseInt(process.versions.node, 10))) setFlagsFromString(flag);
+}
+
 export function tuneRuntime(): void {
-  // A minor collection takes a few milliseconds. When no processor is free, it would wait for its helper threads.
-  setFlagsFromString('--no-parallel-scavenge');
+  // When no processor is free, a minor collection would wait for its helper threads.
+  setV8Flag('--no-parallel-scavenge');
 }

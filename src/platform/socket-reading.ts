@@ -1,5 +1,5 @@
-/** Socket reading tuned for many small chunks: frames from other servers, and client commands over TLS. */
-import type { Socket } from 'node:net';
+/** Socket reading tuned for many small chunks: frames from other servers, and client commands. */
+import type { OnReadOpts, Socket } from 'node:net';
 
 /**
  * Calls `listener` with each chunk, as a listener of `data`; pausing and resuming work as ever.
@@ -12,4 +12,25 @@ export function onChunk(socket: Socket, listener: (chunk: Buffer) => void): void
     socket.read(0);
     listener(chunk);
   });
+}
+
+/** All sockets of a thread share this, since each chunk is copied before the next is read. */
+const readMemory = Buffer.allocUnsafeSlow(65_536);
+
+/** The `onread` option of `connect`, which saves allocating 64 KiB for each chunk. */
+export const copyingTo = (listener: (chunk: Buffer) => void): OnReadOpts => ({
+  buffer: readMemory,
+  callback(length) {
+    listener(Buffer.from(readMemory.subarray(0, length)));
+    return true;
+  },
+});
+
+/**
+ * Leaves all further input in the kernel, for the process that the socket is passed to. Node has no public
+ * call for this: a paused socket keeps reading into its buffer, and those bytes would be lost.
+ */
+export function stopReading(socket: Socket): void {
+  socket.pause();
+  (socket as { _handle?: { readStop(): void } | null })._handle?.readStop();
 }

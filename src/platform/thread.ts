@@ -7,8 +7,8 @@
  * compiles a wrapper after a threshold number of calls, so the threshold is set too high to be reached. The generic wrappers
  * stay in use; nothing here depends on their speed.
  */
-import { setFlagsFromString } from 'node:v8';
 import { Worker, type WorkerOptions } from 'node:worker_threads';
+import { setV8Flag } from './runtime-settings.ts';
 
 let isBudgetSet = false;
 
@@ -18,7 +18,7 @@ export const moduleBeside = (module: string, beside: string): URL =>
 
 export function startThread(module: string, beside: string, options: WorkerOptions = {}): Worker {
   if (!isBudgetSet) {
-    setFlagsFromString('--wasm-wrapper-tiering-budget=2147483647');
+    setV8Flag('--wasm-wrapper-tiering-budget=2147483647');
     isBudgetSet = true;
   }
   return new Worker(moduleBeside(module, beside), options);

@@ -30,10 +30,9 @@ import {
   signClaim,
   tokenProofOf,
 } from '../mysql/proxy-login.ts';
-import { connectDirectly, writeDirectly } from '../platform/direct-socket.ts';
 import { type ClientTls, tlsNames } from '../platform/net.ts';
 import { connectService } from '../platform/pinned-tls.ts';
-import { onChunk } from '../platform/socket-reading.ts';
+import { copyingTo, onChunk } from '../platform/socket-reading.ts';
 
 export interface LinkOptions {
   /** proxy keys, by site id, or by `site id/identity` for the key of one tenant */
@@ -144,7 +143,7 @@ export class ServerLink implements FrameSink {
       const { pin } = this.member;
       if (pin !== undefined)
         this.#watch(connectService(address, pin, 'obstandby-sql', socket => onChunk(socket, received)));
-      else if (options.serverTls === null) this.#watch(connectDirectly(address, received));
+      else if (options.serverTls === null) this.#watch(connect({ ...address, onread: copyingTo(received) }));
       else this.#watch(connect(address).on('data', received));
     });
     return outcome;
@@ -159,7 +158,7 @@ export class ServerLink implements FrameSink {
 
   /** Sends commands that have no response. */
   send(bytes: Buffer): void {
-    if (this.#socket !== undefined && !this.#isClosed) writeDirectly(this.#socket, bytes);
+    if (this.#socket !== undefined && !this.#isClosed) this.#socket.write(bytes);
   }
 
   /** Reads nothing until the client has taken what it was sent. */

@@ -12,7 +12,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { backoffMs } from '../base/backoff.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
-import { readDirectly } from '../platform/direct-socket.ts';
+import { stopReading } from '../platform/socket-reading.ts';
 import type { Logger } from '../platform/logger.ts';
 import { HangDetector, type ProcessSample, starvedMs, tickMs } from './supervisor-core.ts';
 
@@ -267,10 +267,9 @@ export class Supervisor<Update, Report> {
     this.#handOut();
   }
 
-  #relay(snapshot: unknown, received: Socket | undefined): void {
-    if (received === undefined) return;
-    // A received socket starts to read, and only a direct one stops at once when it is paused.
-    const socket = readDirectly(received, () => {}).pause();
+  #relay(snapshot: unknown, socket: Socket | undefined): void {
+    if (socket === undefined) return;
+    stopReading(socket);
     socket.on('error', () => socket.destroy());
     if (this.#stopped !== null) return void socket.destroy();
     this.#waiting.push({ socket, snapshot, since: this.#options.clock.now() });

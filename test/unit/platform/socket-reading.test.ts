@@ -1,30 +1,44 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type OnReadOpts, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, test } from 'vitest';
-import { onChunk } from '../../../src/platform/socket-reading.ts';
+import { expect, onTestFinished, test } from 'vitest';
+import { copyingTo, onChunk, stopReading } from '../../../src/platform/socket-reading.ts';
 
-test('a listener that pauses holds the sender back, and gets every byte and the end after it resumes', async () => {
+async function connected(onread?: OnReadOpts): Promise<{ accepted: Socket; client: Socket }> {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const sender = connect((server.address() as AddressInfo).port, '127.0.0.1');
-  const [receiver] = (await once(server, 'connection')) as [Socket];
-  const chunks: Buffer[] = [];
-  onChunk(receiver, chunk => {
-    chunks.push(chunk);
-    receiver.pause();
-  });
-  const sent = randomBytes(4_194_304);
-  sender.end(sent);
-  let bufferedBytesMax = 0;
-  while (!receiver.readableEnded) {
-    for (let turn = 0; turn < 10; turn++) await nextTurn();
-    bufferedBytesMax = Math.max(bufferedBytesMax, receiver.readableLength);
-    receiver.resume();
-  }
+  const client = connect({ port: (server.address() as AddressInfo).port, host: '127.0.0.1', onread });
+  const [accepted] = (await once(server, 'connection')) as [Socket];
   server.close();
+  onTestFinished(() => {
+    client.destroy();
+    accepted.destroy();
+  });
+  return { accepted, client };
+}
+
+test('a later read does not overwrite an earlier chunk', async () => {
+  const chunks: Buffer[] = [];
+  const { accepted, client } = await connected(copyingTo(chunk => chunks.push(chunk)));
+  const sent = randomBytes(1_048_576);
+  accepted.end(sent);
+  await once(client, 'close');
   expect(Buffer.concat(chunks).equals(sent)).toBe(true);
-  // What was below the mark, and one read of the system more.
-  expect(bufferedBytesMax).toBeLessThanOrEqual(receiver.readableHighWaterMark + 65_536);
 });
+
+test.for(['', 'first'])(
+  'a socket that stops after reading "%s" leaves the rest in the kernel',
+  async first => {
+    const { accepted, client } = await connected();
+    if (first !== '')
+      await new Promise(resolve => {
+        onChunk(accepted, resolve);
+        client.write(first);
+      });
+    stopReading(accepted);
+    await new Promise(resolve => client.write('rest', resolve));
+    for (let turn = 0; turn < 20; turn++) await nextTurn();
+    expect(accepted.bytesRead).toBe(first.length);
+  },
+);
