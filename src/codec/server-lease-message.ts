@@ -41,7 +41,13 @@ export type LeaseAnswer = z.output<typeof answer>;
 const stamp = z.object({ epoch: name, at: time, wall: whole.transform(wallMicros) });
 export type LeaseStamp = z.output<typeof stamp>;
 
-const session = { boot: name, session: whole, sentAt: time };
+const session = {
+  boot: name,
+  session: whole,
+  sentAt: time,
+  /** What is asked for, or granted, beyond `leaseMs`. Releases up to 0.3.0 neither send nor read it. */
+  stretchMs: whole.max(leaseMsMax).default(0),
+};
 
 const heartbeat = z.object({
   kind: z.literal('heartbeat'),

@@ -11,13 +11,14 @@ import {
   type ServerLeaseMessage,
   serverLeaseKey,
 } from '../codec/server-lease-message.ts';
-import type { RestNews } from '../palf/inputs.ts';
+import type { RestNews, Stretching } from '../palf/inputs.ts';
 import { Patience } from '../palf/patience.ts';
 import { type GrantorInput, ServerLeaseGrantor, type TicketEnd } from '../palf/server-lease-grantor.ts';
 import { type HolderInput, ServerLeaseHolder, type ServerLeaseTiming } from '../palf/server-lease-holder.ts';
 import { type Clock, systemWall, type Timer } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
+import type { LeaseCeiling } from './lease-ceiling.ts';
 
 /** A follower's place in the lease that this server grants to its leader's. */
 export interface Ticket {
@@ -47,6 +48,8 @@ export interface ServerLeasesOptions {
   readonly boot: string;
   /** The timing of all log streams here. */
   readonly timing: ServerLeaseTiming;
+  /** Without it, this server neither asks for stretched leases nor grants them. */
+  readonly ceiling?: LeaseCeiling | undefined;
   readonly logger: Logger;
 }
 
@@ -60,6 +63,7 @@ export class ServerLeases {
   readonly #patience: Patience;
   #leaveNet: (() => void) | undefined;
   #epochs = 0;
+  #unstretched: Stretching = { offers: new Map(), isInForce: false, isStored: false, parkedUntil: monoMs(0) };
   #armed: { readonly at: MonoMs; readonly timer: Timer } | undefined;
 
   constructor(options: ServerLeasesOptions) {
@@ -71,7 +75,23 @@ export class ServerLeases {
   patienceMs(now: MonoMs, awaited?: () => NodeId | null): number {
     const ms = this.#patience.ms(now);
     const node = ms === 0 ? null : (awaited?.() ?? null);
-    return node === null || this.#options.isConnected(node) ? ms : 0;
+    if (node === null) return ms;
+    // A stretched lease is part of the wait.
+    return this.#options.isConnected(node) ? Math.max(0, ms - (this.#grantors.get(node)?.stretchMs ?? 0)) : 0;
+  }
+
+  /** The input for the next step of a stream, which has a ticket if it is a parked follower. */
+  stretching(ticket: Ticket | undefined): Stretching | undefined {
+    const { ceiling } = this.#options;
+    if (ceiling === undefined) return undefined;
+    if (!ceiling.isInForce) return this.#unstretched;
+    const parkedUntil = ticket?.grantor.until ?? monoMs(0);
+    return { offers: this.#unstretched.offers, isInForce: true, isStored: ceiling.isStored, parkedUntil };
+  }
+
+  /** Call when a stream asks `node` for a lease of its own. Only heartbeats detect overload and stretch it. */
+  watch(node: NodeId): void {
+    if (this.#options.ceiling !== undefined) this.#startHolder(node, { kind: 'watch' });
   }
 
   get leaseMs(): number {
@@ -99,9 +119,13 @@ export class ServerLeases {
   }
 
   offer(node: NodeId, stream: LeaseUser, offer: QuiesceOffer | null): void {
+    this.#startHolder(node, { kind: 'offer', stream, key: stream.key, offer });
+  }
+
+  #startHolder(node: NodeId, input: HolderInput<LeaseUser>): void {
     const { boot, timing } = this.#options;
     if (!this.#holders.has(node)) this.#holders.set(node, new ServerLeaseHolder(boot, timing));
-    this.#stepHolder(node, { kind: 'offer', stream, key: stream.key, offer });
+    this.#stepHolder(node, input);
     this.#arm();
   }
 
@@ -112,6 +136,11 @@ export class ServerLeases {
   /** `ServerLeaseHolder.grantedAt`. */
   grantedAt(node: NodeId, stream: LeaseUser): MonoMs | undefined {
     return this.#holders.get(node)?.grantedAt(stream);
+  }
+
+  /** `ServerLeaseHolder.stretchMs`. */
+  stretchMs(node: NodeId): number {
+    return this.#holders.get(node)?.stretchMs ?? 0;
   }
 
   /** A follower accepts a ticket, or refuses or releases it. The next grant says so. */
@@ -139,13 +168,19 @@ export class ServerLeases {
   }
 
   #onHeartbeat(from: NodeId, heartbeat: LeaseHeartbeat): void {
-    const { boot, clock } = this.#options;
+    const { boot, clock, ceiling } = this.#options;
+    if (heartbeat.stretchMs > 0) ceiling?.raise();
     if (this.#grantors.get(from)?.isReplacedBy(heartbeat) !== false) {
       this.#stepGrantor(from, { kind: 'end' });
       this.#epochs += 1;
       this.#grantors.set(from, new ServerLeaseGrantor(`${boot}/${this.#epochs}`, heartbeat));
     }
-    this.#stepGrantor(from, { kind: 'heartbeat', heartbeat, wall: systemWall(clock) });
+    this.#stepGrantor(from, {
+      kind: 'heartbeat',
+      heartbeat,
+      wall: systemWall(clock),
+      mayStretch: ceiling?.isStored === true,
+    });
     this.#stepGrantor(from, { kind: 'grant' });
   }
 
@@ -157,6 +192,14 @@ export class ServerLeases {
         stream.onRest(node, news, input.kind === 'tick');
       }
     }
+    this.#noteOffer(node, this.stretchMs(node));
+  }
+
+  #noteOffer(node: NodeId, stretchMs: number): void {
+    if (stretchMs === (this.#unstretched.offers.get(node) ?? 0)) return;
+    const offers = new Map(this.#unstretched.offers).set(node, stretchMs);
+    if (stretchMs === 0) offers.delete(node);
+    this.#unstretched = { ...this.#unstretched, offers };
   }
 
   #stepGrantor(node: NodeId, input: GrantorInput): void {
@@ -193,14 +236,22 @@ export class ServerLeases {
   }
 
   #tick(dueAt: MonoMs): void {
-    const { clock, isConnected, timing } = this.#options;
+    const { clock, isConnected, timing, ceiling } = this.#options;
     const now = clock.now();
     const isLate = now - dueAt > timing.renewMs / 2;
     this.#patience.note(now - dueAt, now);
     const patienceMs = this.patienceMs(now);
+    const stretchMs = ceiling === undefined ? 0 : patienceMs;
+    ceiling?.lower();
     for (const [node, { wakeAt = Infinity }] of this.#holders)
       if (wakeAt <= now)
-        this.#stepHolder(node, { kind: 'tick', isConnected: isConnected(node), isLate, patienceMs });
+        this.#stepHolder(node, {
+          kind: 'tick',
+          isConnected: isConnected(node),
+          isLate,
+          patienceMs,
+          stretchMs,
+        });
     const graceMs = isLate ? timing.renewMs : 0;
     for (const node of this.#grantors.keys())
       this.#stepGrantor(node, { kind: 'tick', graceMs, patienceMs: this.patienceMs(now, () => node) });

@@ -168,7 +168,14 @@ export class StreamDriver {
       this.#steppedAt = this.#clock.now();
       const now = this.#steppedAt;
       const patienceMs = this.#options.services?.leases.patienceMs(now, this.#followed);
-      const effects = this.#core.step(input, now, this.rest?.grants(), this.#diskAliveAt(), patienceMs);
+      const effects = this.#core.step(
+        input,
+        now,
+        this.rest?.grants(),
+        this.#diskAliveAt(),
+        patienceMs,
+        this.rest?.stretching(),
+      );
       this.#view = undefined;
       if (input.kind === 'finishRebuild') this.#committed = undefined;
       for (const effect of effects) if (effect.kind === 'commitTo') this.#committed = effect.end;
@@ -327,6 +334,8 @@ export class StreamDriver {
     const { peers } = this.#options;
     if (peers === null) throw new AssertionError('a log stream without a network has one member');
     if (message.kind === 'support') this.turn?.onSupportSent(to);
+    const asksLease = message.kind === 'renew' || message.kind === 'prepare';
+    if (asksLease && to !== this.view.config.arbiter) this.#options.services?.leases.watch(to);
     // The same message goes to several members.
     if (this.#encoded?.message !== message) this.#encoded = { message, parts: encodePalfMessage(message) };
     peers.net.send(to, peers.key, this.#encoded.parts, lane);

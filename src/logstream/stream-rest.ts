@@ -7,7 +7,7 @@
 import type { MonoMs, NodeId } from '../base/scalars.ts';
 import type { LeaseStamp, QuiesceOffer } from '../codec/server-lease-message.ts';
 import type { PalfEffect } from '../palf/effects.ts';
-import type { PalfInput, RestNews, ServerGrant } from '../palf/inputs.ts';
+import type { PalfInput, RestNews, ServerGrant, Stretching } from '../palf/inputs.ts';
 import type { TicketEnd } from '../palf/server-lease-grantor.ts';
 import { surelyKept } from '../palf/settings.ts';
 import type { PalfView } from '../palf/view.ts';
@@ -68,6 +68,10 @@ export class StreamRest implements LeaseUser {
     return input;
   }
 
+  stretching(): Stretching | undefined {
+    return this.#leases.stretching(this.#ticket);
+  }
+
   carryOut(effect: RestEffect): void {
     switch (effect.kind) {
       case 'offerRest':
@@ -110,10 +114,12 @@ export class StreamRest implements LeaseUser {
   /** What the next step of the core is credited with. */
   grants(): readonly ServerGrant[] | undefined {
     if (this.#nodes.length === 0) return undefined;
-    return this.#nodes.flatMap(node => {
+    const grants: ServerGrant[] = [];
+    for (const node of this.#nodes) {
       const grantedAt = this.grantedAt(node);
-      return grantedAt === undefined ? [] : [{ node, grantedAt }];
-    });
+      if (grantedAt !== undefined) grants.push({ node, grantedAt, stretchMs: this.#leases.stretchMs(node) });
+    }
+    return grants;
   }
 
   grantedAt(node: NodeId): MonoMs | undefined {
@@ -122,10 +128,9 @@ export class StreamRest implements LeaseUser {
 
   /** Whether this leader and its parked followers are a majority whose grants hold now. Does not step the core. */
   holdsLease({ peers, governing: { members } }: PalfView, now: MonoMs): boolean {
-    const since = now - surelyKept(this.#leases.leaseMs);
     let votes = 1;
     for (const { node, rest } of peers) {
-      if (rest !== 'parked' || !members.includes(node) || (this.grantedAt(node) ?? since) <= since) continue;
+      if (rest !== 'parked' || !members.includes(node) || !this.#isGranted(node, now)) continue;
       votes += 1;
       if (votes * 2 > members.length) return true;
     }
@@ -134,8 +139,12 @@ export class StreamRest implements LeaseUser {
 
   /** This leader has parked followers, and the lease with each of their servers has expired. */
   isCutOff(now: MonoMs): boolean {
-    const since = now - surelyKept(this.#leases.leaseMs);
-    return this.#nodes.length > 0 && this.#nodes.every(node => (this.grantedAt(node) ?? since) <= since);
+    return this.#nodes.length > 0 && !this.#nodes.some(node => this.#isGranted(node, now));
+  }
+
+  #isGranted(node: NodeId, now: MonoMs): boolean {
+    const since = now - surelyKept(this.#leases.leaseMs + this.#leases.stretchMs(node));
+    return (this.grantedAt(node) ?? since) > since;
   }
 
   // --- as a follower ---

@@ -137,23 +137,23 @@ export class Candidacy {
       kind: 'prepare',
       proposal: this.proposal,
       sentAt: this.#replica.now,
-      leaseMs: this.#replica.settings.leaseMs,
       version: this.#replica.config.version,
       released: this.#released,
     } as const;
-    for (const voter of this.#others) if (isWanted(voter)) this.#replica.out.send(voter, message);
+    for (const voter of this.#others)
+      if (isWanted(voter))
+        this.#replica.out.send(voter, { ...message, leaseMs: this.#replica.askLease(voter) });
   }
 
   #sendRenewals(): void {
-    const { now, out, settings } = this.#replica;
+    const { now, out } = this.#replica;
     const message = {
       kind: 'renew',
       proposal: this.proposal,
       sentAt: now,
-      leaseMs: settings.leaseMs,
       committed: committedBefore(this.#replica, this.opening),
     } as const;
-    for (const voter of this.#others) out.send(voter, message);
+    for (const voter of this.#others) out.send(voter, { ...message, leaseMs: this.#replica.askLease(voter) });
   }
 
   // --- votes ---

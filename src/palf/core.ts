@@ -22,7 +22,7 @@ import { Candidacy } from './candidacy.ts';
 import type { PalfEffect, PalfRefusal } from './effects.ts';
 import { Elector } from './elector.ts';
 import { HandOver } from './hand-over.ts';
-import type { PalfInput, ServerGrant, Token } from './inputs.ts';
+import type { PalfInput, ServerGrant, Stretching, Token } from './inputs.ts';
 import { LeaderRequests } from './leader-requests.ts';
 import { type ElectedLeader, Leadership, type Opening } from './leadership.ts';
 import { takeoverLeasesMax } from './limits.ts';
@@ -100,12 +100,14 @@ export class PalfCore {
     grants?: readonly ServerGrant[],
     diskAliveAt?: MonoMs,
     patienceMs?: number,
+    stretching?: Stretching,
   ): readonly PalfEffect[] {
     assert(this.#out.isEmpty, 'step does not recurse');
-    if (input.kind === 'boot') this.#boot(input, now);
+    if (input.kind === 'boot') this.#boot(input, now, stretching);
     else {
       const parts = this.#booted;
       parts.replica.now = now;
+      parts.replica.stretching = stretching;
       if (diskAliveAt !== undefined) parts.replica.diskAliveAt = diskAliveAt;
       if (patienceMs !== undefined) parts.replica.patienceMs = patienceMs;
       if (grants !== undefined) this.#term?.quiet?.credit(grants);
@@ -125,9 +127,9 @@ export class PalfCore {
     return this.#parts;
   }
 
-  #boot(boot: Boot, now: MonoMs): void {
+  #boot(boot: Boot, now: MonoMs, stretching: Stretching | undefined): void {
     assert(this.#parts === undefined, 'a core boots once');
-    const replica = new Replica(boot, this.#settings, this.#out, now);
+    const replica = new Replica(boot, this.#settings, this.#out, now, stretching);
     const elector = new Elector(replica, {
       isFollowing: () => this.#isFollowing,
       holdsLease: () => this.#term?.leadership.holdsLease === true,

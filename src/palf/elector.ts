@@ -49,7 +49,7 @@ export class Elector {
         readonly to: NodeId;
         readonly proposal: ProposalId;
         readonly sentAt: MonoMs;
-        readonly leaseMs: number;
+        readonly storedMs: number;
       }
     | undefined;
 
@@ -257,8 +257,8 @@ export class Elector {
       this.#replica.raise(proposal);
       this.#votedFor = from;
     }
-    this.#giveWord(from, proposal, leaseMs);
-    this.#pending = { to: from, proposal, sentAt, leaseMs };
+    const storedMs = this.#giveWord(from, proposal, leaseMs);
+    this.#pending = { to: from, proposal, sentAt, storedMs };
   }
 
   /** Records that this replica used `proposal` for its own candidacy. */
@@ -282,8 +282,8 @@ export class Elector {
     const { meta, log, out, isLogQuiet, health } = this.#replica;
     if (!this.#mayVote) this.#pending = undefined;
     if (this.#pending === undefined || !isLogQuiet) return;
-    const { to, proposal, sentAt, leaseMs } = this.#pending;
-    if (meta.durable.promised !== proposal || meta.sureLeaseMs < leaseMs) return;
+    const { to, proposal, sentAt, storedMs } = this.#pending;
+    if (meta.durable.promised !== proposal || meta.sureLeaseMs < storedMs) return;
     this.#pending = undefined;
     out.send(to, {
       kind: 'promise',
@@ -304,7 +304,7 @@ export class Elector {
     const { now, lease, settings, meta } = this.#replica;
     const { proposal, sentAt, leaseMs } = message;
     if (this.#replica.isSilent || lease.isBound(now, from)) return;
-    this.#giveWord(from, proposal, leaseMs);
+    const storedMs = this.#giveWord(from, proposal, leaseMs);
     const renewed = {
       kind: 'renewed',
       proposal,
@@ -313,16 +313,18 @@ export class Elector {
       healthy: this.#replica.isHealthy && !this.#replica.standsAside,
       ...this.#replica.health,
     } as const;
-    if (meta.sureLeaseMs < leaseMs) meta.thenSend(from, renewed);
+    if (meta.sureLeaseMs < storedMs) meta.thenSend(from, renewed);
     else this.#replica.answer(from, renewed);
   }
 
-  /** Grants the lease to another node. The response must wait until a restart would stay silent for that long. */
-  #giveWord(to: NodeId, proposal: ProposalId, leaseMs: number): void {
-    const { meta, longestWord, now } = this.#replica;
-    const longest = longestWord.give(meta.wanted.leaseMs, leaseMs, now);
+  /** Grants the lease to another node. The response must wait until the returned duration is durable. */
+  #giveWord(to: NodeId, proposal: ProposalId, leaseMs: number): number {
+    const { meta, longestWord, now, settings, stretching } = this.#replica;
+    const storedMs = stretching?.isStored === true ? Math.min(leaseMs, settings.leaseMs) : leaseMs;
+    const longest = longestWord.give(meta.wanted.leaseMs, storedMs, now);
     if (longest !== meta.wanted.leaseMs) meta.change({ leaseMs: longest });
     this.#give(to, proposal, monoMs(now + leaseMs));
+    return storedMs;
   }
 
   #give(to: NodeId, proposal: ProposalId, until: MonoMs): void {

@@ -63,6 +63,7 @@ export interface RestNews {
   readonly rest: PeerRest;
   /** The last grant before the change, if the stream had a ticket. */
   readonly grantedAt?: MonoMs;
+  readonly stretchMs?: number;
   /** The follower may stay parked while the log grows. */
   readonly isLasting?: boolean;
 }
@@ -71,6 +72,20 @@ export interface RestNews {
 export interface ServerGrant {
   readonly node: NodeId;
   readonly grantedAt: MonoMs;
+  /** What it granted beyond the ordinary lease. */
+  readonly stretchMs: number;
+}
+
+/** The state of a server's stretched leases at one step (`lease.ts`). */
+export interface Stretching {
+  /** What each other server is ready to grant beyond the ordinary lease. The map is never modified. */
+  readonly offers: ReadonlyMap<NodeId, number>;
+  /** A stretched lease that this server granted may still hold. */
+  readonly isInForce: boolean;
+  /** After a restart, this server would honour a lease of any length that is granted now. */
+  readonly isStored: boolean;
+  /** The end of the lease that this server has granted on behalf of a parked follower, or 0. */
+  readonly parkedUntil: MonoMs;
 }
 
 /** From the leases between servers, except for the last two. */

@@ -27,12 +27,12 @@ import type { PalfOutcome } from './effects.ts';
 import { lastCutVersion, overrunCut } from './flashback-cuts.ts';
 import type { LogReadResult, Token } from './inputs.ts';
 import { leaseEnd } from './lease.ts';
-import { serverLeaseGapMsMax } from './limits.ts';
+import { serverLeaseGapMsMax, sharedStallLeases } from './limits.ts';
 import { PeerProgress } from './peer-progress.ts';
 import { hasVoteQuorum, logQuorumValue, votersOf } from './quorum.ts';
 import type { Replica } from './replica.ts';
 import { Replicator } from './replicator.ts';
-import { renewalAt } from './settings.ts';
+import { renewalAt, surelyKept } from './settings.ts';
 
 /** The reason for a leader's new proposal, and the change that its first record makes. */
 export interface Opening {
@@ -145,7 +145,7 @@ export class Leadership {
     this.#syncPeers();
     for (const [node, sentAt] of this.#elected.grantedAt) {
       const peer = this.#peers.get(node);
-      if (peer !== undefined) peer.grantedAt = sentAt;
+      if (peer !== undefined) this.#noteGrant(peer, sentAt);
     }
     this.#renewLease();
     // A truncation that only this replica had applied stays recorded.
@@ -273,8 +273,9 @@ export class Leadership {
 
   /** True if the node responded within the last lease. */
   answers(node: NodeId): boolean {
-    const answeredAt = this.#peers.get(node)?.answeredAt ?? 0;
-    return answeredAt > 0 && this.#replica.now - answeredAt < this.#replica.settings.leaseMs;
+    const peer = this.#peers.get(node);
+    if (peer === undefined || peer.answeredAt === 0) return false;
+    return this.#replica.now - peer.answeredAt < this.#replica.settings.leaseMs + peer.stretchMs;
   }
 
   /** True for a replica that has accepted the agreed record and may become a member. */
@@ -375,44 +376,72 @@ export class Leadership {
 
   // --- lease ---
 
+  #noteGrant(
+    peer: PeerProgress,
+    sentAt: MonoMs,
+    stretchMs = this.#replica.leaseRequests.stretchMs(peer.node, sentAt),
+  ): void {
+    if (peer.grantedAt !== undefined && sentAt <= peer.grantedAt) return;
+    peer.grantedAt = sentAt;
+    // A replica without a vote may be recreated, and so forget its grant, before it is promoted.
+    peer.stretchMs = this.#hasVote(peer.node) ? stretchMs : 0;
+  }
+
   #renewLease(): void {
     const { self, settings } = this.#replica;
-    this.#leaseUntil = leaseEnd(
-      this.#records,
-      self,
-      settings.leaseMs,
-      voter => this.#peers.get(voter)?.grantedAt,
-    );
+    this.#leaseUntil = leaseEnd(this.#records, self, settings.leaseMs, voter => {
+      const peer = this.#peers.get(voter);
+      return peer?.grantedAt === undefined ? undefined : monoMs(peer.grantedAt + surelyKept(peer.stretchMs));
+    });
     this.#replica.lease.grant(self, this.proposal, this.#leaseUntil);
   }
 
+  /** When the term ends unless its lease is renewed. */
+  get #expiresAt(): number {
+    const {
+      self,
+      settings: { leaseMs },
+      patienceMs,
+    } = this.#replica;
+    const unstretched = leaseEnd(this.#records, self, leaseMs, voter => this.#peers.get(voter)?.grantedAt);
+    // After a longer gap another site may have been promoted, and only a new term runs the restart check (Q6).
+    return Math.min(this.#leaseUntil + leaseMs + patienceMs, unstretched + serverLeaseGapMsMax - leaseMs);
+  }
+
+  /** While every other member that answers reports a slow disk too, none of them would lead better. */
+  get #isDiskUnresponsive(): boolean {
+    const { ioAgeMs, settings, stretching } = this.#replica;
+    if (ioAgeMs < settings.leaseMs) return false;
+    if (stretching === undefined || ioAgeMs >= sharedStallLeases * settings.leaseMs) return true;
+    const others = this.peers.filter(({ node }) => this.#agreed.members.includes(node) && this.answers(node));
+    return others.length === 0 || others.some(peer => peer.isHealthy);
+  }
+
   tick(): void {
-    const { now, settings, ioAgeMs, patienceMs } = this.#replica;
+    const { now, settings } = this.#replica;
     if (this.#isOver || now < this.#nextTickAt) return;
     this.#nextTickAt = renewalAt(now, settings);
     this.#committedAtTicks = [this.#replica.log.committed.lsn, this.#committedAtTicks[0]];
     if (this.wakeAt === undefined) return;
     if (this.#records.some(record => votersOf(record).length > 1)) {
-      if (ioAgeMs >= settings.leaseMs) return this.#host.giveUp('the disk is unresponsive', settings.leaseMs);
-      // After a longer gap another site may have been promoted, and only a new term runs the restart check (Q6).
-      const graceMs = Math.min(settings.leaseMs + patienceMs, serverLeaseGapMsMax - settings.leaseMs);
-      if (now >= this.#leaseUntil + graceMs) return this.#host.giveUp('the lease expired', 0);
+      if (this.#isDiskUnresponsive) return this.#host.giveUp('the disk is unresponsive', settings.leaseMs);
+      if (now >= this.#expiresAt) return this.#host.giveUp('the lease expired', 0);
     }
     // A sole voter's promise becomes durable with its first record.
     if (!this.#replica.isPromiseDurable) return;
-    const message = {
-      kind: 'renew',
-      proposal: this.proposal,
-      sentAt: now,
-      leaseMs: settings.leaseMs,
-      committed: committedBefore(this.#replica, this.opening),
-    } as const;
+    const committed = committedBefore(this.#replica, this.opening);
     for (const peer of this.#peers.values()) {
       if (peer.rest === 'absent') continue;
       // A renewal overtakes log. A follower told of a committed end beyond its log would request what is in flight.
-      const isBehind = peer.inFlightEnd !== undefined && peer.received < message.committed;
+      const isBehind = peer.inFlightEnd !== undefined && peer.received < committed;
       if (peer.needsRenewals && now >= peer.renewsFrom)
-        this.#replica.out.send(peer.node, isBehind ? { ...message, committed: peer.received } : message);
+        this.#replica.out.send(peer.node, {
+          kind: 'renew',
+          proposal: this.proposal,
+          sentAt: now,
+          leaseMs: this.#replica.askLease(peer.node),
+          committed: isBehind ? peer.received : committed,
+        });
       if (this.#stage === 'opening') continue;
       this.#sendRecord(peer);
       if (!this.#hasLog(peer.node)) continue;
@@ -429,15 +458,15 @@ export class Leadership {
     if (!peer.hear(message, this.#replica.now)) return undefined;
     peer.priority = message.priority;
     peer.isHealthy = message.healthy;
-    if (peer.grantedAt === undefined || message.sentAt > peer.grantedAt) peer.grantedAt = message.sentAt;
+    this.#noteGrant(peer, message.sentAt);
     this.#renewLease();
     return peer;
   }
 
   /** Counts a heartbeat that a parked follower's server granted, sent at `sentAt`, as a renewal. */
-  credit(peer: PeerProgress, sentAt: MonoMs): void {
+  credit(peer: PeerProgress, sentAt: MonoMs, stretchMs: number): void {
     if (sentAt <= (peer.grantedAt ?? 0)) return;
-    peer.grantedAt = sentAt;
+    this.#noteGrant(peer, sentAt, stretchMs);
     peer.answeredAt = monoMs(Math.max(peer.answeredAt, sentAt));
     this.#renewLease();
   }
@@ -447,7 +476,7 @@ export class Leadership {
     const peer = this.#peers.get(from);
     if (peer === undefined || message.proposal !== this.proposal) return;
     if (!peer.hear(message, this.#replica.now)) return;
-    if (peer.grantedAt === undefined || message.sentAt > peer.grantedAt) peer.grantedAt = message.sentAt;
+    this.#noteGrant(peer, message.sentAt);
     this.#renewLease();
     const isUnknown = this.#stage !== 'opening' && peer.next === undefined;
     if (isUnknown && this.#hasLog(peer.node)) this.#replicator.onMismatch(peer, message);

@@ -10,9 +10,15 @@
  * The leader counts from when it sent the request that a quorum answered, minus the drift of both clocks. Its lease therefore
  * ends before the grants do, and two leaders never hold a lease at the same time (E2, E4). The safety of the log does not
  * depend on leases (E3).
+ *
+ * Under overload leases are stretched, up to `leaseMsMax`. A server's heartbeats ask for its patience in
+ * addition to the lease, and the other server grants that once it has stored a ceiling for all its voters.
+ * Leaders and candidates then ask those voters for as much. A later, shorter grant never shortens a promise.
  */
+import { leaseMsMax } from '../base/limits.ts';
 import { type MonoMs, monoMs, type NodeId, type ProposalId, proposalId } from '../base/scalars.ts';
 import type { ConfigRecord } from '../codec/config-record.ts';
+import type { Stretching } from './inputs.ts';
 import { voteQuorumValue } from './quorum.ts';
 import { surelyKept } from './settings.ts';
 
@@ -84,6 +90,22 @@ export class LongestWord {
     const longest = now < this.#allOutAt ? Math.max(noted, leaseMs) : leaseMs;
     this.#allOutAt = monoMs(Math.max(this.#allOutAt, now + leaseMs));
     return longest;
+  }
+}
+
+/** Remembers by how much recent requests were stretched, because a response names only their send time. */
+export class LeaseRequests {
+  #sent: readonly { readonly at: MonoMs; readonly offers: Stretching['offers'] }[] = [];
+
+  /** Call before a request is sent. All requests of one instant use the same offers. */
+  note(now: MonoMs, offers: Stretching['offers']): void {
+    if (this.#sent.at(-1)?.at === now) return;
+    const stretched = this.#sent.filter(sent => sent.offers.size > 0 && now - sent.at < leaseMsMax);
+    this.#sent = [...stretched, { at: now, offers }];
+  }
+
+  stretchMs(voter: NodeId, sentAt: MonoMs): number {
+    return this.#sent.find(({ at }) => at === sentAt)?.offers.get(voter) ?? 0;
   }
 }
 

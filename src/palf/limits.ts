@@ -17,6 +17,8 @@ export const pushBytesMax = 1_048_576;
 export const committedEndsMax = 64;
 /** A write counts at least with this part of its age, however well other writes on its disk progress. */
 export const stuckWriteShare = 0.25;
+/** Leases for which a leader waits for its disk while the disks of the other members are slow too. */
+export const sharedStallLeases = 4;
 /** Leases for which a new leader waits for the layer above before it goes quiet. */
 export const takeoverLeasesMax = 4;
 /** Unacknowledged orders to another server at which further offers to quiesce are put off. */

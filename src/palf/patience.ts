@@ -3,7 +3,8 @@
  * health multiplier of Lifeguard). A leader change costs as much as hundreds of commits, so replacing leaders that are only late
  * would keep the overload going. Pure.
  *
- * Must never lengthen a lease: a leader whose lease has expired serves nothing, however long it keeps its term.
+ * The server also asks for leases that are this much longer (`lease.ts`). Patience alone must never lengthen
+ * one: a leader whose lease has expired serves nothing, however long it keeps its term.
  */
 import type { MonoMs } from '../base/scalars.ts';
 import { patienceHalfLifeMs, patienceMsMax, patiencePerDelay, serverLeaseGapMsMax } from './limits.ts';

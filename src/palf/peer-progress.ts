@@ -31,6 +31,8 @@ export class PeerProgress {
   readId = 0;
   /** The send time of the newest lease request that it granted. */
   grantedAt: MonoMs | undefined;
+  /** What it granted then beyond the ordinary lease. */
+  stretchMs = 0;
   answeredAt: MonoMs = monoMs(0);
   /** When a record was last sent to it. */
   recordSentAt: MonoMs = monoMs(0);

@@ -70,9 +70,9 @@ export class QuietFollower {
   advance(): void {
     const parked = this.#parked;
     if (parked === undefined) return;
-    const { meta, lease, now, out } = this.#replica;
+    const { meta, lease, now, out, stretching } = this.#replica;
     if (!lease.isOpenEnded || !this.#holds(parked)) {
-      this.onUnpark(monoMs(now + parked.leaseMs));
+      this.onUnpark(monoMs(Math.max(now + parked.leaseMs, stretching?.parkedUntil ?? 0)));
       out.push({ kind: 'unparked' });
     } else if (parked.checkpoint !== meta.wanted.checkpointLsn) {
       // The checkpoints limit how far the leader may flash back.

@@ -62,16 +62,22 @@ export class QuietLeader {
 
   /** Call at the start of each step. */
   credit(grants: readonly ServerGrant[]): void {
-    for (const { node, grantedAt } of grants) {
+    for (const { node, grantedAt, stretchMs } of grants) {
       const peer = this.#leadership.peer(node);
-      if (peer?.rest === 'parked') this.#leadership.credit(peer, grantedAt);
+      if (peer?.rest === 'parked') this.#leadership.credit(peer, grantedAt, stretchMs);
     }
   }
 
-  onRest({ node, rest, grantedAt, isLasting = false }: Extract<PalfInput, { kind: 'peerRest' }>): void {
+  onRest({
+    node,
+    rest,
+    grantedAt,
+    stretchMs = 0,
+    isLasting = false,
+  }: Extract<PalfInput, { kind: 'peerRest' }>): void {
     const place = this.#places.get(node);
     if (place === undefined) return;
-    if (grantedAt !== undefined) this.credit([{ node, grantedAt }]);
+    if (grantedAt !== undefined) this.credit([{ node, grantedAt, stretchMs }]);
     place.peer.rest = rest;
     place.isLasting = isLasting;
     if (rest !== 'awake') return;

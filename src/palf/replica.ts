@@ -3,13 +3,14 @@
  * by `elector`, `receiver`, `record-acceptor`, `candidacy` and `leadership`, which `core.ts` combines.
  */
 import { assert, must } from '../base/assert.ts';
+import { leaseMsMax } from '../base/limits.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type MonoMs, monoMs, type NodeId, type ProposalId, proposalId } from '../base/scalars.ts';
 import type { ConfigRecord } from '../codec/config-record.ts';
 import type { LogHealth, PalfMessage } from '../codec/palf-message.ts';
 import { overrunCut } from './flashback-cuts.ts';
-import type { PalfInput } from './inputs.ts';
-import { LeasePromise, LongestWord } from './lease.ts';
+import type { PalfInput, Stretching } from './inputs.ts';
+import { LeasePromise, LeaseRequests, LongestWord } from './lease.ts';
 import { stuckWriteShare } from './limits.ts';
 import { LogCutter } from './log-cutter.ts';
 import { MetaWriter } from './meta-writer.ts';
@@ -30,6 +31,9 @@ export class Replica {
   readonly cutter: LogCutter;
   readonly lease = new LeasePromise();
   readonly longestWord: LongestWord;
+  readonly leaseRequests = new LeaseRequests();
+  /** Undefined on a server that never stretches leases. */
+  stretching: Stretching | undefined;
   now: MonoMs;
   /** After a restart, the time until which a forgotten lease may still hold. */
   readonly silentUntil: MonoMs;
@@ -51,7 +55,7 @@ export class Replica {
   /** The highest proposal seen in any message. */
   #seen: ProposalId = proposalId(0);
 
-  constructor(boot: Boot, settings: PalfSettings, out: Outbox, now: MonoMs) {
+  constructor(boot: Boot, settings: PalfSettings, out: Outbox, now: MonoMs, stretching?: Stretching) {
     const { meta, self } = boot;
     assert(boot.end.lsn >= meta.base.lsn, 'a log does not end before its base');
     assert(meta.self === self, 'a replica belongs to one node');
@@ -69,7 +73,12 @@ export class Replica {
       out.trace({ event: 'impaired', what: 'durable log is missing', lsn: boot.end.lsn });
     }
     const mayHavePromised = meta.promised > 0 && !this.isSoleVoter;
-    const forgotten = monoMs((boot.closedSince ?? now) + Math.max(settings.leaseMs, meta.leaseMs));
+    const longestMs = Math.max(
+      settings.leaseMs,
+      meta.leaseMs,
+      stretching?.isInForce === true ? leaseMsMax : 0,
+    );
+    const forgotten = monoMs((boot.closedSince ?? now) + longestMs);
     this.silentUntil = mayHavePromised ? forgotten : monoMs(0);
     this.longestWord = new LongestWord(forgotten);
   }
@@ -171,6 +180,12 @@ export class Replica {
   answer(to: NodeId, message: PalfMessage): void {
     if (this.isPromiseDurable) this.out.send(to, message);
     else this.meta.thenSend(to, message);
+  }
+
+  /** Returns the duration for a lease request that is sent to this voter now. */
+  askLease(voter: NodeId): number {
+    if (this.stretching !== undefined) this.leaseRequests.note(this.now, this.stretching.offers);
+    return this.settings.leaseMs + this.leaseRequests.stretchMs(voter, this.now);
   }
 
   hearOf(proposal: ProposalId): void {

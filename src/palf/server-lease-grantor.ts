@@ -10,6 +10,7 @@
  *
  * Must never send a grant that omits a release, or wake a follower with an earlier time than the last grant promised.
  */
+import { leaseMsMax } from '../base/limits.ts';
 import { type MonoMs, monoMs, type WallMicros } from '../base/scalars.ts';
 import { serverLeaseAnswersMax, serverLeaseOrdersMax } from '../codec/limits.ts';
 import type {
@@ -22,7 +23,13 @@ import type {
 } from '../codec/server-lease-message.ts';
 
 export type GrantorInput =
-  | { readonly kind: 'heartbeat'; readonly heartbeat: LeaseHeartbeat; readonly wall: WallMicros }
+  /** `mayStretch`: a restart would keep all voters here silent for `leaseMsMax`. */
+  | {
+      readonly kind: 'heartbeat';
+      readonly heartbeat: LeaseHeartbeat;
+      readonly wall: WallMicros;
+      readonly mayStretch: boolean;
+    }
   /** The follower accepted the ticket, or refused or released it. */
   | { readonly kind: 'answer'; readonly ticket: number; readonly isAccepted: boolean }
   /** Grants the last heartbeat. Call when its offers have been answered. */
@@ -62,6 +69,7 @@ export class ServerLeaseGrantor {
   readonly #boot: string;
   readonly #session: number;
   #until: MonoMs = monoMs(0);
+  #stretchMs = 0;
   #graceUntil: MonoMs | undefined;
   #ordersTaken = 0;
   readonly #answers: LeaseAnswer[] = [];
@@ -69,7 +77,7 @@ export class ServerLeaseGrantor {
   readonly #tickets = new Map<number, QuietStream>();
   #confirmed: LeaseStamp | null = null;
   /** Of the last heartbeat, until it is granted. */
-  #asked: Pick<LeaseGrant, 'sentAt' | 'stamp'> | undefined;
+  #asked: Pick<LeaseGrant, 'sentAt' | 'stamp' | 'stretchMs'> | undefined;
   #hasExpired = false;
   #isOver = false;
 
@@ -84,6 +92,16 @@ export class ServerLeaseGrantor {
   /** When the next `tick` is due; undefined while there is no lease to expire. */
   get wakeAt(): MonoMs | undefined {
     return this.#isOver || this.#hasExpired ? undefined : (this.#graceUntil ?? this.#until);
+  }
+
+  /** The end of all grants so far. */
+  get until(): MonoMs {
+    return this.#until;
+  }
+
+  /** How far that end is beyond an ordinary lease from the last heartbeat. */
+  get stretchMs(): number {
+    return this.#stretchMs;
   }
 
   /** No heartbeat has come for a whole lease. */
@@ -131,11 +149,16 @@ export class ServerLeaseGrantor {
     }
   }
 
-  #onHeartbeat({ heartbeat, wall }: GrantorInput & { kind: 'heartbeat' }, now: MonoMs): GrantorEffect[] {
+  #onHeartbeat(
+    { heartbeat, wall, mayStretch }: GrantorInput & { kind: 'heartbeat' },
+    now: MonoMs,
+  ): GrantorEffect[] {
     const { sentAt, stamp, first, orders, acknowledged } = heartbeat;
     this.#firstAnswer += this.#answers.splice(0, Math.max(0, acknowledged - this.#firstAnswer)).length;
     if (this.#answers.length > serverLeaseAnswersMax) return this.#end();
-    this.#until = monoMs(now + this.leaseMs);
+    const stretchMs = mayStretch ? Math.min(heartbeat.stretchMs, Math.floor(leaseMsMax - this.leaseMs)) : 0;
+    this.#until = monoMs(Math.max(this.#until, now + this.leaseMs + stretchMs));
+    this.#stretchMs = this.#until - (now + this.leaseMs);
     this.#graceUntil = undefined;
     this.#hasExpired = false;
     const effects: GrantorEffect[] = [];
@@ -150,7 +173,7 @@ export class ServerLeaseGrantor {
     const isComplete = orders.length < serverLeaseOrdersMax;
     if (isComplete && stamp?.epoch === this.#epoch && stamp.at >= (this.#confirmed?.at ?? 0))
       this.#confirmed = stamp;
-    this.#asked = { sentAt, stamp: { epoch: this.#epoch, at: now, wall } };
+    this.#asked = { sentAt, stretchMs, stamp: { epoch: this.#epoch, at: now, wall } };
     return effects;
   }
 

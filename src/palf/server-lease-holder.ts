@@ -48,6 +48,8 @@ export type HolderInput<S> =
       readonly key: QuietStream;
       readonly offer: QuiesceOffer | null;
     }
+  /** Keeps the heartbeats going without a ticket. */
+  | { readonly kind: 'watch' }
   | { readonly kind: 'withdraw'; readonly stream: S }
   | { readonly kind: 'grant'; readonly grant: LeaseGrant }
   /** `isLate`: this process was stalled, and may not have read what has arrived. */
@@ -56,6 +58,8 @@ export type HolderInput<S> =
       readonly isConnected: boolean;
       readonly isLate: boolean;
       readonly patienceMs?: number;
+      /** What the heartbeat asks for beyond the lease. */
+      readonly stretchMs: number;
     };
 
 export type HolderEffect<S> =
@@ -70,6 +74,7 @@ export class ServerLeaseHolder<S> {
   #stamp: LeaseStamp | null = null;
   /** The send time of the newest granted heartbeat or, before the first, the start of the wait for one. */
   #grantedAt: MonoMs = monoMs(0);
+  #stretchMs = 0;
   /** When `#stamp` arrived. */
   #stampedAt: MonoMs = monoMs(0);
   #orders: LeaseOrder[] = [];
@@ -101,10 +106,18 @@ export class ServerLeaseHolder<S> {
     return this.#tickets.has(stream) ? this.#grantedAt : undefined;
   }
 
+  /** What that heartbeat was granted beyond the lease. */
+  get stretchMs(): number {
+    return this.#stretchMs;
+  }
+
   step(input: HolderInput<S>, now: MonoMs): readonly HolderEffect<S>[] {
     switch (input.kind) {
       case 'offer':
         return this.#offer(input, now);
+      case 'watch':
+        this.#watch(now);
+        return [];
       case 'withdraw':
         this.#withdraw(input.stream);
         return [];
@@ -115,12 +128,15 @@ export class ServerLeaseHolder<S> {
     }
   }
 
-  #offer({ stream, key, offer }: HolderInput<S> & { kind: 'offer' }, now: MonoMs): HolderEffect<S>[] {
+  #watch(now: MonoMs): void {
     this.#offeredAt = now;
-    if (this.#wakeAt === undefined) {
-      this.#wakeAt = now;
-      this.#grantedAt = now;
-    }
+    if (this.#wakeAt !== undefined) return;
+    this.#wakeAt = now;
+    this.#grantedAt = now;
+  }
+
+  #offer({ stream, key, offer }: HolderInput<S> & { kind: 'offer' }, now: MonoMs): HolderEffect<S>[] {
+    this.#watch(now);
     if (this.#isDown) {
       this.#absent.add(stream);
       return [{ kind: 'tell', stream, rest: 'absent' }];
@@ -169,6 +185,7 @@ export class ServerLeaseHolder<S> {
         stream,
         rest: isAccepted ? 'parked' : 'awake',
         grantedAt: this.#grantedAt,
+        stretchMs: this.#stretchMs,
         isLasting: grant.isLasting,
       });
     }
@@ -176,8 +193,9 @@ export class ServerLeaseHolder<S> {
     this.#firstOrder += done.length;
     if (this.#stamp === null || grant.sentAt > this.#grantedAt) {
       this.#grantedAt = grant.sentAt;
+      this.#stretchMs = grant.stretchMs;
       // Echoing the stamp tells the followers that their leaders held the lease at that time.
-      if (this.#stamp === null || now - grant.sentAt < this.#timing.leaseMs) {
+      if (this.#stamp === null || now - grant.sentAt < this.#timing.leaseMs + grant.stretchMs) {
         this.#stamp = grant.stamp;
         this.#stampedAt = now;
       }
@@ -187,13 +205,13 @@ export class ServerLeaseHolder<S> {
   }
 
   #tick(
-    { isConnected, isLate, patienceMs = 0 }: HolderInput<S> & { kind: 'tick' },
+    { isConnected, isLate, patienceMs = 0, stretchMs }: HolderInput<S> & { kind: 'tick' },
     now: MonoMs,
   ): HolderEffect<S>[] {
     const { leaseMs } = this.#timing;
     if (!isConnected) this.#knowsLeases = false;
     let effects: HolderEffect<S>[] = [];
-    if (now - this.#grantedAt >= leaseMs + (isConnected ? patienceMs : 0)) {
+    if (now - this.#grantedAt >= leaseMs + (isConnected ? Math.max(patienceMs, this.#stretchMs) : 0)) {
       // Waiting is safe: leases are computed from `grantedAt`, whether or not the streams are told.
       if (isLate && !this.#hasHadGrace) this.#hasHadGrace = true;
       else {
@@ -212,7 +230,7 @@ export class ServerLeaseHolder<S> {
       return effects;
     }
     this.#wakeAt = renewalAt(now, this.#timing);
-    return [{ kind: 'send', message: this.#heartbeat(now) }, ...effects];
+    return [{ kind: 'send', message: this.#heartbeat(now, stretchMs) }, ...effects];
   }
 
   #withdrawExpired(count: number): HolderEffect<S>[] {
@@ -225,7 +243,13 @@ export class ServerLeaseHolder<S> {
 
   #tellWithdrawn(stream: S, isAbsent: boolean): HolderEffect<S> {
     if (isAbsent) this.#absent.add(stream);
-    return { kind: 'tell', stream, rest: isAbsent ? 'absent' : 'awake', grantedAt: this.#grantedAt };
+    return {
+      kind: 'tell',
+      stream,
+      rest: isAbsent ? 'absent' : 'awake',
+      grantedAt: this.#grantedAt,
+      stretchMs: this.#stretchMs,
+    };
   }
 
   /** A few at a time: a server that has just started is busy opening its replicas. */
@@ -237,13 +261,14 @@ export class ServerLeaseHolder<S> {
     }
   }
 
-  #heartbeat(sentAt: MonoMs): LeaseHeartbeat {
+  #heartbeat(sentAt: MonoMs, stretchMs: number): LeaseHeartbeat {
     return {
       kind: 'heartbeat',
       boot: this.#boot,
       session: this.#session,
       sentAt,
       leaseMs: this.#timing.leaseMs,
+      stretchMs,
       stamp: this.#stamp,
       first: this.#firstOrder,
       orders: this.#orders.slice(0, serverLeaseOrdersMax),
@@ -259,6 +284,7 @@ export class ServerLeaseHolder<S> {
     this.#tickets.clear();
     this.#session += 1;
     this.#stamp = null;
+    this.#stretchMs = 0;
     this.#orders = [];
     this.#firstOrder = 0;
     this.#answersTaken = 0;

@@ -1,6 +1,7 @@
 /** Mistakes that make recovery slow or endless on a server with many tenants. The seed chooses the outage. */
 import { ElectionQueue } from '../../../src/logstream/election-queue.ts';
 import { ElectionTurn } from '../../../src/logstream/election-turn.ts';
+import { LeaseCeiling } from '../../../src/logstream/lease-ceiling.ts';
 import { StreamDriver } from '../../../src/logstream/stream-driver.ts';
 import { StreamRest } from '../../../src/logstream/stream-rest.ts';
 import { PalfCore } from '../../../src/palf/core.ts';
@@ -116,6 +117,12 @@ const mutants: readonly Mutant[] = [
   {
     mistake: 'timeouts do not grow under overload',
     patches: [skip(Patience.prototype, it => it.note)],
+    caughtBy: /^N8:/,
+    seed: 7,
+  },
+  {
+    mistake: 'leases do not stretch under overload',
+    patches: [skip(LeaseCeiling.prototype, it => it.raise)],
     caughtBy: /^N8:/,
     seed: 7,
   },

@@ -17,6 +17,7 @@ import { firstRecord, noVersion } from '../../../src/codec/config-record.ts';
 import type { ClosedGroup } from '../../../src/codec/group-builder.ts';
 import type { MetaImage } from '../../../src/codec/meta-image.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
+import { LeaseCeiling } from '../../../src/logstream/lease-ceiling.ts';
 import type { LogFiles } from '../../../src/logstream/log-files.ts';
 import { logStart } from '../../../src/logstream/log-stream-options.ts';
 import type { MetaFile } from '../../../src/logstream/meta-file.ts';
@@ -29,6 +30,8 @@ import type { Clock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import type { MemberNet } from '../../../src/rpc/member-net.ts';
 import { simClock } from '../../support/sim/clock.ts';
+import { SimDisk } from '../../support/sim/disk.ts';
+import { SimRandom } from '../../support/sim/random.ts';
 import { Processor } from './processor.ts';
 import type { OverloadWorld } from './world.ts';
 
@@ -200,6 +203,8 @@ export class LoadedServer {
   readonly cpu: Processor;
   readonly clock: Clock;
   readonly net: MemberNet;
+  /** Holds only the ceiling of the leases. */
+  readonly disk: SimDisk;
   readonly services: StreamServices;
   /** by tenant; missing until it is opened */
   readonly replicas: (LoadedReplica | undefined)[] = [];
@@ -207,7 +212,13 @@ export class LoadedServer {
   readonly #handlers = new Map<number, (from: NodeId, payload: Uint8Array) => void>();
   readonly #diskFreeAt = Array.from({ length: diskThreads }, () => 0);
 
-  constructor(world: OverloadWorld, id: NodeId, stored: readonly Stored[]) {
+  constructor(
+    world: OverloadWorld,
+    id: NodeId,
+    stored: readonly Stored[],
+    disk = new SimDisk(world.loop, new SimRandom(1)),
+  ) {
+    this.disk = disk;
     this.world = world;
     this.id = id;
     this.#stored = stored;
@@ -220,7 +231,15 @@ export class LoadedServer {
         return () => this.#handlers.delete(key.tenantId);
       },
     };
+    const ceiling = new LeaseCeiling({
+      disk: disk.attach(),
+      clock: this.clock,
+      logger: silentLogger,
+      directory: 'data',
+    });
+    void ceiling.load();
     this.services = streamServices({
+      ceiling,
       clock: this.clock,
       net: this.net,
       timing,

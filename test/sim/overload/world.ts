@@ -8,7 +8,7 @@
  * - N5: tenants that owe log to a standby or an archive do not wait for the idle ones.
  * - N6: few streams are awake at any time.
  * - N7: no leader gives up because of its disk, since every disk here is sound.
- * - N8: servers that are only late keep nearly all their leaders.
+ * - N8: servers that are only late keep nearly all their leaders, and those serve nearly all the time.
  */
 import { must } from '../../../src/base/assert.ts';
 import { type Lsn, type NodeId, nodeId } from '../../../src/base/scalars.ts';
@@ -226,7 +226,14 @@ export class OverloadWorld {
       };
       cpu.after(0, turn);
     }
-    this.#pass(45_000);
+    this.#pass(10_000);
+    const samples = Array.from({ length: 300 }, () => {
+      this.#pass(100);
+      return this.#active.every(tenant => this.#isServed(tenant));
+    });
+    const share = samples.filter(Boolean).length / samples.length;
+    hold('N8', share >= 0.8, () => `late servers served their tenants for ${share} of the time`);
+    this.#pass(5_000);
     const takeovers = this.counts.takeovers - before;
     hold('N8', takeovers <= this.options.active, () => `${takeovers} leaders of late servers were replaced`);
   }
@@ -373,6 +380,9 @@ export class OverloadWorld {
   }
 
   #start(id: NodeId): void {
-    this.#servers.set(id, new LoadedServer(this, id, must(this.#stored.get(id), 'a disk')));
+    this.#servers.set(
+      id,
+      new LoadedServer(this, id, must(this.#stored.get(id), 'a disk'), this.#servers.get(id)?.disk),
+    );
   }
 }
