@@ -245,10 +245,9 @@ export class LogStream implements LogAccess, ReplicatedLog {
   }
 
   holdsLease(): boolean {
-    const view = this.#now;
-    if (this.#fatal !== undefined || !view.isActive) return false;
-    const now = this.#options.clock.now();
-    return now < view.leaseUntil || this.#driver.rest?.holdsLease(view, now) === true;
+    const { isActive, leaseUntil } = this.#driver.outline;
+    if (this.#fatal !== undefined || !isActive) return false;
+    return this.#options.clock.now() < leaseUntil || this.#driver.holdsServerLease;
   }
 
   closedScn(): Scn {

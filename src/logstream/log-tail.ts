@@ -30,8 +30,8 @@ export class LogTail {
   #groups: (TailGroup | undefined)[] = [];
   #head = 0;
   #bytes = 0;
-  /** The unused rest of the newest slab. */
   #slab = noSlab;
+  #slabUsed = 0;
 
   push(groups: readonly ClosedGroup[], now: MonoMs): void {
     for (const group of groups) {
@@ -57,11 +57,14 @@ export class LogTail {
   #own(group: ClosedGroup): ClosedGroup {
     const { bytes } = group;
     if (bytes.length > slabBytes || bytes.buffer.byteLength <= 2 * bytes.length) return group;
-    if (this.#slab.length < bytes.length) this.#slab = new Uint8Array(slabBytes);
-    const own = this.#slab.subarray(0, bytes.length);
+    if (this.#slabUsed + bytes.length > this.#slab.length) {
+      this.#slab = new Uint8Array(slabBytes);
+      this.#slabUsed = 0;
+    }
+    const own = this.#slab.subarray(this.#slabUsed, this.#slabUsed + bytes.length);
     own.set(bytes);
-    this.#slab = this.#slab.subarray(bytes.length);
-    return { ...group, bytes: own };
+    this.#slabUsed += bytes.length;
+    return { start: group.start, end: group.end, proposalId: group.proposalId, bytes: own };
   }
 
   /** Forgets the log after `to`. */
@@ -83,7 +86,8 @@ export class LogTail {
     if (first === undefined) return undefined;
     const { count, bytes } = this.#measure(first, bytesMax, end);
     if (count === 0) return undefined;
-    const { start, ...only } = this.#at(first);
+    const only = this.#at(first);
+    const { start } = only;
     if (count === 1) return { start, end: only.end, bytes: only.bytes };
     const joined = new Uint8Array(bytes);
     let offset = 0;

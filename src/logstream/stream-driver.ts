@@ -22,7 +22,7 @@ import { decodePalfMessage, encodePalfMessage } from '../codec/palf-message-code
 import type { PalfCore } from '../palf/core.ts';
 import type { PalfEffect, PalfReply, PalfSend } from '../palf/effects.ts';
 import type { LogReadResult, PalfInput } from '../palf/inputs.ts';
-import type { PalfView } from '../palf/view.ts';
+import type { PalfOutline, PalfView } from '../palf/view.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
@@ -92,6 +92,7 @@ export class StreamDriver {
   #isWakeDue = false;
   #steppedAt: MonoMs = monoMs(0);
   #view: PalfView | undefined;
+  #outline: PalfOutline | undefined;
   /** The committed end is cached, because every commit reads it and the view is expensive. */
   #committed: LogPosition | undefined;
   #hasFailed = false;
@@ -131,6 +132,12 @@ export class StreamDriver {
   get view(): PalfView {
     this.#view ??= this.#core.view();
     return this.#view;
+  }
+
+  /** The path of a commit reads this instead of the view. */
+  get outline(): PalfOutline {
+    this.#outline ??= this.#core.outline();
+    return this.#outline;
   }
 
   /** This advances in the step that commits, before any listener is notified. */
@@ -177,10 +184,11 @@ export class StreamDriver {
         this.rest?.stretching(),
       );
       this.#view = undefined;
+      this.#outline = undefined;
       if (input.kind === 'finishRebuild') this.#committed = undefined;
       for (const effect of effects) if (effect.kind === 'commitTo') this.#committed = effect.end;
       if (input.kind === 'boot') this.rest?.start();
-      this.watch.compare(this.#core.outline());
+      this.watch.compare(this.outline);
       this.#carryOutAll(effects);
       this.turn?.review(this.#steppedAt);
     } catch (error) {
@@ -312,7 +320,7 @@ export class StreamDriver {
     // A pending alarm is kept. The core usually requests it again at the end of the turn, and an extra one is harmless.
     if (this.#isWakeDue) return;
     this.#isWakeDue = true;
-    queueMicrotask(this.#endTurn);
+    this.#timers.atEndOfTurn(this.#endTurn);
   }
 
   readonly #endTurn = (): void => {
@@ -324,7 +332,7 @@ export class StreamDriver {
   #send(send: PalfSend): void {
     const notices = this.#notices;
     // At a standby, the strong reads of a follower wait for the notice.
-    const mayWait = send.message.kind === 'commit' && this.#core.outline().record.accessMode === 'APPEND';
+    const mayWait = send.message.kind === 'commit' && this.outline.record.accessMode === 'APPEND';
     if (mayWait && notices !== undefined) return notices.delay(send);
     notices?.before(send);
     this.#transmit(send, laneOf(send.message));
@@ -335,7 +343,7 @@ export class StreamDriver {
     if (peers === null) throw new AssertionError('a log stream without a network has one member');
     if (message.kind === 'support') this.turn?.onSupportSent(to);
     const asksLease = message.kind === 'renew' || message.kind === 'prepare';
-    if (asksLease && to !== this.view.config.arbiter) this.#options.services?.leases.watch(to);
+    if (asksLease && to !== this.outline.record.arbiter) this.#options.services?.leases.watch(to);
     // The same message goes to several members.
     if (this.#encoded?.message !== message) this.#encoded = { message, parts: encodePalfMessage(message) };
     peers.net.send(to, peers.key, this.#encoded.parts, lane);

@@ -47,6 +47,7 @@ export class StreamTimers {
   readonly #ticks = new Map<number, Set<StreamAlarm>>();
   #armed: { readonly tick: number; readonly dueAt: number; readonly timer: Timer } | undefined;
   #stalledAt: MonoMs = monoMs(0);
+  #endOfTurn: (() => void)[] = [];
 
   /** The timers of everything that runs on this clock. */
   static of(clock: Clock): StreamTimers {
@@ -67,6 +68,17 @@ export class StreamTimers {
     if (now - (this.#armed?.dueAt ?? now) > loopStallMs) this.#stalledAt = now;
     return this.#stalledAt;
   }
+
+  /** Calls `wake` when the current event has been handled. All streams that it touched share one microtask. */
+  atEndOfTurn(wake: () => void): void {
+    if (this.#endOfTurn.push(wake) === 1) queueMicrotask(this.#endTurn);
+  }
+
+  readonly #endTurn = (): void => {
+    const due = this.#endOfTurn;
+    this.#endOfTurn = [];
+    for (const wake of due) wake();
+  };
 
   alarm(wake: () => void): StreamAlarm {
     return new StreamAlarm(this, wake);

@@ -677,10 +677,11 @@ export class PalfCore {
     const { now, leader, meta, lease } = this.#booted.replica;
     const { config, promised, impaired } = meta.durable;
     const record = this.#term?.leadership.agreed ?? config;
-    const isActive = now < this.#leaseUntil;
+    const leaseUntil = this.#leaseUntil;
     return {
       isLeader: this.#isLeader,
-      isActive,
+      isActive: now < leaseUntil,
+      leaseUntil,
       isParked: lease.isOpenEnded,
       leader,
       proposalId: promised,

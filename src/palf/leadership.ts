@@ -329,7 +329,8 @@ export class Leadership {
   }
 
   #hasLog(node: NodeId): boolean {
-    return this.#records.every(record => record.arbiter !== node);
+    for (const record of this.#records) if (record.arbiter === node) return false;
+    return true;
   }
 
   #hasVote(node: NodeId): boolean {
@@ -355,19 +356,22 @@ export class Leadership {
    * list, and they could elect another leader by theirs. A quorum must also have the log up to the term's start.
    */
   #advanceCommit(): void {
-    const { self, log, meta } = this.#replica;
+    const { log, meta } = this.#replica;
     if (meta.durable.accepted !== this.proposal) return;
     const before = log.committed.lsn;
-    const reached = logQuorumValue(this.#records, member => {
-      if (member === self) return log.flushed.lsn;
-      const peer = this.#peers.get(member);
-      return peer?.hasAccepted === true && !peer.isImpaired ? peer.flushed : 0;
-    });
+    if (this.isLeading && before === log.flushed.lsn) return;
+    const reached = logQuorumValue(this.#records, member => this.#countedEnd(member));
     if (this.#isStartAgreed && reached >= this.#start.lsn) log.commit(lsn(reached));
     if (log.committed.lsn > before) this.#tell();
     const isWhole = this.#isStartAgreed && log.committed.lsn >= this.#start.lsn;
     // The acks may arrive after a long stall, during which others moved on. The lease proves that they have not (L3).
     if (this.#stage === 'starting' && isWhole && this.holdsLease) this.#lead();
+  }
+
+  #countedEnd(member: NodeId): number {
+    if (member === this.#replica.self) return this.#replica.log.flushed.lsn;
+    const peer = this.#peers.get(member);
+    return peer?.hasAccepted === true && !peer.isImpaired ? peer.flushed : 0;
   }
 
   #tell(): void {

@@ -33,10 +33,14 @@ export function majorityValue(values: readonly number[]): number {
 }
 
 /** What a log quorum of every record has reached. */
-export const logQuorumValue = (
+export function logQuorumValue(
   records: readonly ConfigRecord[],
   valueOf: (member: NodeId) => number,
-): number => Math.min(...records.map(record => majorityValue(record.members.map(valueOf))));
+): number {
+  let reached = Infinity;
+  for (const { members } of records) reached = Math.min(reached, majorityValue(members.map(valueOf)));
+  return reached;
+}
 
 /** What a vote quorum of every record has reached. */
 export const voteQuorumValue = (

@@ -142,10 +142,19 @@ export class Replica {
     return this.log.isFlushed && !this.cutter.isBusy;
   }
 
+  /** When the oldest durable write in flight began, or infinity. */
+  get writingSince(): number {
+    const { log, meta, cutter } = this;
+    return Math.min(
+      log.writingSince ?? Infinity,
+      meta.writingSince ?? Infinity,
+      cutter.writingSince ?? Infinity,
+    );
+  }
+
   /** How long the oldest durable write has waited for the disk. Load on the server is not a fault of the disk. */
   get ioAgeMs(): number {
-    const since = [this.log.writingSince, this.meta.writingSince, this.cutter.writingSince];
-    const ageMs = Math.max(0, ...since.map(at => (at === undefined ? 0 : this.now - at)));
+    const ageMs = Math.max(0, this.now - this.writingSince);
     return Math.max(Math.min(ageMs, this.now - this.diskAliveAt), ageMs * stuckWriteShare);
   }
 

@@ -30,7 +30,8 @@ export class Replicator {
 
   /** Call at the end of each step. */
   endStep(): void {
-    this.#told.clear();
+    // Clearing allocates, even if the set is empty.
+    if (this.#told.size > 0) this.#told.clear();
   }
 
   /** Sends what the peer does not have, as far as bounds allow. */

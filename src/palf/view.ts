@@ -80,6 +80,8 @@ export interface PalfView {
 export interface PalfOutline
   extends Pick<PalfView, 'isActive' | 'isParked' | 'leader' | 'proposalId' | 'impaired'> {
   readonly isLeader: boolean;
+  /** This is not compared. */
+  readonly leaseUntil: MonoMs;
   /** The governing record, which is compared by identity. */
   readonly record: ConfigRecord;
 }
@@ -96,13 +98,12 @@ export function palfView(
     readonly stage: PalfStage;
   },
 ): PalfView {
-  const { meta, log, lease, cutter } = replica;
+  const { meta, log, lease, cutter, writingSince } = replica;
   const { leadership, isLeader, leaseUntil, stage } = part;
   const isLeading = leadership?.isLeading === true;
   const governing = leadership?.agreed ?? meta.durable.config;
   const { cutApplied } = meta.durable;
   const isCutWanted = compareVersions(meta.wanted.cutApplied, cutApplied) > 0;
-  const writing = [log.writingSince, meta.writingSince, cutter.writingSince].filter(at => at !== undefined);
   return {
     role: isLeader ? 'leader' : 'follower',
     stage,
@@ -133,6 +134,6 @@ export function palfView(
     sealed: governing.sealed,
     pendingBytes: log.pendingBytes,
     pendingGroups: log.pendingGroups,
-    writingSince: writing.length === 0 ? null : monoMs(Math.min(...writing)),
+    writingSince: writingSince === Infinity ? null : monoMs(writingSince),
   };
 }
