@@ -43,6 +43,10 @@ export const streamTickMs = 10;
 /** A commit notice waits for the next push this long for each busy stream of its server, up to the maximum. */
 export const noticeDelayMsPerStream = 4;
 export const noticeDelayMsMax = 100;
+/** From this many busy streams on, log for a follower that no commit needs is gathered, within these bounds. */
+export const delayingStreamsMin = 12;
+export const pushDelayMsMax = 100;
+export const delayedPushBytesMax = 65_536;
 /** A wake-up that comes this much too late shows that the event loop has stalled. */
 export const loopStallMs = 50;
 /** Streams that one server has awake for recovery: the adaptive limit at first, its maximum, and its minimum. */

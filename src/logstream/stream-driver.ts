@@ -28,7 +28,9 @@ import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 import { WriteGivenUp } from './block-store.ts';
 import { CommitNotices } from './commit-notices.ts';
+import { DelayedPushes } from './delayed-pushes.ts';
 import { type ElectingStream, ElectionTurn } from './election-turn.ts';
+import { delayingStreamsMin } from './limits.ts';
 import type { LogFiles } from './log-files.ts';
 import type { MetaFile } from './meta-file.ts';
 import { diskError } from './refusals.ts';
@@ -76,6 +78,8 @@ export class StreamDriver {
   readonly #timers: StreamTimers;
   readonly #alarm: StreamAlarm;
   readonly #notices: CommitNotices | undefined;
+  /** Created at the first acknowledgement on a busy server. */
+  #pushes: DelayedPushes | undefined;
   /** Set while the end of a follower's ticket is held back. */
   #overdueAlarm: StreamAlarm | undefined;
   /** When another stream last completed a write. */
@@ -204,6 +208,7 @@ export class StreamDriver {
       this.#options.logger.warn({ from, what: message.what }, 'invalid message from another member');
       return;
     }
+    if (message.kind === 'ack') this.#delayedPushes()?.onAck(from, message);
     // Another member's election must not wait for this replica's turn.
     this.rest?.wakeIfLeaderOverdue();
     // A leader whose lease expired long ago steps down first, so that it can answer as a voter.
@@ -234,6 +239,7 @@ export class StreamDriver {
     this.#overdueAlarm?.cancel();
     this.#releaseAlarm?.cancel();
     this.#notices?.stop();
+    this.#pushes?.stop();
     this.rest?.stop();
     this.turn?.leave();
   }
@@ -338,7 +344,31 @@ export class StreamDriver {
     this.#transmit(send, laneOf(send.message));
   }
 
-  #transmit({ to, message }: PalfSend, lane: Lane): void {
+  get #isServerBusy(): boolean {
+    return (this.#options.services?.busy.count ?? 0) >= delayingStreamsMin;
+  }
+
+  #delayedPushes(): DelayedPushes | undefined {
+    if (this.#isServerBusy)
+      this.#pushes ??= new DelayedPushes(this.#timers, {
+        mayDelay: (to, first) => this.#isServerBusy && this.#isSteady(to) && this.#isSteady(first),
+        send: push => this.#transmitNow(push, 'log'),
+      });
+    return this.#pushes;
+  }
+
+  /** True for a parked member of a primary's three. Transfers and changes of the record wake it first. */
+  #isSteady(node: NodeId): boolean {
+    const { members, accessMode } = this.outline.record;
+    const isParked = this.rest?.grantedAt(node) !== undefined;
+    return isParked && accessMode === 'APPEND' && members.length === 3 && members.includes(node);
+  }
+
+  #transmit(send: PalfSend, lane: Lane): void {
+    if (this.#pushes?.take(send, this.#steppedAt) !== true) this.#transmitNow(send, lane);
+  }
+
+  #transmitNow({ to, message }: PalfSend, lane: Lane): void {
     const { peers } = this.#options;
     if (peers === null) throw new AssertionError('a log stream without a network has one member');
     if (message.kind === 'support') this.turn?.onSupportSent(to);

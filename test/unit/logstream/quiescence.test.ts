@@ -8,6 +8,7 @@ import {
   electionsMax,
   electionsOverloaded,
   noticeDelayMsMax,
+  pushDelayMsMax,
   streamTickMs,
 } from '../../../src/logstream/limits.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
@@ -145,6 +146,17 @@ class Fleet {
     }
   }
 
+  /** Appends to every stream every 40 ms. Returns the number of rounds in which some did not commit. */
+  writeAll(rounds: number): number {
+    let late = 0;
+    for (let round = 0; round < rounds; round++) {
+      for (const log of this.a.logs) log.append(redo('entry'));
+      this.pass(40);
+      if (!this.a.logs.every(isCommitted)) late += 1;
+    }
+    return late;
+  }
+
   isolate({ id }: Server): void {
     for (const other of members) {
       this.net.cut(id, other);
@@ -154,6 +166,7 @@ class Fleet {
 }
 
 const simulated = (name: string, run: () => void) => test(name, () => outsidePromises(run));
+const isCommitted = (log: LogStream) => log.state().end.lsn === log.state().maxLsn;
 const leads = (log: LogStream) => log.holdsLease();
 
 simulated('idle streams share two heartbeats, and the first append commits in one round trip', () => {
@@ -196,18 +209,11 @@ simulated('a busy stream sends no renewals, also if it was never idle', () => {
   expect(fleet.count(() => fleet.write(100))).toEqual({ ...writesTo('b', 100), ...writesTo('c', 100) });
 });
 
-simulated('a commit of a busy server takes four messages, and the last is announced in bounded time', () => {
+simulated('a commit of a busy server takes three messages, and the last is announced in bounded time', () => {
   const fleet = new Fleet(50);
-  const writeAll = (rounds: number) => {
-    for (let round = 0; round < rounds; round++) {
-      for (const log of fleet.a.logs) log.append(redo('entry'));
-      fleet.pass(40);
-    }
-  };
-  writeAll(2);
-  const counts = fleet.count(() => writeAll(20));
-  expect(counts).toMatchObject({ 'push a>b': 1_000, 'ack b>a': 1_000, 'push a>c': 1_000, 'ack c>a': 1_000 });
-  expect(Object.values(counts).reduce((sum, count) => sum + count)).toBeLessThanOrEqual(4_100);
+  fleet.writeAll(4);
+  const counts = fleet.count(() => expect(fleet.writeAll(20)).toBe(0));
+  expect(Object.values(counts).reduce((sum, count) => sum + count)).toBeLessThanOrEqual(2_900);
   const ends = (server: Server) => server.logs.map(log => log.state().end.lsn);
   fleet.pass(noticeDelayMsMax);
   expect([ends(fleet.b), ends(fleet.c)]).toEqual([ends(fleet.a), ends(fleet.a)]);
@@ -216,6 +222,16 @@ simulated('a commit of a busy server takes four messages, and the last is announ
   fleet.pass(3 * streamTickMs);
   expect(ends(fleet.b)).toEqual(ends(fleet.a));
 });
+
+for (const lost of ['b', 'c'] as const)
+  simulated(`the loss of follower ${lost} delays the commits of a busy server once, and briefly`, () => {
+    const fleet = new Fleet(50);
+    fleet.writeAll(10);
+    fleet.isolate(fleet[lost]);
+    for (const log of fleet.a.logs) log.append(redo('entry'));
+    expect(fleet.until(pushDelayMsMax + 3 * streamTickMs, () => fleet.a.logs.every(isCommitted))).toBe(true);
+    expect(fleet.writeAll(50)).toBe(0);
+  });
 
 simulated('news for the followers wakes them for a moment, and takes no message of the stream', () => {
   const fleet = new Fleet(1);
