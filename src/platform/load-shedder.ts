@@ -1,10 +1,11 @@
 /**
  * Holds back new work while the event loop is so late that it endangers leases. A trickle is still admitted, so that a server
- * which other programs starve keeps working. Statements of open sessions, replication and elections never wait here.
+ * which other programs starve keeps working. Statements are spread over turns of the event loop, so that heartbeats
+ * pass between them. Replication and elections never wait here.
  */
 import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
-import type { Clock } from './clock.ts';
+import { afterEvents, type Clock } from './clock.ts';
 import { Periodic } from './periodic.ts';
 
 const sampleMs = 100;
@@ -14,6 +15,7 @@ const smoothing = 0.2;
 const leaseShare = 0.1;
 /** Of each kind, admitted at one sample once the saturation is over. The whole queue at once would bring it back. */
 const drainPerSample = 32;
+const statementsPerTurn = 8;
 const waitingMax = 1_024;
 /** Work that was cut back stays so for this long, since resuming it at once would bring the saturation back. */
 const recoveryMs = 5_000;
@@ -37,6 +39,8 @@ export class LoadShedder {
   readonly #leaseMs: number;
   readonly #samples: Periodic;
   readonly #queues = new Map<WorkKind, Queue>();
+  /** At most one for each connection. */
+  readonly #statements: (() => void)[] = [];
   #sampledAt: MonoMs;
   #delayMs = 0;
   #recoveredAt = 0;
@@ -67,6 +71,18 @@ export class LoadShedder {
     queue.waiting.push(entry);
     return entry.promise;
   }
+
+  /** Returns undefined if a statement may begin at once. Otherwise it waits its turn, and is never refused. */
+  pace(): Promise<void> | undefined {
+    if (!this.wasSaturated) return undefined;
+    if (this.#statements.length === 0) afterEvents(this.#clock, this.#beginStatements);
+    return new Promise(resolve => this.#statements.push(resolve));
+  }
+
+  readonly #beginStatements = (): void => {
+    for (const begin of this.#statements.splice(0, statementsPerTurn)) begin();
+    if (this.#statements.length > 0) afterEvents(this.#clock, this.#beginStatements);
+  };
 
   stop(): void {
     this.#samples.stop();

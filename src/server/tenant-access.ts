@@ -54,6 +54,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       },
       // During a failover of the site, a statement at a standby waits for its promotion.
       admit: () => replica.admit()?.then(() => demand?.wait(access.name)?.then(() => replica.admit())),
+      pace: () => (replica.tenant.name === 'sys' ? undefined : host.load?.pace()),
       inheritedWholeDoubles() {
         const { topology } = parts.control.node;
         return topology === null ? null : inheritedRule(topology);

@@ -307,6 +307,11 @@ export class Connection {
           await this.#commands?.serve({ ...packet, payload: killQueryOf(packet.payload) });
         } else {
           this.#command = code === command.query ? 'Query' : 'Execute';
+          const turn = this.#turnFor(code);
+          if (turn !== undefined) {
+            await turn;
+            if (this.#channel.closed) return;
+          }
           await (this.#proxy ?? this.#commands)?.serve(packet);
         }
       } catch (error) {
@@ -314,6 +319,14 @@ export class Connection {
       }
       this.#lastActive = this.#host.clock.now();
     }
+  }
+
+  /** A statement in a transaction does not wait, since it may hold the tenant's writer. */
+  #turnFor(code: number | undefined): Promise<void> | undefined {
+    const isStatement = code === command.query || code === command.statementExecute;
+    return isStatement && this.#session?.inTransaction === false
+      ? this.#session.owner.tenant.pace?.()
+      : undefined;
   }
 
   /** Sends the error to the client and keeps the connection open. */

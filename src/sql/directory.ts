@@ -30,6 +30,8 @@ export interface TenantAccess {
    * who leads.
    */
   admit(): Promise<void> | undefined;
+  /** `LoadShedder.pace`. */
+  pace?(): Promise<void> | undefined;
   /** Runs a query on a columnstore replica at this site. Absent where the tenant can have none. */
   queryColumnstore?(
     query: { readonly sql: string; readonly parameters: readonly Cell[]; readonly rowsMax: number },

@@ -13,6 +13,11 @@ import type { EngineLimits } from '../engine-limits.ts';
 import { openDatabasesMax, recoveredDatabasesMax } from '../limits.ts';
 import type { SuspendableChannel } from './suspendable-channel.ts';
 
+/** A tick that is this late is put off, by a multiple of its delay. */
+const lateTickMs = 100;
+const backoffPerLateMs = 10;
+const backoffMsMax = 3_000;
+
 export interface IdleTickerOptions {
   readonly clock: Clock;
   readonly limits: EngineLimits;
@@ -70,7 +75,13 @@ export class IdleTicker implements OpenDatabase {
   wake(): void {
     if (this.#timer !== undefined || !this.#isRunning) return;
     const { clock, limits } = this.#options;
-    this.#timer = clock.after(limits.keepAliveMs, () => this.#tick());
+    const dueAt = clock.now() + limits.keepAliveMs;
+    this.#timer = clock.after(limits.keepAliveMs, () => {
+      // A keep-alive costs as much as a commit, and on an overloaded server every tenant seems to pause.
+      const lateMs = clock.now() - dueAt;
+      if (lateMs < lateTickMs || this.#holds > 0) this.#tick();
+      else this.#timer = clock.after(Math.min(lateMs * backoffPerLateMs, backoffMsMax), () => this.#tick());
+    });
   }
 
   /** Keep-alives continue until the returned function is called. */

@@ -71,3 +71,23 @@ test('stopping ends every wait', async () => {
   load.stop();
   expect(await run(0, 0)).toEqual({ OBS_SERVER_CLOSING: 2 });
 });
+
+test('a saturated server begins a few statements in each turn, in order', async () => {
+  const turns: (() => void)[] = [];
+  const clock = Object.assign(new ManualClock(), {
+    afterEvents: (turn: () => void) => void turns.push(turn),
+  });
+  const load = new LoadShedder(clock, 1_200);
+  expect(load.pace()).toBeUndefined();
+  clock.stall(2_000);
+  const statements = Array.from({ length: 20 }, (_, index) => index);
+  const begun: number[] = [];
+  for (const index of statements) void load.pace()?.then(() => begun.push(index));
+  for (const count of [8, 16, 20]) {
+    for (const turn of turns.splice(0)) turn();
+    await new Promise(setImmediate);
+    expect(begun).toEqual(statements.slice(0, count));
+  }
+  clock.advance(10_000);
+  expect([load.pace(), turns]).toEqual([undefined, []]);
+});
