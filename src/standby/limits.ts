@@ -110,8 +110,8 @@ export const applyGatherMs = 5;
 /** The same interval on a Paxos follower. No commit or strong read waits for its database; only weak reads get staler. */
 export const followerApplyGatherMs = 40;
 /** With many busy tenants that interval grows, up to the maximum, until a server's applies are this far apart on average. */
-export const followerApplySpacingMs = 4;
-export const followerApplyGatherMsMax = 250;
+export const followerApplySpacingMs = 10;
+export const followerApplyGatherMsMax = 500;
 /** Such applies are due at multiples of this. */
 export const followerApplySlotMs = 50;
 /** Callers waiting for a standby to catch up. */
