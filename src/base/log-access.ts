@@ -168,6 +168,8 @@ export interface LogAppender {
   committed(lsn: Lsn): Promise<void>;
   /** True if this replica leads and no other can at this instant, so that its responses are current. */
   holdsLease(): boolean;
+  /** True if `state()` would show a leader in APPEND. This is cheap enough for every commit. */
+  isAppending(): boolean;
   onCommitted(listener: (end: LogPosition) => void): () => void;
 }
 

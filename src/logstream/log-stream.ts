@@ -250,6 +250,11 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#options.clock.now() < leaseUntil || this.#driver.holdsServerLease;
   }
 
+  isAppending(): boolean {
+    const { isLeader, record } = this.#driver.outline;
+    return this.#fatal === undefined && isLeader && record.accessMode === 'APPEND';
+  }
+
   closedScn(): Scn {
     return this.#closed.read(this.#now, this.holdsLease(), this.#options.clock.wall());
   }

@@ -7,6 +7,7 @@ import { recordMutants } from './group/mutants/records.ts';
 import { repairMutants } from './group/mutants/repair.ts';
 import { replicationMutants } from './group/mutants/replication.ts';
 import { idleArchiveMutants } from './idle-archives/mutants.ts';
+import { leaseMutants } from './leases/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
 import { manualMutants, observerMutants, rearmingMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
@@ -25,6 +26,7 @@ export const allMutants = [
   ...inSwarm('arbitration', arbitrationMutants),
   ...inSwarm('crowded', crowdMutants),
   ...inSwarm('overload', overloadMutants),
+  ...inSwarm('leases', leaseMutants),
   ...inSwarm('sites', logMutants),
   ...inSwarm('quiet', quietMutants),
   ...inSwarm('stalls', stallMutants),

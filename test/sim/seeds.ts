@@ -7,6 +7,7 @@ export const seedCounts = {
   harsh: { quick: 2, long: 58 },
   crowded: { quick: 2, long: 34 },
   overload: { quick: 0, long: 7 },
+  leases: { quick: 12, long: 0 },
   sites: { quick: 30, long: 300 },
   switchovers: { quick: 30, long: 300 },
   failovers: { quick: 30, long: 300 },

@@ -55,6 +55,7 @@ export const simulators = {
   'tenant-groups': async seed => (await import('./tenant-groups/runs.ts')).runRandom(seed),
   overload: async (seed, { trace } = {}) =>
     new (await import('./overload/world.ts')).OverloadWorld(seed, trace).run(),
+  leases: async seed => new (await import('./leases/world.ts')).LeaseWorld(seed).run(),
   quiet: async (seed, { trace } = {}) => new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run(),
   'idle-archives': async (seed, { trace } = {}) =>
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),

@@ -97,6 +97,11 @@ export class HeldLog implements LogAppender, LogReader {
     return new Promise((resolve, reject) => this.#waiters.push({ lsn, resolve, reject }));
   }
 
+  isAppending(): boolean {
+    const { role, accessMode } = this.state();
+    return role === 'leader' && accessMode === 'APPEND';
+  }
+
   holdsLease(): boolean {
     return this.leased && !this.#lost && this.real.holdsLease();
   }

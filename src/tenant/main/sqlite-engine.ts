@@ -423,8 +423,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   term(): number | undefined {
     if (this.#mode === 'leader') return this.#term;
     // A primary's leader serves current reads even before it opens for writes.
-    const { role, accessMode } = this.#log.state();
-    return role === 'leader' && accessMode === 'APPEND' ? this.#term : undefined;
+    return this.#log.isAppending() ? this.#term : undefined;
   }
 
   outdated(term: number): ObError | undefined {
@@ -477,8 +476,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     this.#ticker.wake();
     if (this.#mode !== 'leader' || this.pipeline.lost) return;
     // Another site's log may arrive before the role manager demotes this engine. The database does not contain it.
-    const { role, accessMode } = this.#log.state();
-    if (role === 'leader' && accessMode === 'APPEND') this.pipeline.advanced(end);
+    if (this.#log.isAppending()) this.pipeline.advanced(end);
   }
 
   #undo(keep: number): void {
