@@ -26,6 +26,7 @@ import type { GroupRequest } from '../../ops/group/group-control.ts';
 import { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { Transfers } from '../../ops/transfer-routes.ts';
 import { sleep } from '../../platform/clock.ts';
+import { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
 import { streamServices } from '../../logstream/stream-services.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { ClosedEndRequests, closedEndsOp, serveClosedEnds } from '../../replica/follower-scns.ts';
@@ -117,6 +118,7 @@ export class TenantComponents {
   readonly box: SecretBox;
   readonly proxyKey: string;
   readonly #lease: SiteLease;
+  readonly #ceiling: LeaseCeiling;
   readonly #rejoin: ReturnType<typeof composeRejoin>;
   readonly #opened = Promise.withResolvers<void>();
   readonly #stops: (() => void)[] = [];
@@ -136,6 +138,7 @@ export class TenantComponents {
         repeatable: true,
       });
     this.#lease = new SiteLease({ ...options.host, askRoot });
+    this.#ceiling = new LeaseCeiling({ ...options.host, directory: config.dataDirectory });
     this.host = {
       ...options.host,
       siteLease: this.#lease,
@@ -318,6 +321,7 @@ export class TenantComponents {
     await this.transfers.staging.clear();
     await this.#rejoin.removeLeftovers();
     await this.host.sourceContacts?.load();
+    await this.#ceiling.load();
     await this.replicas.openSys(members.includes(nodeId) ? first : null);
     await this.registry.openAll();
     this.#opened.resolve();
@@ -475,6 +479,7 @@ export class TenantComponents {
         net: links,
         isConnected: node => links.connected(node),
         boot: random.uuid(),
+        ceiling: this.#ceiling,
         timing,
         logger,
       }),
