@@ -281,8 +281,8 @@ export const electionMutants = ofCore([
         it => it.holdsLease,
         misreport(
           StreamDriver.prototype,
-          it => it.view,
-          view => ({ ...view, leaseUntil: monoMs(Number.MAX_SAFE_INTEGER) }),
+          it => it.outline,
+          outline => ({ ...outline, leaseUntil: monoMs(Number.MAX_SAFE_INTEGER) }),
         ),
       ),
     ],
