@@ -8,7 +8,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import { samePosition } from '../codec/clog.ts';
 import { isArchiveFailure } from './archive-failure.ts';
 import { type CommandResult, runCommand } from './commands.ts';
-import { type Handover, hasGiven, taken } from './deferred.ts';
+import { type FailoverOrder, type Handover, hasGiven, taken } from './deferred.ts';
 import { heedEpoch } from './fence.ts';
 import { enterAppend, refuseShorterLog } from './opening.ts';
 import { runOperation } from './operation.ts';
@@ -115,8 +115,11 @@ export function* finishDeferred(context: RoleContext): Procedure<CommandResult> 
 function* carryOutOrder(context: RoleContext, row: RoleRow): Procedure<void> {
   const order = decidedOrder(row);
   try {
-    if (row.operation?.kind === 'undo-activate') yield* runOperation(context, row);
-    else if (order !== undefined) {
+    if (
+      row.operation?.kind !== 'undo-activate' &&
+      order !== undefined &&
+      (yield* stillStands(context, order))
+    ) {
       const guards = { maxLagMs: null, force: false, verify: false };
       yield* runCommand(context, { kind: 'activate', operationId: order.id, ...guards });
       return;
@@ -124,7 +127,25 @@ function* carryOutOrder(context: RoleContext, row: RoleRow): Procedure<void> {
   } catch (error) {
     if (!isObError(error, 'OBS_ROLE_CLAIM_LOST')) throw error;
   }
+  if (context.row().operation?.kind === 'undo-activate') yield* runOperation(context, context.row());
   if (searches(yield* clear(context, 'order'))) yield* call('local', 'startPulling');
+}
+
+/**
+ * The restart check of an order. While this site was down, the old one may have taken back a tenant that it had
+ * given for the order. As after any failover, that site is asked but not waited for.
+ */
+function* stillStands(context: RoleContext, order: FailoverOrder): Procedure<boolean> {
+  if (order.run === context.settings.coldRun) return true;
+  const { found } = yield* searchLeader(context, describeSource);
+  if (found === null || found.description.epoch < order.epoch) return true;
+  const { epoch, site, openings, switchoverStatus, fencedBy, end } = found.description;
+  if (epoch === order.epoch && switchoverStatus !== 'NORMAL')
+    throw new ObError('OBS_ROLE_SOURCE_NOT_NORMAL', { status: switchoverStatus });
+  yield* heedEpoch(context, { epoch, site, openings, address: found.address, certainty: 'opened' });
+  // A standby with log of the order's epoch shows that this site's data is an older copy.
+  const isOlder = fencedBy === null && end.lsn > (yield* call('local', 'observe')).end.lsn;
+  return decidedOrder(context.row()) !== undefined && !isOlder;
 }
 
 /**

@@ -11,10 +11,11 @@ import { possibleHeirs } from './heir-notice.ts';
 import { unwrittenEpochsMax } from './limits.ts';
 import type { AutomaticOrder } from './observer/eligibility.ts';
 import { judgeAutomatic } from './observer/promotion.ts';
-import { afterFailover, protectionOf, withoutPromise } from './protection/record.ts';
+import { afterFailover, isSynchronous, protectionOf, withoutPromise } from './protection/record.ts';
 import { type HeldLease, judgeProtection, type ProtectionVerdict } from './protection/verdict.ts';
 import {
   decidedOrder,
+  isDropped,
   type EpochStart,
   type FailoverOverride,
   type LossCertificate,
@@ -37,6 +38,10 @@ export interface Handover {
 export interface FailoverOrder extends Handover {
   /** False while the primary's site is probed. A decided order neither lapses nor probes again. */
   readonly isDecided: boolean;
+  /** The run of this site in which it was given (`ColdSite`). */
+  readonly run: number;
+  /** This site has found the tenant in the archive that it continues, so the tenant may stay cold. */
+  readonly isArchived?: true;
   readonly overrides: readonly FailoverOverride[];
   readonly automatic?: AutomaticOrder;
   /** As judged when the order was stored (Z6). */
@@ -51,6 +56,7 @@ export const isDeferred = (row: RoleRow): boolean =>
 const isPlain = (row: RoleRow): boolean =>
   (row.operation ?? row.sealed ?? row.fenced ?? row.unfenced ?? row.unfencedArchive ?? row.group) ===
     undefined &&
+  !isDropped(row) &&
   row.recoveryUntilScn === scnUnlimited &&
   (row.siblings ?? []).length + possibleHeirs(row).length === 0;
 
@@ -138,6 +144,18 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
   const loss = { lostTransactions: 0, lostLsnEnd: cut.lsn, lostScnEnd: cut.scn };
   const certificate = { ...draftCertificate(row, request), ...loss };
   return { ...primary, ...afterFailover(row, time), certificate, replaced: from };
+}
+
+/**
+ * The order's archive is readable, so an override of it is spent: it may hold commits that the standby lacks (Z4).
+ * It holds no acknowledged ones if the primary was bound to wait for this standby.
+ */
+export function withArchiveFound(row: RoleRow): RoleRow | null {
+  const order = decidedOrder(row);
+  if (order === undefined) return null;
+  const hasAll = order.automatic !== undefined && isSynchronous(protectionOf(row).mode);
+  const overrides = order.overrides.filter(guard => hasAll || guard !== 'archive');
+  return { ...row, order: { ...order, overrides, isArchived: true } };
 }
 
 /** A row with a decided order, as clients and operators see it. */

@@ -186,7 +186,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const ownMs = now < context.now() ? 0 : Math.ceil(waitedMs + watchedMs);
   const maxLagMs = order.maxLagMs === null ? null : order.maxLagMs + ownMs;
   const { loss, protection } =
-    order.automatic === undefined
+    order.automatic === undefined || isOrdered(context)
       ? judgeLoss(context.row(), { ...order, maxLagMs }, judged, successor, now)
       : judgeAutomatic(context.row(), order.automatic, judged, now);
   const isFinal =

@@ -68,6 +68,8 @@ export interface RoleSettings {
   readonly restartFencing: 'strict' | 'off';
   /** A standby that confirmed the tenant while it was cold. The first round of the restart check does not ask it. */
   readonly confirmedBy?: string | null;
+  /** The site's current run (`ColdSite`), if the tenant has ever been cold. */
+  readonly coldRun?: number | undefined;
   /** The source may be dormant, and background requests should not wake it. `source-awake` follows when this ends. */
   readonly awaitsSource?: boolean;
   /** The site is enrolled for automatic failover. */

@@ -125,6 +125,7 @@ export function clearanceOf(record: ColdRecord, { run, contacts }: ColdSite): Co
 export interface Thaw {
   /** Its entries must be above this SCN. */
   readonly floor: Scn;
+  readonly run: number;
   readonly clearance: ColdClearance | null;
   /** Only the leader that removed a standing record gets these: one of a primary, and one of a standby. */
   readonly standby?: ColdStandby;

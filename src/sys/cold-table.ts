@@ -199,6 +199,7 @@ export class ColdTable {
     const isValid = woken && Math.abs(this.#clock.wall() - woken.time) <= clearanceMs * 1_000;
     return {
       floor: this.#close(),
+      run: this.#site.run,
       clearance: isValid ? woken : null,
       ...(removed && this.#protectionOf(removed)),
     };

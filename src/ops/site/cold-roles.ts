@@ -8,6 +8,7 @@
  */
 import { z } from 'zod';
 import { publicLocation } from '../../archive/store/location.ts';
+import { parseAddress } from '../../base/address.ts';
 import { unlessFailed } from '../../base/errors.ts';
 import { roleEpoch, type TenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -23,6 +24,7 @@ import {
   ordered,
   requestOf,
   taken,
+  withArchiveFound,
 } from '../../role/deferred.ts';
 import { decidedOrder, type RoleRow } from '../../role/row.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
@@ -40,7 +42,10 @@ const wanted = z
 /** Equal tokens imply equal logs, and a tenant that wakes loses its token. */
 export const handoverRequest = z.object({
   kind: z.literal('hand-over'),
-  address: z.string().min(1).max(2048),
+  address: z
+    .string()
+    .max(2048)
+    .refine(text => text.split(/[;,]/).every(part => parseAddress(part) !== undefined)),
   tenants: z.array(wanted).max(coldRolesPageMax),
 });
 export type HandoverRequest = z.output<typeof handoverRequest>;
@@ -121,7 +126,7 @@ export class ColdRoles {
         row.revision === judged.revision && row.handover === undefined
           ? ordered(
               row,
-              { ...request, ...termsOf(row) },
+              { ...request, ...termsOf(row), run: this.#options.table.site.run },
               this.#options.table.leases.get(record.peer)?.(row, record) ?? null,
             )
           : null,
@@ -237,13 +242,14 @@ export class ColdRoles {
   /** A new primary needs a leader to start another archive. */
   async #wakeUnarchived(entries: readonly ColdEntry[]): Promise<void> {
     const { table } = this.#options;
-    const archived = new Set(
-      idsOf(await this.#withArchive(await table.standing(entries.map(({ id }) => id)))),
-    );
+    const ordered = await table.standing(entries.map(({ id }) => id));
+    const unknown = ordered.filter(({ row }) => row.order !== undefined && row.order.isArchived !== true);
+    const found = new Set(await this.#withArchive(unknown));
     await table.flag(
-      entries.filter(({ id }) => !archived.has(id)),
+      unknown.flatMap(each => (found.has(each) ? [] : each.record)),
       { isDue: true },
     );
+    for (const page of pagesOf(idsOf([...found]))) await table.rewrite(page, withArchiveFound);
     for (const entry of entries) this.#reviewed.add(entry);
   }
 

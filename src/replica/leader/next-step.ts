@@ -9,7 +9,7 @@ import { leaseWaitStep } from '../../base/catalogue/failover.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { archiveToFence } from '../../role/late-fence.ts';
-import { isUnfinished, type RoleRow } from '../../role/row.ts';
+import { decidedOrder, isUnfinished, type RoleRow } from '../../role/row.ts';
 import type { SyncStatus } from '../../standby/sync-status.ts';
 import { restartStep } from './restart-step.ts';
 
@@ -119,6 +119,7 @@ export function nextStep(situation: TenantSituation): string | null {
   if (writesRefused?.code === 'OBS_ROLE_EPOCH_STALE')
     return 'Wait: another site is now primary, and this site is comparing its log with that one.';
   if (writesRefused !== null && isUnanswered(view)) return restartStep(name, row, writesRefused);
+  if (decidedOrder(row) !== undefined) return writesRefused?.hint ?? 'Wait: a role change is in progress.';
   if (isUnfinished(row)) {
     if (running !== null && row.step === 'F2' && situation.needsLease) return leaseWaitStep;
     if (running !== null) return 'Wait: a role change is in progress.';

@@ -57,7 +57,8 @@ export function eligibilityOf(row: RoleRow, terms: FailoverTerms, waiver: Waiver
   if (row.sealed !== null || (row.operation !== null && !isSwitching))
     return stays('it has an unfinished role change');
   if (isPaused) return stays('it stops at a recovery target');
-  if (covers(waiver, { epoch: row.epoch, version: wholeEpoch }))
+  // A cold primary gives its tenant away without a waiver, so the request counts as one.
+  if (row.handover !== undefined || covers(waiver, { epoch: row.epoch, version: wholeEpoch }))
     return stays('its primary began a switchover');
   if (isPromised && !covers(waiver, promise)) return { kind: 'promote', maxLossMs: promise.maxLagMs };
   if (mode !== 'maximum-performance')

@@ -119,4 +119,20 @@ export const siteRoleMutants: readonly Mutant[] = [
     seed: 7,
     seedsMax,
   },
+  {
+    mistake: 'an order needs no check after a restart',
+    patches: [
+      wrap(
+        RoleDriver,
+        it => it.start,
+        async (real, options) => {
+          const coldRun = (await options.ports.store.load()).order?.run;
+          return real({ ...options, settings: Object.assign(options.settings, { coldRun }) });
+        },
+      ),
+    ],
+    caughtBy: /^Z2/,
+    seed: 8,
+    seedsMax,
+  },
 ];

@@ -223,13 +223,55 @@ const interruptedOrder: Script = async (world, random) => {
   await mustServeAll(world, b, 'Z2');
 };
 
-const scripts = [untouched, handovers, earlyReturn, archiveAhead, takenBack, interruptedOrder, longQueue];
+/** The old site gives its tenants for the orders, and takes them back because the new site dies before it hears that. */
+const staleOrder: Script = async world => {
+  const { a, b, network } = world;
+  await world.untilCold();
+  world.kill(a);
+  await mustChange(world, b, { kind: 'failover' });
+  network.siteLatencyMs = 400;
+  await world.start(a);
+  await world.eventually(
+    't0 is given',
+    async () => (await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' })).role === 'STANDBY',
+  );
+  world.kill(b);
+  await mustChange(world, a, { kind: 'failover', pattern: 't0' });
+  await world.mustWrite(a, 't0');
+  forbidTwoPrimaries(world);
+  await world.start(b);
+  check(!(await world.write(b, 't0')), 'Z2: t0 has opened on an order that was overtaken');
+  network.siteLatencyMs = 1;
+  await world.mustWrite(b, 't1');
+  await mustFollowAll(world, b);
+};
+
+const scripts = [
+  untouched,
+  handovers,
+  earlyReturn,
+  archiveAhead,
+  takenBack,
+  interruptedOrder,
+  longQueue,
+  staleOrder,
+];
 
 /** The first seeds run each script once on single servers. Later ones give every second run a cluster. */
 export function runSiteRoles(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
   const random = new SimRandom(seed);
   const script = scripts[(seed - 1) % scripts.length] ?? untouched;
   const size = (): number => (seed > scripts.length && random.chance(0.3) ? 3 : 1);
-  const options = { tenants: 4, sizes: [size(), size()] as const, cools: script !== longQueue, seed, trace };
+  // Without an archive, nothing but the two sites keeps a second primary out.
+  const mayLackArchive = [handovers, earlyReturn, interruptedOrder].includes(script) && seed > scripts.length;
+  const hasArchive = script !== staleOrder && !(mayLackArchive && random.chance(0.5));
+  const options = {
+    hasArchive,
+    tenants: 4,
+    sizes: [size(), size()] as const,
+    cools: script !== longQueue,
+    seed,
+    trace,
+  };
   return new SiteRoles(options, world => script(world, random)).run();
 }

@@ -20,6 +20,7 @@ export interface SiteRolesOptions {
   readonly tenants: number;
   readonly sizes?: readonly [number, number];
   readonly cools?: boolean;
+  readonly hasArchive?: boolean;
   readonly seed?: number;
   readonly trace?: ((line: string) => void) | undefined;
 }
@@ -35,12 +36,14 @@ export class SiteRoles extends SimSites {
   readonly #script: (world: SiteRoles) => Promise<void>;
   /** The acknowledged rows of each tenant. */
   readonly #written = new Map<string, number[]>();
+  readonly #hasArchive: boolean;
   #lastId = 0;
 
   constructor(options: SiteRolesOptions, script: (world: SiteRoles) => Promise<void>) {
     super(options.sizes ?? [1, 1], new SimRandom(options.seed ?? 1), options.trace);
     this.names = Array.from({ length: options.tenants }, (_, index) => `t${index}`);
     this.#script = script;
+    this.#hasArchive = options.hasArchive ?? true;
     for (const { config } of this.servers)
       Object.assign(config.tenant, { coolAfterMs: options.cools ? 3_000 : 0 });
   }
@@ -48,14 +51,16 @@ export class SiteRoles extends SimSites {
   protected override async play(): Promise<Record<string, number>> {
     const { a, b, names } = this;
     await this.startServers();
-    for (const site of this.sites) await this.call(site, 'archive-default', { dest: this.archive.location });
+    if (this.#hasArchive)
+      for (const site of this.sites)
+        await this.call(site, 'archive-default', { dest: this.archive.location });
     for (const name of names) {
       await this.call(a, 'tenant-create', { name, rootPassword: 'secret' });
       await this.#execute(a, name, createTable);
       await this.mustWrite(a, name);
     }
     await this.call(b, 'standby-follow', await this.call<object>(a, 'standby-credential', { site: 'b' }));
-    await this.untilAll(a, 'are archived', ({ logMode }) => logMode === 'ARCHIVELOG');
+    if (this.#hasArchive) await this.untilAll(a, 'are archived', ({ logMode }) => logMode === 'ARCHIVELOG');
     await this.untilAll(b, 'follow', ({ standby }) => standby?.syncStatus === 'NORMAL');
     await this.#script(this);
     return {};
