@@ -1,5 +1,6 @@
 /** The mutants of the simulators, except those of the role manager (`role/`) and of the explorer. */
 import { clusterMutants, plannedMutants, survivorMutants } from './clusters/mutants.ts';
+import { siteRoleMutants } from './clusters/site-role-mutants.ts';
 import { arbitrationMutants } from './group/mutants/arbitration.ts';
 import { electionMutants } from './group/mutants/election.ts';
 import { crowdMutants, quiescenceMutants } from './group/mutants/quiescence.ts';
@@ -40,6 +41,7 @@ export const allMutants = [
   ...inSwarm('clusters', clusterMutants),
   ...inSwarm('survivor', survivorMutants),
   ...inSwarm('planned', plannedMutants),
+  ...inSwarm('site-roles', siteRoleMutants),
 ];
 
 /** Tries the mutants of one swarm or of all, whose mistake contains `only`, and prints a table. False if one survives. */

@@ -22,6 +22,7 @@ export const seedCounts = {
   quiet: { quick: 2, long: 20 },
   clusters: { quick: 2, long: 33 },
   survivor: { quick: 0, long: 4 },
+  'site-roles': { quick: 0, long: 8 },
   planned: { quick: 0, long: 3 },
 } as const;
 

@@ -70,6 +70,9 @@ export const simulators = {
     new (await import('./clusters/survivor.ts')).SurvivorWorld(seed, trace).run(),
   /** Needs a process of its own, like `clusters`. */
   cold: async (seed, { trace } = {}) => new (await import('./clusters/cold.ts')).ColdWorld(seed, trace).run(),
+  /** Needs a process of its own, like `clusters`. */
+  'site-roles': async (seed, { trace } = {}) =>
+    (await import('./clusters/site-role-runs.ts')).runSiteRoles(seed, trace),
 } satisfies Record<string, Simulator>;
 
 export type SwarmName = keyof typeof simulators;

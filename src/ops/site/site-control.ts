@@ -61,6 +61,7 @@ export interface SitePorts extends InvitationPorts {
   readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
   readonly changeGroup: RoleBatchOptions['changeGroup'];
   readonly promotions: RoleBatchOptions['promotions'];
+  readonly coldRoles: NonNullable<RoleBatchOptions['coldRoles']>;
   /** Ends the replication connections of this user on every server that responds. */
   readonly disconnect: (user: string) => Promise<void>;
   /** Tells the servers where the paired sites are. */
@@ -137,8 +138,8 @@ export class SiteControl extends Invitations implements SiteOperations {
   constructor(options: SiteControlOptions) {
     super(options);
     this.#options = options;
-    const { isSourceSilent, changeGroup, promotions } = options.ports;
-    this.#batch = new RoleBatch({ ...options, isSourceSilent, changeGroup, promotions });
+    const { isSourceSilent, changeGroup, promotions, coldRoles } = options.ports;
+    this.#batch = new RoleBatch({ ...options, isSourceSilent, changeGroup, promotions, coldRoles });
     this.#policies = new PolicyKeeper(options);
     this.#reconciler = new Reconciler({
       ...options,
@@ -158,6 +159,12 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   get unready(): readonly UnreadyTenant[] {
     return this.#reconciler.unready;
+  }
+
+  /** Where the reconciler archives a tenant that this site has taken over from the site with that id. */
+  archiveAfter(peer: string | null): string | null {
+    const pairing = this.pairings.find(({ id }) => id === peer);
+    return this.#options.store.state.defaultArchive ?? pairing?.archive ?? pairing?.reportedArchive ?? null;
   }
 
   get promotions(): SitePorts['promotions'] {

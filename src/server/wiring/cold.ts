@@ -1,12 +1,13 @@
 /** Connects the parts of cold tenants to the sys tenant, to the other servers and to paired sites. */
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { lsn, scn, sysTenantId, type TenantId } from '../../base/scalars.ts';
+import { lsn, scn, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { beatPageOf } from '../../ops/cold/beat.ts';
 import { ColdKeeper } from '../../ops/cold/keeper.ts';
 import { LocalColdTenants } from '../../ops/cold/local-tenants.ts';
 import { coldVoters } from '../../ops/cold/placement.ts';
+import { ColdRoles, type HandoverRequest, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { Cooler, type ReplicaRequest, type StandbyRequest } from '../../replica/cold/cooler.ts';
 import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
@@ -20,7 +21,7 @@ import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { PeerIdentity } from '../../standby/network/peer-tenant.ts';
 import type { ColdEntry, ColdIntent, ColdPage } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
-import { coldOp, connectPairedSite, type SiteComponents } from './site.ts';
+import { coldOp, connectPairedSite, listArchive, type SiteComponents } from './site.ts';
 
 export interface ColdComponentsOptions {
   readonly host: TenantHost;
@@ -47,7 +48,15 @@ const siteRequest = z.discriminatedUnion('kind', [
     epoch: whole,
     end: z.object({ lsn: whole.transform(lsn), scn: whole.transform(scn), checksum: whole }),
     token: z.string().max(64).nullable(),
+    archived: z
+      .object({
+        location: z.string().max(2048),
+        lastBackupTime: whole.transform(wallMicros).nullable(),
+        restorableFromScn: whole.transform(scn).nullable(),
+      })
+      .optional(),
   }),
+  handoverRequest,
 ]);
 
 export class ColdComponents {
@@ -55,6 +64,8 @@ export class ColdComponents {
   readonly local: LocalColdTenants;
   /** The config server sets this. It takes a paired site's routes of a tenant, and returns this site's. */
   exchangeRoutes: ((id: TenantId, message: unknown) => object) | null = null;
+  /** Null unless this server leads the root service, and tenants become cold. */
+  roles: ColdRoles | null = null;
   readonly #options: ColdComponentsOptions;
   readonly #loops: readonly Periodic[];
   #keeper: ColdKeeper | null = null;
@@ -95,6 +106,11 @@ export class ColdComponents {
       'cold.release': (entry: ColdEntry) => table().release([entry]),
       'cold.replica': (request: ReplicaRequest) => cooler.serveReplica(request),
       'cold.standby': ([site, request]: [string, StandbyRequest]) => cooler.serveStandby(site, request),
+      'cold.poll': () => this.#poll(),
+      'cold.give': async ([site, request]: [string, HandoverRequest]) => {
+        options.site.control();
+        return this.roles?.give(site, request);
+      },
       'cold.site': async ([site, request]: [string, object]) => {
         options.site.control();
         return this.#keeper?.askSite(site, request);
@@ -129,9 +145,23 @@ export class ColdComponents {
       };
     };
     const [topology, pairings] = [() => node.topology, () => control.pairings];
-    if (coolAfterMs > 0)
-      this.#keeper = new ColdKeeper({ host, table, view: this.view, topology, pairings, connect });
+    if (coolAfterMs === 0) return async () => {};
+    const { view } = this;
+    const keeper = new ColdKeeper({ host, table, view, topology, pairings, connect });
+    this.#keeper = keeper;
+    this.roles = new ColdRoles({
+      ...host,
+      table,
+      view,
+      askSite: (peer, request) => keeper.askSite(peer, request),
+      defaultArchive: peer => control.archiveAfter(peer),
+      listArchive: location => listArchive(host, location),
+      publish: () => site.tellServers('cold.poll', this.#seal(null)),
+      hasLease: () => host.siteLease?.isHeld !== false,
+    });
     return async () => {
+      this.roles?.stop();
+      this.roles = null;
       this.#keeper?.stop();
       this.#keeper = null;
     };
@@ -151,6 +181,7 @@ export class ColdComponents {
         what: 'the request about cold tenants is malformed, or its credential was revoked',
       });
     if (request.kind === 'beat') return beatPageOf(await this.#changes(request.after, peer.site), peer.site);
+    if (request.kind === 'hand-over') return this.#ask(sysTenantId, 'cold.give', [peer.site, request]);
     const id = await node.tenantId(request.name);
     if (id === sysTenantId) return false;
     if (request.kind === 'routes') return this.exchangeRoutes?.(id, request.message) ?? { links: [] };

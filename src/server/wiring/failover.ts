@@ -34,6 +34,7 @@ export interface FailoverComponentsOptions {
   readonly box: SecretBox;
   readonly site: () => SiteControl;
   readonly changeGroup: FailoverPorts['changeGroup'];
+  readonly coldRoles: NonNullable<FailoverPorts['coldRoles']>;
   readonly record: (event: NewEvent) => void;
 }
 
@@ -83,6 +84,7 @@ export class FailoverComponents {
       operations,
       changeGroup: this.#options.changeGroup,
       promotions: { run: (...batch) => site().promotions.run(...batch) },
+      coldRoles: this.#options.coldRoles,
       leads,
       record,
       pairings: () => site().pairings,

@@ -69,6 +69,7 @@ export interface SiteComponentsOptions {
   readonly record: (event: NewEvent) => void;
   readonly autoFailover: NonNullable<SitePorts['autoFailover']>;
   readonly changeGroup: SitePorts['changeGroup'];
+  readonly coldRoles: SitePorts['coldRoles'];
   readonly serveCold: (request: unknown, peer: PeerIdentity) => Promise<unknown>;
 }
 
@@ -245,7 +246,7 @@ export class SiteComponents {
         : { user: userOf(secret), current: splitAddresses(from), former },
     );
     if (moves.length === 0) return;
-    void this.#tellServers('site.moves', { moves });
+    void this.tellServers('site.moves', { moves });
     this.#moves.start();
   }
 
@@ -265,7 +266,7 @@ export class SiteComponents {
     });
   }
 
-  async #tellServers(op: string, body: object): Promise<void> {
+  async tellServers(op: string, body: object): Promise<void> {
     const { calls } = this.#options;
     await Promise.allSettled(
       this.#servers().map(server => calls.request(server, op, body, { timeoutMs: rootCallMs })),
@@ -393,6 +394,7 @@ export class SiteComponents {
       record,
       autoFailover: this.#options.autoFailover,
       changeGroup: this.#options.changeGroup,
+      coldRoles: this.#options.coldRoles,
       promotions: this.#promotionQueue(),
       tokens: this.#options.tokens,
       describeForProxy: () => this.#describeForProxy(),
@@ -434,7 +436,7 @@ export class SiteComponents {
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
       isSourceSilent: tenant => isSourceSilent(host, tenant),
-      disconnect: user => this.#tellServers('site.disconnect', { user }),
+      disconnect: user => this.tellServers('site.disconnect', { user }),
       publishMoves: () => this.#publishMoves(),
     };
   }
@@ -477,7 +479,7 @@ async function askPairedSite(
   }
 }
 
-async function listArchive(host: TenantHost, location: string): Promise<RemoteTenant[]> {
+export async function listArchive(host: TenantHost, location: string): Promise<RemoteTenant[]> {
   const store = await openHostStore(host, location, 'read', timing);
   try {
     return (await store.list(tenantsPrefix, { max: listingMax })).map(key => {

@@ -243,6 +243,7 @@ export class TenantComponents {
       settled: name => this.local.settled(name),
       serveCold: (request, peer) => this.cold.serveSite(request, peer),
       changeGroup,
+      coldRoles: () => this.cold.roles,
       host: this.host,
       registry: this.registry,
       node,
@@ -259,6 +260,7 @@ export class TenantComponents {
     });
     this.failover = new FailoverComponents({
       changeGroup,
+      coldRoles: () => this.cold.roles,
       host: this.host,
       lease: this.#lease,
       node,
