@@ -5,6 +5,7 @@
 import type { FastifyInstance } from 'fastify';
 import type { ServerOperations } from '../api/operations.ts';
 import type { Clock } from '../platform/clock.ts';
+import type { ColdReports } from '../replica/host.ts';
 import type { TenantRegistry } from '../replica/tenant-registry.ts';
 import { replicasBehind } from './caught-up.ts';
 
@@ -61,7 +62,12 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clo
 }
 
 /** Null while the replica is dormant, closed, fenced or being rebuilt. */
-export function servingRole(registry: TenantRegistry, name: string): ServingRole | null {
+export function servingRole(registry: TenantRegistry, name: string, cold?: ColdReports): ServingRole | null {
+  const id = registry.replica(name)?.id;
+  const coldInfo = id === undefined ? undefined : cold?.info(id, true);
+  // A cold tenant serves its first client, so a probe need not wake it.
+  if (coldInfo !== undefined)
+    return coldInfo.role === 'PRIMARY' && coldInfo.writesRefused === null ? 'primary' : 'replica';
   // A load balancer sends no client until this passes. It may probe every tenant, so it ranks below clients.
   registry.want(name, 'peer');
   const tenant = registry.find(name);

@@ -108,6 +108,7 @@ export interface ColdReports {
   /** Null unless the replica is cold, the root service says so, and a majority could wake it. */
   standing(id: TenantId): ColdStanding | null;
   info(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
+  noteProbe(id: TenantId): void;
 }
 
 /** The dependencies of any replica, including the sys tenant's. */

@@ -113,13 +113,14 @@ export class TenantRegistry {
     });
   }
 
-  #lookUp(tenant: string | TenantId): HostedReplica | undefined {
+  /** By name or id, open or not. */
+  replica(tenant: string | TenantId): HostedReplica | undefined {
     const id = typeof tenant === 'string' ? this.#ids.get(tenant) : tenant;
     return id === undefined ? undefined : this.#replicas.get(id);
   }
 
   find(name: string): UserTenant | undefined {
-    return this.#lookUp(name)?.userTenant;
+    return this.replica(name)?.userTenant;
   }
 
   /** For an operation, so the tenant is wanted. Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
@@ -132,23 +133,19 @@ export class TenantRegistry {
 
   /** The tenant is in demand: its replica is opened if it is dormant, and goes before others in every queue. */
   want(tenant: string | TenantId, demand: Demand): void {
-    const replica = this.#lookUp(tenant);
+    const replica = this.replica(tenant);
     if (replica === undefined) return;
+    if (demand === 'peer') this.#host.cold?.().noteProbe(replica.id);
     void this.#dormant.want(replica, demand);
     replica.userTenant?.want(askerOf(demand));
   }
 
   /** Wants the tenant for a client, and waits for its first election (`UserTenant.whenElected`). */
   async whenElected(name: string): Promise<void> {
-    const replica = this.#lookUp(name);
+    const replica = this.replica(name);
     if (replica === undefined) return;
     await this.#dormant.want(replica, 'client');
     await replica.userTenant?.whenElected();
-  }
-
-  /** By id, open or not. */
-  replica(id: TenantId): HostedReplica | undefined {
-    return this.#replicas.get(id);
   }
 
   get replicas(): readonly HostedReplica[] {
@@ -161,12 +158,12 @@ export class TenantRegistry {
   }
 
   findClosed(name: string): ClosedTenant | undefined {
-    return this.#lookUp(name)?.failed;
+    return this.replica(name)?.failed;
   }
 
   /** Explains why a local replica's tenant is unavailable. Undefined if it is available, or has no replica here. */
   absence(name: string): ObError | undefined {
-    const replica = this.#lookUp(name);
+    const replica = this.replica(name);
     if (replica === undefined || replica.kind === 'open' || replica.file.state === 'DROPPING')
       return undefined;
     if (replica.kind === 'failed') return notOpened(name, must(replica.failure, 'a failure'));

@@ -528,7 +528,7 @@ async function createHttpBackend(
     monitor,
     configServer,
     transfers: parts.transfers,
-    servingRole: name => servingRole(registry, name),
+    servingRole: name => servingRole(registry, name, parts.cold.local),
     state: 'SERVING',
     tokens: parts.tokens,
     pairedSites: (...request) => parts.site.pairedSites(...request),

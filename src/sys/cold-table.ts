@@ -24,14 +24,13 @@ import {
   coldRoleOf,
   type Thaw,
 } from './cold-record.ts';
+import { clearanceMs } from './limits.ts';
 import { storeRole } from './role-store.ts';
 import { coldVersion } from './sys-schema.ts';
 import type { Statements, SysRow, SysSession } from './sys-session.ts';
 
 /** Records in one page, and in one transaction. */
 const pageRecordsMax = 500;
-/** A clearance outlasts a first leader that does not get to serve, for as long as a leader's restart check would. */
-const clearanceMs = 10_000;
 const contactSaveMs = 10_000;
 const siteRow = 0;
 

@@ -1,4 +1,5 @@
 /** The mutants of the simulators, except those of the role manager (`role/`) and of the explorer. */
+import { coldMutants } from './clusters/cold-mutants.ts';
 import { clusterMutants, plannedMutants, survivorMutants } from './clusters/mutants.ts';
 import { siteRoleMutants } from './clusters/site-role-mutants.ts';
 import { arbitrationMutants } from './group/mutants/arbitration.ts';
@@ -39,6 +40,7 @@ export const allMutants = [
   ...inSwarm('idle-archives', idleArchiveMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),
+  ...inSwarm('cold', coldMutants),
   ...inSwarm('survivor', survivorMutants),
   ...inSwarm('planned', plannedMutants),
   ...inSwarm('site-roles', siteRoleMutants),

@@ -16,6 +16,7 @@
  * (`clusters/world.ts`), and `planned`: their clean stops and switchovers (`clusters/planned.ts`).
  * `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
  * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams (`group/crowd.ts`).
+ * `cold` is tenants that cool and wake under faults (`clusters/cold.ts`).
  * `survivor` is the last server of a cluster (`clusters/survivor.ts`).
  * `stalls` is a switchover that must end without another command (`role/stalls.ts`).
  * `absent` is a role change that a standby or a member of a group missed (`role/absent.ts`).

@@ -21,6 +21,7 @@ export const seedCounts = {
   'tenant-groups': { quick: 20, long: 300 },
   quiet: { quick: 2, long: 20 },
   clusters: { quick: 2, long: 33 },
+  cold: { quick: 0, long: 2 },
   survivor: { quick: 0, long: 4 },
   'site-roles': { quick: 0, long: 8 },
   planned: { quick: 0, long: 3 },

@@ -1,5 +1,6 @@
 /** The cold replicas of this server: reports them without waking them, and wakes those whose records have gone or are due. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
+import { unlessFailed } from '../../base/errors.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import {
@@ -27,6 +28,7 @@ export class LocalColdTenants implements ColdReports {
   readonly #options: LocalColdTenantsOptions;
   /** What the reports of all tenants depended on at the last review. */
   #conditions = '';
+  readonly #thawing = new Set<TenantId>();
 
   constructor(options: LocalColdTenantsOptions) {
     this.#options = options;
@@ -53,6 +55,17 @@ export class LocalColdTenants implements ColdReports {
     if (standing === null || snapshot === undefined) return undefined;
     const info = coldInfo(snapshot.info, standing, host.clock.wall());
     return speaks ? withLease(host, info) : asFollower(info);
+  }
+
+  /**
+   * Another site asks for a cold primary, and takes it for dead if it has no leader for long. So its record goes
+   * now, and its clearance expires before then (W1). The other site repeats its request if this fails.
+   */
+  noteProbe(id: TenantId): void {
+    const { host, view } = this.#options;
+    if (view.entries.get(id)?.role !== 'PRIMARY' || this.#thawing.has(id)) return;
+    this.#thawing.add(id);
+    unlessFailed(host.store.startState(id, true)).then(() => this.#thawing.delete(id), host.onFatal);
   }
 
   /** Looks at these tenants, or at all if something has changed that concerns them all. */

@@ -35,7 +35,7 @@ export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
 }
 
 export const isHeard = ({ contacts }: ColdHead, peer: string | null, now: WallMicros): boolean =>
-  now - (contacts[peer ?? '']?.time ?? 0) <= beatSilenceMs * 1_000;
+  Math.abs(now - (contacts[peer ?? '']?.time ?? 0)) <= beatSilenceMs * 1_000;
 
 /** Corrects the last status of a tenant whose role has changed while it was cold. */
 function inRole(last: TenantInfo, { role, asks, archived, end }: ColdEntry): TenantInfo {

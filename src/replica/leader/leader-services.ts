@@ -11,10 +11,12 @@ import type { RoleSettings } from '../../role/procedure.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import { isUnfinished, ownOpenings, type RoleRow } from '../../role/row.ts';
 import type { ColdClearance } from '../../sys/cold-record.ts';
+import { clearanceMs } from '../../sys/limits.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sys-store.ts';
 import type { GroupProgress, TenantHost } from '../host.ts';
 import type { LeaderTerm } from '../leader-term.ts';
+import { ageMs, type Moment, momentOf } from '../moment.ts';
 import { userLogStream } from '../replica-log.ts';
 import type { ForkState } from '../rejoin/fork-state.ts';
 import type { SiteLease } from '../site-lease.ts';
@@ -52,8 +54,7 @@ export class LeaderServices {
   readonly loginDeadlines: LoginDeadlines;
   readonly retries: RetryTimer;
   readonly standbyCall: StandbyCall;
-  /** Null unless the tenant was cold, and its log still ends where the record said. */
-  readonly clearance: ColdClearance | null;
+  readonly #thawed: { readonly clearance: ColdClearance; readonly moment: Moment } | null;
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
   readonly #link: PeerLink;
@@ -68,7 +69,8 @@ export class LeaderServices {
     this.#options = options;
     this.#stored = stored;
     const clearance = stored.thaw?.clearance ?? null;
-    this.clearance = clearance && samePosition(clearance.end, replica.log.state().end) ? clearance : null;
+    const isLevel = clearance !== null && samePosition(clearance.end, replica.log.state().end);
+    this.#thawed = isLevel ? { clearance, moment: momentOf(host.clock) } : null;
     // A member applies nothing until its row has been read.
     replica.apply.limit.set(stored.isMember === true ? { scn: scn(0), members: [] } : null);
     this.#link = new PeerLink({ host, localTenant: name, incarnation });
@@ -110,6 +112,14 @@ export class LeaderServices {
     this.local = new RoleTarget({ replica, term, pull, lease });
     this.sharedProbe = new SharedProbe(host.clock, () => pull.contact().time, host.sightings);
     this.retries = new RetryTimer(host.clock, host.roleRetries);
+  }
+
+  /** Null unless the tenant was cold until just now, and its log still ended where the record said. */
+  get clearance(): ColdClearance | null {
+    const thawed = this.#thawed;
+    return thawed !== null && ageMs(this.#options.host.clock, thawed.moment) <= clearanceMs
+      ? thawed.clearance
+      : null;
   }
 
   get role(): RoleDriver {
@@ -255,14 +265,12 @@ export class LeaderServices {
 }
 
 /** The getters follow a reload of the configuration. */
-const roleSettings = (
-  host: TenantHost,
-  replica: TenantReplica,
-  { pull, clearance }: LeaderServices,
-): RoleSettings => ({
-  confirmedBy: clearance?.confirmedBy ?? null,
+const roleSettings = (host: TenantHost, replica: TenantReplica, services: LeaderServices): RoleSettings => ({
+  get confirmedBy() {
+    return services.clearance?.confirmedBy ?? null;
+  },
   get awaitsSource() {
-    return pull.awaitsSource;
+    return services.pull.awaitsSource;
   },
   get isEnrolled() {
     return host.siteLease?.isRequired === true;
@@ -283,8 +291,9 @@ const roleSettings = (
   recoverMs: host.settings.recoverMs,
   /** A leader that served a moment ago had passed the restart check. */
   get restartFencing() {
-    const isCleared = clearance?.hasServed === true && replica.servedAgoMs === null;
-    return replica.wasServedRecently || isCleared ? 'off' : host.settings.restartFencing;
+    return replica.wasServedRecently || services.clearance?.hasServed === true
+      ? 'off'
+      : host.settings.restartFencing;
   },
 });
 

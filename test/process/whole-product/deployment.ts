@@ -7,6 +7,7 @@ import { LocalProxy } from '../../../src/lab/local-proxy.ts';
 import { sitePassword, untilFollowing } from '../../../src/lab/paired-sites.ts';
 import { runProgram } from '../../support/command.ts';
 import { until } from '../../support/wait.ts';
+import { ColdTenant } from './cold-tenant.ts';
 import { History } from './history.ts';
 import { hostOf, Site } from './site.ts';
 
@@ -19,7 +20,7 @@ export interface Layout {
 
 /** `sync` is in maximum availability. `busy` forms the group `pair` with `idle`, which has no writers. */
 export const writtenTenants = ['plain', 'sync', 'busy'];
-export const tenants = [...writtenTenants, 'idle'];
+export const tenants = [...writtenTenants, 'idle', ColdTenant.tenant];
 export const thresholdMs = 10_000;
 
 export class Deployment {
@@ -31,6 +32,7 @@ export class Deployment {
   readonly histories: readonly History[];
   /** The site at which each tenant was primary when the deployment was last healthy. */
   readonly primaries = new Map<string, Site>();
+  readonly cold = new ColdTenant();
   readonly trace: string[] = [];
   /** When a fault last began or ended; null if there was none since the deployment was healthy. */
   faultedAt: number | null = null;
@@ -53,8 +55,12 @@ export class Deployment {
     const [rome, oslo] = sites;
     const location = join(directory, 'archive');
     mkdirSync(location);
-    await rome.configure(directory, layout.servers, layout.hasArchive ? { archive: { location } } : {});
-    await oslo.configure(directory, 1, {});
+    const tenant = { coolAfterMs: 1_500 };
+    await rome.configure(directory, layout.servers, {
+      tenant,
+      ...(layout.hasArchive && { archive: { location } }),
+    });
+    await oslo.configure(directory, 1, { tenant });
     for (const site of sites) await this.move(site);
     await Promise.all([rome.cluster.start(), oslo.cluster.start(), layout.hasObserver && observer.start()]);
     for (const name of tenants)

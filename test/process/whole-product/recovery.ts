@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deadlineMs, until } from '../../support/wait.ts';
+import { ColdTenant } from './cold-tenant.ts';
 import { type Deployment, tenants } from './deployment.ts';
 import type { Site } from './site.ts';
 
@@ -76,6 +77,8 @@ export async function recover(deployment: Deployment): Promise<void> {
     () => primaries.get('sync').cluster.call('tenant-show', { name: 'sync' }),
     ({ protection }) => protection?.mode === 'maximum-availability',
   );
+  const holder = primaries.get(ColdTenant.tenant);
+  await deployment.cold.writeAndCool(holder, deployment.otherThan(holder));
   deployment.faultedAt = null;
   deployment.moved = null;
   deployment.note(`healthy: ${tenants.map(name => `${name} at ${primaries.get(name).name}`).join(', ')}`);

@@ -29,18 +29,21 @@ export class ColdWorld extends ColdSites {
   readonly #claims = new Map<string, Mark>();
   readonly #counts = { coolings: 0, traps: 0, faults: 0 };
   readonly #running: Promise<unknown>[] = [];
+  readonly #hasStorm: boolean;
   #isStormy = false;
 
   constructor(seed: number, trace?: (line: string) => void) {
     const random = new SimRandom(seed);
     super(seed % 3 === 0 ? [1, 3] : [3, seed % 3 === 1 ? 1 : 3], random.fork(), trace);
     this.#random = random;
+    this.#hasStorm = seed % 4 !== 0;
   }
 
   protected override async play(): Promise<Record<string, number>> {
     await this.pair();
     await this.populate(3);
-    await this.#storm();
+    // Every fourth seed goes straight to the later checks.
+    if (this.#hasStorm) await this.#storm();
     await this.#leaveUntouched();
     await this.#wakeWithoutStandby();
     await this.#replaceSite();
@@ -71,11 +74,21 @@ export class ColdWorld extends ColdSites {
     const repeat = async (work: () => Promise<unknown>, minMs: number, maxMs = minMs): Promise<void> => {
       for (; this.#isStormy; await this.#pause(minMs, maxMs)) await work();
     };
+    // The watermark is renewed while the archive lacks a commit.
+    await this.call(this.a, 'archive-state', { name: 't0', state: 'DEFER' });
+    await this.#commit('t0');
+    await this.scheduler.sleep(11_000);
+    await this.#inspectArchive();
+    await this.call(this.a, 'archive-state', { name: 't0', state: 'ENABLE' });
     this.#isStormy = true;
     for (const name of this.names)
       this.#spawn(repeat(() => this.#commit(name), coolAfterMs, 8 * coolAfterMs));
     for (const site of this.sites) this.#spawn(repeat(() => this.#inspect(site), 250));
     this.#spawn(repeat(() => this.#inspectArchive(), 2_000));
+    // The first commits do not reach the standby for a while.
+    this.network.partition(this.a.hosts, this.b.hosts);
+    await this.scheduler.sleep(2_000);
+    this.network.heal();
     for (; this.#counts.faults < 4; this.#counts.faults += 1) {
       await this.#pause(8_000, 16_000);
       const [site, name] = [this.#random.pick(this.sites), this.#random.pick(this.names)];
@@ -89,11 +102,7 @@ export class ColdWorld extends ColdSites {
     }
     this.#isStormy = false;
     await Promise.all(this.#running);
-    for (const [speaker, claim] of this.#claims)
-      if (
-        this.#commits.some(({ name, lsn, scn }) => name === claim.name && lsn > claim.lsn && scn <= claim.scn)
-      )
-        throw new Violation(`Z5: ${speaker} covers a later commit`);
+    this.#checkClaims();
     await this.untilCold();
   }
 
@@ -120,6 +129,14 @@ export class ColdWorld extends ColdSites {
   #claim(speaker: string, mark: Mark): void {
     const key = `${speaker} of ${mark.name} at ${mark.lsn}`;
     if (mark.scn > (this.#claims.get(key)?.scn ?? 0)) this.#claims.set(key, mark);
+  }
+
+  #checkClaims(): void {
+    for (const [speaker, claim] of this.#claims)
+      if (
+        this.#commits.some(({ name, lsn, scn }) => name === claim.name && lsn > claim.lsn && scn <= claim.scn)
+      )
+        throw new Violation(`Z5: ${speaker} covers a later commit`);
   }
 
   async #inspect(site: Site): Promise<void> {
@@ -155,6 +172,7 @@ export class ColdWorld extends ColdSites {
       }
     };
     await ask(serving, read());
+    this.#checkClaims();
   }
 
   async #leaveUntouched(): Promise<void> {
@@ -191,10 +209,13 @@ export class ColdWorld extends ColdSites {
     await this.scheduler.sleep(5_000);
     await this.call(this.b, 'site-role-change', { kind: 'failover', pattern: '*', maxLagMs: 30_000 });
     this.network.partition(this.a.hosts, this.b.hosts);
+    if (!this.#hasStorm) this.archive.state = 'silent';
     await this.start(this.a);
-    for (const name of this.names) {
+    for (const name of this.names)
       if (await this.write(this.a, name, 3_000))
         throw new Violation(`W1: ${name} writes at the replaced site`);
+    this.archive.state = 'available';
+    for (const name of this.names) {
       if (!(await this.write(this.b, name)))
         throw new Violation(`W3: ${name} does not write after the failover`);
       const leader = servingAt(this.b).find(({ parts }) => parts.registry.find(name)?.leadership);

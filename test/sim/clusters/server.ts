@@ -253,7 +253,7 @@ export class Server {
         variables: {},
         followers: incarnation => logServer.followers(incarnation),
         forgetFollowers: incarnation => logServer.forget(incarnation),
-        mayChangeRoles: (_engine, user) => Promise.resolve(user === 'root'),
+        mayChangeRoles: async (_engine, user) => user === 'root' || parts.site.isPaired(user),
         engineClosed: () => {},
         routeChanged: id => routes?.publisher.changed(id),
         reached: point => process.isAlive && this.#surroundings.reached(this, point),

@@ -18,6 +18,12 @@ test('clean stops, starts and switchovers pause writes only briefly', { tags: 's
   for (const what of ['stops', 'starts', 'switchovers']) expect(counts[what], what).toBeGreaterThan(0);
 });
 
+test('tenants cool and wake under faults', { tags: 'shard3' }, async () => {
+  const counts = await runSeedRange('cold', longSeeds('cold'));
+  expect(counts).toMatchObject({ seeds: seedCounts.cold.long, violations: 0 });
+  for (const what of ['coolings', 'traps', 'commits']) expect(counts[what], what).toBeGreaterThan(0);
+});
+
 test('the last survivor keeps its commits, and the lost members stay out', { tags: 'shard2' }, async () => {
   const counts = await runSeedRange('survivor', longSeeds('survivor'));
   expect(counts).toMatchObject({ seeds: seedCounts.survivor.long, violations: 0 });

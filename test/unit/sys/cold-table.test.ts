@@ -1,0 +1,111 @@
+/** Cold records in the sys tenant: late writes, clearances, earlier releases, and the beat between two tables. */
+import { expect, onTestFinished, test } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { lsn, scn } from '../../../src/base/scalars.ts';
+import { Beat, beatPageOf } from '../../../src/ops/cold/beat.ts';
+import { nodeRandom } from '../../../src/platform/random.ts';
+import { ColdView } from '../../../src/replica/cold/view.ts';
+import { newPrimaryRow, type TenantRole } from '../../../src/role/row.ts';
+import { SecretBox } from '../../../src/rpc/secret-box.ts';
+import { clearanceMs } from '../../../src/sys/limits.ts';
+import { runSysCall } from '../../../src/sys/sys-calls.ts';
+import { coldVersion } from '../../../src/sys/sys-schema.ts';
+import { SysSession } from '../../../src/sys/sys-session.ts';
+import { SysTables } from '../../../src/sys/sys-tables.ts';
+import { DirectEngine } from '../../support/direct-engine.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
+
+const end = { lsn: lsn(100), scn: scn(7), checksum: 1 };
+
+/** A sys tenant with one tenant, whose record is pending. */
+async function site(role: TenantRole = 'PRIMARY', clock = new ManualClock()) {
+  const direct = new DirectEngine();
+  onTestFinished(() => direct.close());
+  const open = () => SysTables.open(direct.engine, new SecretBox(new Uint8Array(32), nodeRandom), clock);
+  const store = await open();
+  const { id } = await store.addTenant({
+    name: 't',
+    incarnation: 'i',
+    createTime: clock.wall(),
+    pageBytes: 4096,
+  });
+  const row = { ...newPrimaryRow({ tenant: 't', incarnation: 'i', site: role }, clock.wall()), role };
+  await store.insertRole(id, row);
+  const intent = { id, token: 'token', end, peer: 'other', archive: null, revision: row.revision };
+  const entry = must(await store.cold.propose(intent), 'a record');
+  const entries = async () => (await store.cold.changes(0)).entries;
+  return { store, open, clock, id, row, intent, entry, entries, session: new SysSession(direct.engine) };
+}
+
+function beatOf({ cold: table }: SysTables, other: SysTables, clock: ManualClock): Beat {
+  const view = new ColdView({ clock, read: after => table.changes(after), onRefresh: () => {} });
+  const ask = async (after: number) => beatPageOf(await other.cold.changes(after), 'other');
+  return new Beat({ clock, table, view, peer: 'other', ask });
+}
+
+test('Z1: a confirmation that arrives after the next leader has begun does nothing, also to its record', async () => {
+  const { store, id, intent, entry, entries } = await site();
+  await store.startState(id, true);
+  await store.cold.confirm([entry]);
+  expect(await entries()).toEqual([]);
+  await store.cold.propose(intent);
+  await store.cold.confirm([entry]);
+  expect(await entries()).toMatchObject([{ isPending: true }]);
+});
+
+test('a change of the role row reaches the readers, and keeps a pending record from standing', async () => {
+  const { store, id, row, entry, entries } = await site();
+  await store.roleStore(id, () => {}).compareAndSet(row, { ...row, role: 'STANDBY', revision: 2 }, []);
+  expect((await store.cold.changes(entry.change)).entries).toMatchObject([{ role: 'STANDBY' }]);
+  await store.cold.confirm([entry]);
+  expect(await entries()).toEqual([]);
+});
+
+test('a waking leader writes above all that was said for it, and its clearance expires', async () => {
+  const { store, clock, id, entry } = await site();
+  await store.cold.confirm([entry]);
+  const { head } = await store.cold.changes(0);
+  const thaw = { floor: head?.scn, clearance: { hasServed: true, end } };
+  expect([await store.cold.thaw(id), await store.cold.thaw(id)]).toMatchObject([thaw, thaw]);
+  clock.advance(clearanceMs + 1);
+  expect(await store.cold.thaw(id)).toMatchObject({ clearance: null });
+});
+
+test('release 0.3.0 leads neither sys nor the tenant while a record exists', async () => {
+  const { store, id, session } = await site();
+  const marks = () => session.query('SELECT 1 FROM __obs_version WHERE version = ?', coldVersion);
+  expect(await marks()).toHaveLength(1);
+  await expect(runSysCall(store, 'unitState', [id, true, true])).rejects.toThrow(/it is cold/);
+  await store.removeTenant(id);
+  expect(await marks()).toEqual([]);
+});
+
+test('Z5: a standby is covered only while the record of its primary stands, and keeps that contact', async () => {
+  const primary = await site();
+  const { store, clock, id, entries } = await site('STANDBY', primary.clock);
+  const beat = beatOf(store, primary.store, clock);
+  await beat.round();
+  expect(await entries()).toMatchObject([{ isPending: true }]);
+  await primary.store.cold.confirm([primary.entry]);
+  await beat.round();
+  const covered = { wall: clock.wall(), scn: (await primary.store.cold.thaw(primary.id))?.floor };
+  clock.advance(1_000);
+  await beat.round();
+  expect(await entries()).toEqual([]);
+  expect((await store.startState(id)).sourceEnd).toMatchObject(covered);
+});
+
+test.for([
+  ['is still cold', { hasServed: false, confirmedBy: 'other' }],
+  ['has woken', null],
+] as const)(
+  'after a restart, the beat answers the check only for a standby that is unchanged: it %s',
+  async ([state, clearance]) => {
+    const [primary, standby] = [await site(), await site('STANDBY')];
+    for (const { store, entry } of [primary, standby]) await store.cold.confirm([entry]);
+    if (state === 'has woken') await standby.store.cold.thaw(standby.id);
+    const restarted = await primary.open();
+    await beatOf(restarted, standby.store, primary.clock).round();
+    expect(await restarted.cold.thaw(primary.id)).toMatchObject({ clearance });
+  },
+);
