@@ -98,9 +98,14 @@ const forwardedCall = z.object({
 /** A server of an earlier release forwards CREATE TENANT without the id. */
 const identifiedCreation = z.object({ creationId: z.string() });
 
-/** How a statement of the root service fails if it is running when the leadership ends. */
-const wasInterrupted = (error: ObError): boolean =>
-  error.code === 'OBS_LOG_OUTCOME_UNKNOWN' || error.code === 'OBS_TENANT_TRANSACTION_ENDED';
+/** How a statement of the root service fails if it is running when the leadership or its lease ends. */
+const interruptions: ReadonlySet<ObError['code']> = new Set([
+  'OBS_LOG_LEASE_LOST',
+  'OBS_LOG_OUTCOME_UNKNOWN',
+  'OBS_TENANT_OUTCOME_UNKNOWN',
+  'OBS_TENANT_TRANSACTION_ENDED',
+  'OBS_TENANT_UNDONE',
+]);
 
 /** Runs a method where its route says. A progress callback may follow the parameters. */
 async function forward(
@@ -154,7 +159,7 @@ async function serve(
     if (!isObError(error)) throw error;
     const mayRepeat =
       repeatable || (method === 'createTenant' && identifiedCreation.safeParse(given[0]).success);
-    if (mayRepeat && runsAt === 'root' && wasInterrupted(error))
+    if (mayRepeat && runsAt === 'root' && interruptions.has(error.code))
       throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null }, error);
     // The call may have taken partial effect, so the caller must not retry it at the next leader.
     if (!isLedElsewhere(error) || mayRepeat) throw error;

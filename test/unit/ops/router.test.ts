@@ -78,17 +78,20 @@ test('a verb that was begun where the leadership was lost is not given to the ne
   expect(asked).toEqual([]);
 });
 
-test.each([lost, new ObError('OBS_LOG_OUTCOME_UNKNOWN', { stream: 1, lsn: 7 })])(
-  'CREATE TENANT goes on at the next leader, with the same id, after $code',
-  async error => {
-    const ids: unknown[] = [];
-    const createTenant: RootOperations['createTenant'] = ({ creationId }) =>
-      ids.push(creationId) === 1 ? Promise.reject(error) : Promise.resolve();
-    const operations = servers({ a: { root: { createTenant } }, b: { root: { createTenant } } });
-    await operations.createTenant({ name: 'shop', ifNotExists: false });
-    expect(ids).toEqual([expect.any(String), ids[0]]);
-  },
-);
+test.each([
+  lost,
+  new ObError('OBS_LOG_OUTCOME_UNKNOWN', { stream: 1, lsn: 7 }),
+  new ObError('OBS_LOG_LEASE_LOST', { stream: 1 }),
+  new ObError('OBS_TENANT_OUTCOME_UNKNOWN', { tenant: 'sys' }),
+  new ObError('OBS_TENANT_UNDONE', { tenant: 'sys', why: 'the term ended' }),
+])('CREATE TENANT goes on at the next leader, with the same id, after $code', async error => {
+  const ids: unknown[] = [];
+  const createTenant: RootOperations['createTenant'] = ({ creationId }) =>
+    ids.push(creationId) === 1 ? Promise.reject(error) : Promise.resolve();
+  const operations = servers({ a: { root: { createTenant } }, b: { root: { createTenant } } });
+  await operations.createTenant({ name: 'shop', ifNotExists: false });
+  expect(ids).toEqual([expect.any(String), ids[0]]);
+});
 
 const noSuchServer = new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address: 'a:1' });
 
