@@ -167,7 +167,11 @@ export class ColdWorld extends ColdSites {
     const read = async (): Promise<void> => {
       const store = await openHostStore(host, this.archive.location, 'read');
       for (const { name, incarnation } of registry.replicas.map(({ file }) => file.tenant)) {
-        const head = await new ArchiveReader({ store, clock: host.clock, identity: { incarnation } }).head();
+        const head = await new ArchiveReader({
+          store,
+          clock: host.clock,
+          identity: { incarnation },
+        }).completeHead();
         this.#claim('the watermark', { name, lsn: head.end?.lsn ?? 0, scn: head.checkpointScn });
       }
     };

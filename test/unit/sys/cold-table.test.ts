@@ -40,7 +40,7 @@ async function site(role: TenantRole = 'PRIMARY', clock = new ManualClock()) {
 function beatOf({ cold: table }: SysTables, other: SysTables, clock: ManualClock): Beat {
   const view = new ColdView({ clock, read: after => table.changes(after), onRefresh: () => {} });
   const ask = async (after: number) => beatPageOf(await other.cold.changes(after), 'other');
-  return new Beat({ clock, table, view, peer: 'other', ask });
+  return new Beat({ clock, table, view, peer: 'other', ask, terms: () => null });
 }
 
 test('Z1: a confirmation that arrives after the next leader has begun does nothing, also to its record', async () => {
