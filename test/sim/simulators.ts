@@ -71,6 +71,8 @@ export const simulators = {
   /** Needs a process of its own, like `clusters`. */
   cold: async (seed, { trace } = {}) => new (await import('./clusters/cold.ts')).ColdWorld(seed, trace).run(),
   /** Needs a process of its own, like `clusters`. */
+  protected: async (seed, { trace } = {}) =>
+    (await import('./clusters/protected-runs.ts')).runProtected(seed, trace),
   'site-roles': async (seed, { trace } = {}) =>
     (await import('./clusters/site-role-runs.ts')).runSiteRoles(seed, trace),
 } satisfies Record<string, Simulator>;

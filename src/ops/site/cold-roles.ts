@@ -26,6 +26,8 @@ import {
   taken,
   withArchiveFound,
 } from '../../role/deferred.ts';
+import { type Inheritance, inherited } from '../../role/protection/policy.ts';
+import { isPrimaryAtRest, protectionOf, withChange } from '../../role/protection/record.ts';
 import { decidedOrder, type RoleRow } from '../../role/row.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { ColdEntry, ColdRecord } from '../../sys/cold-record.ts';
@@ -99,6 +101,19 @@ export class ColdRoles {
 
   stop(): void {
     this.#settling.stop();
+  }
+
+  /** Applies a protection policy to those of the primaries that are cold, and returns their names. */
+  async inherit(plans: ReadonlyMap<TenantId, Inheritance>): Promise<string[]> {
+    const { table, view, clock } = this.#options;
+    const ids = [...plans.keys()].filter(id => view.entries.has(id));
+    const rows = await table.reprotect(ids, (row, { id, peer }) => {
+      const plan = plans.get(id);
+      const setting =
+        plan?.standby.site === peer && isPrimaryAtRest(row) && inherited(protectionOf(row), plan);
+      return setting ? withChange(row, { kind: 'set', setting }, clock.wall()) : null;
+    });
+    return rows.map(({ tenant }) => tenant);
   }
 
   /** The cold standbys among the tenants with these names. */

@@ -5,12 +5,14 @@ import { protectionInput } from '../../api/protection-types.ts';
 import type { PolicyOutcome, PolicyRequest, SiteFinding } from '../../api/site-types.ts';
 import { runBatch } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { ObError } from '../../base/errors.ts';
+import { ObError, unlessFailed } from '../../base/errors.ts';
+import { type TenantId, tenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { protectionTimeoutDefaultMs } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { originOf, type ProtectionSetting, strengthOf } from '../../role/protection/record.ts';
 import { goalOf } from '../tenant-protection.ts';
+import type { ColdRoles } from './cold-roles.ts';
 import { policyParallel } from './limits.ts';
 import type { Observation } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
@@ -26,6 +28,7 @@ export const sharedPolicy = z.object({
 type SharedPolicy = z.output<typeof sharedPolicy>;
 
 interface PolicyTask extends Inheritance {
+  readonly id: TenantId;
   readonly name: string;
 }
 
@@ -61,13 +64,16 @@ export function policyTasks(
   return local.flatMap(info => {
     const stored = info.status === 'NORMAL' ? settings.get(info.tenantId) : undefined;
     const plan = stored && planFor(info, stored);
-    return stored && plan && inherited(stored, plan) ? { name: info.name, ...plan } : [];
+    return stored && plan && inherited(stored, plan)
+      ? { id: tenantId(info.tenantId), name: info.name, ...plan }
+      : [];
   });
 }
 
 interface PolicyKeeperOptions {
   readonly store: SiteStore;
   readonly operations: ServerOperations;
+  readonly ports: { readonly coldRoles: () => ColdRoles | null };
   readonly clock: Clock;
   readonly onFatal: (error: unknown) => void;
 }
@@ -100,8 +106,8 @@ export class PolicyKeeper {
       revision: Math.max(clock.wall(), (before?.revision ?? 0) + 1),
     };
     const settings = await store.primaryProtections();
-    const exceptions = (await operations.tenants()).flatMap(({ tenantId, name }) => {
-      const stored = settings.get(tenantId);
+    const exceptions = (await operations.tenants()).flatMap(({ tenantId: id, name }) => {
+      const stored = settings.get(id);
       return stored && originOf(stored) === 'tenant' ? name : [];
     });
     await this.adopt(pairing.site, protection);
@@ -128,7 +134,7 @@ export class PolicyKeeper {
 
   /** Resolves once the changes are planned. They are made in the background, and the next call repeats those that fail. */
   async apply(observation: Observation): Promise<void> {
-    const { store, operations, clock, onFatal } = this.#options;
+    const { store, operations, ports, clock, onFatal } = this.#options;
     const { state, local, remote } = observation;
     this.#outdated = state.pairings
       .filter(
@@ -143,14 +149,22 @@ export class PolicyKeeper {
     const hasWork =
       state.pairings.some(each => each.protection) || local.some(each => each.protection?.pending);
     const tasks = hasWork ? policyTasks(observation, await store.primaryProtections()) : [];
-    const change = async ({ name, ...plan }: PolicyTask) => {
-      if (pass === this.#pass) await operations.inheritProtection(name, plan);
+    const change = async (task: PolicyTask) => {
+      if (pass === this.#pass) await operations.inheritProtection(task.name, task);
       return { state: 'done' as const, detail: '' };
     };
     this.#running = this.#running
       .then(async () => {
         if (pass !== this.#pass) return;
-        const outcomes = await runBatch(tasks, change, { parallel: policyParallel, now: () => clock.now() });
+        const cold = tasks.length === 0 ? null : ports.coldRoles();
+        const done = cold
+          ? await unlessFailed(cold.inherit(new Map(tasks.map(task => [task.id, task]))))
+          : [];
+        // A failure of the sys tenant is no reason to wake every tenant.
+        if (done === undefined) return;
+        const names = new Set(done);
+        const warm = tasks.filter(({ name }) => !names.has(name));
+        const outcomes = await runBatch(warm, change, { parallel: policyParallel, now: () => clock.now() });
         this.#failures = outcomes.flatMap(({ tenant: subject, detail, error }) =>
           error
             ? { subject, problem: `the protection policy cannot be applied: ${detail}`, nextStep: error.hint }

@@ -301,7 +301,11 @@ export class SiteControl extends Invitations implements SiteOperations {
     const user = pairing.secret === null ? null : userOf(pairing.secret);
     if (user !== null) ports.autoFailover?.().mustNotUse(user);
     const primaries = user === null ? [] : await this.#protectedPrimaries();
-    const waiting = primaries.find(({ protection }) => protection?.standbyUser === user);
+    const waiting = primaries.find(({ protection, cold }) =>
+      cold
+        ? protection?.problem === null && protection.standby === pairing.id
+        : protection?.standbyUser === user,
+    );
     if (waiting !== undefined)
       throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', {
         tenant: waiting.name,
@@ -329,7 +333,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     );
     const deadline = clock.now() + standbyReturnMs;
     while (
-      primaries.some(({ protection }) => protection?.standbyUser === undefined) &&
+      primaries.some(({ protection, cold }) => !cold && protection?.standbyUser === undefined) &&
       clock.now() < deadline
     ) {
       await sleep(clock, standbyPollMs);

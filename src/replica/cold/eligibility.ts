@@ -3,6 +3,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { isDeferred } from '../../role/deferred.ts';
+import { isSettledWith } from '../../role/protection/cold.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
 
@@ -18,7 +19,8 @@ export interface CoolingCase {
 
 export function mayCool({ view, info, registered, peer }: CoolingCase): boolean {
   const isHealthy = info.nextStep === null && info.writesRefused === null && !info.settling;
-  if (!isHealthy || view.running !== null || !isAtRest(view.row) || isProtected(view.row)) return false;
+  if (!isHealthy || view.running !== null || !isAtRest(view.row)) return false;
+  if (!isProtectionSettled(view.row, info, peer)) return false;
   if ([...registered, ...info.followers.map(({ site }) => site)].some(site => site !== peer)) return false;
   return info.role === 'PRIMARY' ? isShipped(info, peer) && isArchived(info) : follows(info, peer);
 }
@@ -31,9 +33,13 @@ const isAtRest = (row: RoleRow): boolean =>
     part => part === null || part === undefined,
   );
 
-function isProtected(row: RoleRow): boolean {
-  const { mode, lease, promise, pending } = protectionOf(row);
-  return mode !== 'maximum-performance' || lease !== null || promise !== undefined || pending !== undefined;
+/** A standby's record is only a copy, which the beat keeps current. */
+function isProtectionSettled(row: RoleRow, { protection }: TenantInfo, peer: string | null): boolean {
+  const record = protectionOf(row);
+  if (row.role !== 'PRIMARY') return true;
+  // The beat reports the stored mode, which a failover by release 0.1.0 has ended without changing it.
+  const { mode } = row.protection ?? record;
+  return protection?.level === mode && protection.problem === null && isSettledWith(record, peer);
 }
 
 const isShipped = ({ followers, log }: TenantInfo, peer: string | null): boolean =>

@@ -9,6 +9,7 @@ import type { NewEvent } from '../../ops/events/event-log.ts';
 import { cannotEnable, FailoverControl } from '../../ops/failover/failover-control.ts';
 import { FailoverStore } from '../../ops/failover/failover-store.ts';
 import { controlCallMs } from '../../ops/failover/limits.ts';
+import type { ObserverLink, ObserverRoute } from '../../ops/failover/observer-link.ts';
 import type { FailoverPorts, PeerLink } from '../../ops/failover/ports.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
@@ -46,7 +47,7 @@ const relayed = z.object({ user: z.string(), request: z.unknown() });
 
 export class FailoverComponents {
   /** The simulator replaces this. */
-  connectObserver = connectObserver;
+  static connectObserver: (route: ObserverRoute, host: TenantHost) => ObserverLink = connectObserver;
   readonly #options: FailoverComponentsOptions;
   #control: FailoverControl | null = null;
 
@@ -88,7 +89,7 @@ export class FailoverComponents {
       leads,
       record,
       pairings: () => site().pairings,
-      connectObserver: route => this.connectObserver(route),
+      connectObserver: route => FailoverComponents.connectObserver(route, this.#options.host),
       connectPeer: user => this.#connectPeer(user),
       listPeer: user => site().incarnationsAt(user),
       canAssure: async peer => this.#isUpgraded && !(await store.hasFollowerBeyond([host.siteId, peer])),

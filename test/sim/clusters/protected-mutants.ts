@@ -1,0 +1,34 @@
+/** Mistakes that the protection of cold tenants invites. */
+import { ColdProtector } from '../../../src/ops/cold/protection.ts';
+import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
+import type { Mutant } from '../mutation.ts';
+import { wrap } from '../patch.ts';
+
+export const protectedMutants: readonly Mutant[] = [
+  {
+    mistake: 'cold tenants make no promise',
+    patches: [
+      wrap(
+        ColdProtector.prototype,
+        it => it.changed,
+        (real, row, record, copy) => real(row, record, copy, null),
+      ),
+    ],
+    caughtBy: /X6/,
+    seed: 1,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a waking primary takes the lease of the last beat for expired',
+    patches: [
+      wrap(
+        PrimaryCore.prototype,
+        it => it.woke,
+        (real, standby, now) => real({ ...standby, silentMs: 60_000 }, now),
+      ),
+    ],
+    caughtBy: /^P1/,
+    seed: 2,
+    seedsMax: 1,
+  },
+];

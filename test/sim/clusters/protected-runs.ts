@@ -1,0 +1,142 @@
+/** Cold tenants under a protection policy. A seed chooses one script, the sizes of the sites, and the moments of its faults. */
+import type { SiteInfo } from '../../../src/api/site-types.ts';
+import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
+import type { ProtectionMode } from '../../../src/role/protection/record.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { Violation } from './history.ts';
+import { SimObserver } from './observer.ts';
+import type { Site } from './server.ts';
+import { SiteRoles } from './site-roles.ts';
+
+type Script = (world: SiteRoles, random: SimRandom, observer: SimObserver) => Promise<void>;
+
+const timeoutMs = 20_000;
+
+function check(holds: boolean, what: string): void {
+  if (!holds) throw new Violation(what);
+}
+
+async function protect(world: SiteRoles, mode: ProtectionMode): Promise<void> {
+  await world.call(world.a, 'protection-policy', { mode, timeoutMs });
+  for (const site of world.sites)
+    await world.untilAll(site, `are in ${mode}`, ({ protection }) => protection?.level === mode);
+}
+
+const enable = (world: SiteRoles): Promise<unknown> =>
+  world.call(world.a, 'auto-failover-enable', {
+    observer: 'observer:2889',
+    secret: 'secret'.repeat(8),
+    others: 'leave',
+    thresholdMs: 5_000,
+    intervalMs: 0,
+    reinstates: true,
+  });
+
+const untilArmed = (world: SiteRoles, standby: Site): Promise<void> =>
+  world.eventually(`X6: ${standby.name} could take every tenant over`, async () => {
+    const { autoFailover } = await world.call<SiteInfo>(standby, 'site-status');
+    const takeover = autoFailover?.takeovers.find(({ to }) => to === standby.name);
+    return takeover?.synchronous === world.names.length && takeover.obstacles.length === 0;
+  });
+
+async function mustKeep(world: SiteRoles, site: Site, name: string, invariant: string): Promise<void> {
+  await world.mustWrite(site, name);
+  const missing = await world.missing(site, name);
+  check(missing.length === 0, `${invariant}: ${name} lacks row ${missing.join()} at ${site.name}`);
+  const { protection } = await world.call<LossCertificate>(site, 'certificate', { name });
+  check(protection?.verdict === 'certified', `${name} is not certified: ${protection?.why}`);
+}
+
+/** A switchover and three automatic failovers. Each time one tenant wakes as its site is cut off, and two stay cold. */
+const disasters: Script = async (world, random, observer) => {
+  const { a, b, scheduler, network, names } = world;
+  await world.untilCold();
+  await scheduler.sleep(30_000);
+  await world.untilCold();
+  const isUntouched = await world.concerns(names.slice(2));
+  const costs = await scheduler.costs.during(async () => {
+    await protect(world, random.pick(['maximum-protection', 'maximum-availability'] as const));
+    await enable(world);
+    await untilArmed(world, b);
+    await world.changeRoles(b, { kind: 'switchover' });
+    for (const [lost, heir] of [
+      [b, a],
+      [a, b],
+      [b, a],
+    ]) {
+      await untilArmed(world, heir);
+      await world.untilCold();
+      const early = world.write(lost, 't1');
+      await scheduler.sleep(random.between(0, 300));
+      network.partition(a.hosts, b.hosts);
+      observer.cutOff.add(lost.name);
+      const late = world.write(lost, 't0');
+      await world.untilAll(heir, 'are promoted', ({ role }) => role === 'PRIMARY');
+      if (random.chance(0.5)) world.kill(lost);
+      for (const name of ['t0', 't1']) await mustKeep(world, heir, name, 'X2');
+      network.heal();
+      observer.cutOff.clear();
+      await Promise.all([early, late, world.start(lost)]);
+      // A root service dies while the rows are handed over and armed.
+      await scheduler.sleep(random.between(0, 5_000));
+      world.kill(lost);
+      await world.start(lost);
+    }
+    await untilArmed(world, b);
+  });
+  const cost = costs.find(isUntouched);
+  check(cost === undefined, `Z8: an untouched tenant costs ${JSON.stringify(cost)}`);
+  for (const name of names) await mustKeep(world, a, name, 'X2');
+};
+
+/** A manual failover within the lease of the last beat, past a primary that has woken behind a partition. */
+const certified: Script = async (world, random) => {
+  const { a, b, scheduler } = world;
+  await protect(world, 'maximum-availability');
+  await world.untilCold();
+  await scheduler.sleep(2 * timeoutMs);
+  world.network.partition(a.hosts, b.hosts);
+  const writing = world.write(a, 't0');
+  await scheduler.sleep(random.between(2_000, 5_000));
+  world.kill(a);
+  check(!(await writing), 'P1: a commit was acknowledged within the lease of a beat');
+  await world.changeRoles(b, { kind: 'failover' });
+  await scheduler.sleep(2 * timeoutMs);
+  for (const name of world.names) await mustKeep(world, b, name, 'P1');
+};
+
+/** The standby's site is away. A tenant that wakes degrades without a second timeout, and only the others fail over. */
+const outage: Script = async world => {
+  const { a, b, scheduler } = world;
+  await protect(world, 'maximum-availability');
+  await enable(world);
+  await untilArmed(world, b);
+  await world.untilCold();
+  const mustWriteSoon = async (name: string): Promise<void> => {
+    const since = scheduler.now;
+    await world.mustWrite(a, name);
+    world.tell(`the first write took ${scheduler.now - since} ms`);
+    check(scheduler.now - since < 3_000, `P3: ${name} waits as it wakes`);
+  };
+  await mustWriteSoon('t1');
+  await world.untilCold();
+  world.kill(b);
+  await scheduler.sleep(timeoutMs + 3_000);
+  await mustWriteSoon('t0');
+  world.kill(a);
+  await world.start(b);
+  for (const name of world.names.slice(1)) await mustKeep(world, b, name, 'X2');
+  const { role } = await world.call<TenantInfo>(b, 'tenant-show', { name: 't0' });
+  check(role === 'STANDBY', 'X2: a degraded tenant was promoted');
+};
+
+const scripts = [disasters, certified, outage];
+
+/** The first seeds run each script once on single servers. */
+export function runProtected(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
+  const random = new SimRandom(seed);
+  const script = scripts[(seed - 1) % scripts.length] ?? disasters;
+  const size = (): number => (seed > scripts.length && random.chance(0.4) ? 3 : 1);
+  const options = { tenants: 4, sizes: [size(), size()] as const, cools: true, seed, trace };
+  return new SiteRoles(options, world => script(world, random, new SimObserver(world.scheduler))).run();
+}
