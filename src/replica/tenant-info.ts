@@ -82,6 +82,8 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       source: pull.source === null ? null : sourceSituation(host, leadership),
       hasHeard: pull.contact().time !== null || row.primary !== null,
       unarchived: unarchivedHere(leadership),
+      pairedForMs:
+        pull.pairedArchive === null ? undefined : (host.clock.wall() - (row.opening?.time ?? 0)) / 1_000,
       needsLease: host.siteLease?.isRequired === true,
       followers,
     }) ??

@@ -22,6 +22,8 @@ export class ArchiveLocation implements AsyncDisposable {
   /** The name or the incarnation in the `tenant` parameter of the URI. */
   readonly tenant: string | null;
   readonly #store: ObjectStore;
+  /** The clock's timers let a process exit, and a command has nothing else open while it waits for a primary. */
+  readonly #keepAlive = setInterval(() => {}, 60_000);
 
   private constructor(store: ObjectStore, tenant: string | null) {
     this.#store = store;
@@ -41,6 +43,7 @@ export class ArchiveLocation implements AsyncDisposable {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#keepAlive);
     return this.#store.close();
   }
 

@@ -21,6 +21,8 @@ export interface TenantSituation {
   /** This site has had contact with a primary of this history at some time. */
   readonly hasHeard: boolean;
   readonly unarchived: Unarchived | null;
+  /** The time since this site's promotion, if a pairing continues the previous primary's archive. */
+  readonly pairedForMs?: number | undefined;
   /** Automatic failover is in force at this site. */
   readonly needsLease?: boolean;
   /** The sites that pull from here, or recently did. */
@@ -53,6 +55,8 @@ interface SourceSituation {
 
 /** A source that is silent for less than this may only be restarting. */
 const silenceMs = 30_000;
+/** A pairing that has not set up an archive after this long needs an operator. */
+const pairingAwaitedMs = 60_000;
 
 /** Log that has not been archived since this site became primary, although an earlier primary archived. */
 interface Unarchived {
@@ -132,6 +136,8 @@ export function nextStep(situation: TenantSituation): string | null {
     if (writesRefused !== null) return writesRefused.hint.replaceAll('TENANT', name);
     if (archiveToFence(row) !== null) return unfencedStep(situation);
     if (unarchived === null) return null;
+    if ((situation.pairedForMs ?? pairingAwaitedMs) < pairingAwaitedMs)
+      return 'Wait: the pairing is starting the archive at this site.';
     return `Set up archiving at this site: obstandby archive dest ${name} URI; obstandby archive start ${name}`;
   }
   const { sealed } = row;

@@ -162,7 +162,10 @@ export class RolePeers implements Peers {
   async #login(link: PeerLink, address: string, op: ControlRequest['op']): Promise<PeerConnection> {
     const { checkLogins, knownEpoch, connectMs, routesTo, redial } = this.#options;
     const routes = await routesTo(address);
-    const dial = (): Promise<PeerLogin> => link.login(address, routes, knownEpoch(), connectMs(address, op));
+    // A notice that is not dialled counts too, or it would take long until one allows for a slow link.
+    const noticeMs = op === 'fence-notice' ? connectMs(address, op) : null;
+    const dial = (): Promise<PeerLogin> =>
+      link.login(address, routes, knownEpoch(), noticeMs ?? connectMs(address, op));
     const login = op === 'fence-notice' && redial !== undefined ? () => redial(address, dial) : dial;
     const isCheck = op === 'vouch' && checkLogins !== undefined;
     const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();

@@ -60,7 +60,7 @@ const mutants: readonly Mutant[] = [
     mistake: 'a reader believes a marker of another log end',
     patches: [misreadsEvidence(({ marker }, { end }) => ({ marker: { ...marker, end: end ?? marker.end } }))],
     caughtBy: /^H6:/,
-    seed: 27,
+    seed: 29,
   },
   {
     mistake: 'a reader applies the watermark to a closed ticket',
@@ -70,7 +70,7 @@ const mutants: readonly Mutant[] = [
       })),
     ],
     caughtBy: /^H6:/,
-    seed: 92,
+    seed: 126,
   },
   {
     mistake: 'a reader reads the chain before the watermark',
@@ -90,7 +90,7 @@ const mutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^H[67]:/,
-    seed: 278,
+    seed: 287,
   },
   {
     mistake: 'an archiver does not read the chain after it stored a marker',
@@ -107,7 +107,7 @@ const mutants: readonly Mutant[] = [
       }),
     ],
     caughtBy: /^H[67]:/,
-    seed: 11,
+    seed: 18,
   },
   {
     mistake: 'a deposed leader stays in the watermark',
@@ -133,7 +133,7 @@ const mutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^G9:/,
-    seed: 22,
+    seed: 24,
   },
 ];
 

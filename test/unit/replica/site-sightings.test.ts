@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { SiteSightings } from '../../../src/replica/site-sightings.ts';
+import { VirtualTime } from '../../support/sim/virtual-time.ts';
 
 test("the root service's signs are dated by the clock of the server that asks", async () => {
   const root = new SiteSightings({ now: () => 900_000 });
@@ -28,4 +29,21 @@ test('the tenants of a site share the watch of its archive until one shows a lat
   ]);
   now = 3;
   expect(server.archiveUnchangedSince('c', 'bucket', 40, 1)).toBe(3);
+});
+
+test('tenants dial a silent site once a second between them, and all do once it responds', async () => {
+  const time = new VirtualTime();
+  const sightings = new SiteSightings(time);
+  const dials = [];
+  for (const isUp of [false, false, true]) {
+    let count = 0;
+    const dial = async () => {
+      count += 1;
+      if (!isUp) throw new ObError('OBS_PEER_UNREACHABLE', { address: 'rome:1', why: 'ECONNREFUSED' });
+    };
+    for (let tenant = 0; tenant < 10; tenant += 1) await sightings.redial('rome:1', dial).catch(() => {});
+    dials.push(count);
+    await time.run(1_000);
+  }
+  expect(dials).toEqual([1, 1, 10]);
 });

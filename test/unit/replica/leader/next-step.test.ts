@@ -64,6 +64,9 @@ test('a new primary without an archive says so where the one before had one', ()
   expect(nextStep({ ...situation, view, unarchived: { archive: 'file:///archive', since: lsn(500) } })).toBe(
     'Set up archiving at this site: obstandby archive dest orders URI; obstandby archive start orders',
   );
+  const paired = (pairedForMs: number) => nextStep({ ...situation, view, unarchived, pairedForMs });
+  expect(paired(1_000)).toMatch(/^Wait: the pairing/);
+  expect(paired(60_000)).toMatch(/^Set up archiving/);
 });
 
 test('a fenced site names the new primary by the address it pulled from, where the notice had none', () => {
