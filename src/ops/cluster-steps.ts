@@ -63,7 +63,8 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
     const down = gone.filter(nodeId => cluster.silent.includes(nodeId));
     const start =
       down.length === 0 ? '' : `start ${down.map(nodeId => addressOf(cluster, nodeId)).join(', ')}; `;
-    if (gone.length * 2 >= full.length)
+    if (tenant.status === 'CREATING' && down.length === 0) add(`${name} is still being created`);
+    else if (gone.length * 2 >= full.length)
       add(`${name} has no leader: ${start}a majority of its full replicas must be running`);
     else if (!present.some(replica => replica.dormant === true))
       add(`${name} has no leader: an election is in progress`);

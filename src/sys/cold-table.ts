@@ -31,6 +31,8 @@ import type { Statements, SysRow, SysSession } from './sys-session.ts';
 
 /** Records in one page, and in one transaction. */
 const pageRecordsMax = 500;
+/** With its protection and long names, an entry has over 1 KB, and a page of changes must fit one message. */
+const pageChangesMax = 250;
 const contactSaveMs = 10_000;
 const siteRow = 0;
 
@@ -92,7 +94,7 @@ export class ColdTable {
     if (peer !== null) this.#askedAt.set(peer, this.#clock.now());
     const head = { ...this.#site, scn: this.#close(), archives: { ...this.archives } };
     const sql = `${withRoles} WHERE change > ? ORDER BY change LIMIT ?`;
-    const rows = await this.#session.query(sql, after, pageRecordsMax);
+    const rows = await this.#session.query(sql, after, pageChangesMax);
     const entries: ColdEntry[] = [];
     const gone: TenantId[] = [];
     for (const each of rows) {
@@ -101,7 +103,7 @@ export class ColdTable {
       else if (id !== siteRow) gone.push(tenantId(id));
     }
     const cursor = Number(rows.at(-1)?.['change'] ?? after);
-    return { entries, gone, cursor, head: rows.length < pageRecordsMax ? head : null };
+    return { entries, gone, cursor, head: rows.length < pageChangesMax ? head : null };
   }
 
   /** Stores a pending record. Null if the role row has changed, or if the tenant has a record. */

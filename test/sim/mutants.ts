@@ -2,6 +2,7 @@
 import { coldMutants } from './clusters/cold-mutants.ts';
 import { clusterMutants, plannedMutants, survivorMutants } from './clusters/mutants.ts';
 import { siteRoleMutants } from './clusters/site-role-mutants.ts';
+import { protectedMutants } from './clusters/protected-mutants.ts';
 import { arbitrationMutants } from './group/mutants/arbitration.ts';
 import { electionMutants } from './group/mutants/election.ts';
 import { crowdMutants, quiescenceMutants } from './group/mutants/quiescence.ts';
@@ -42,6 +43,7 @@ export const allMutants = [
   ...inSwarm('clusters', clusterMutants),
   ...inSwarm('cold', coldMutants),
   ...inSwarm('survivor', survivorMutants),
+  ...inSwarm('protected', protectedMutants),
   ...inSwarm('planned', plannedMutants),
   ...inSwarm('site-roles', siteRoleMutants),
 ];
