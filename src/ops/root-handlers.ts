@@ -183,6 +183,8 @@ export class RootHandlers
       });
       if (info.protection?.isAwaited === true)
         throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', { tenant: name, what: 'be dropped' });
+      // A site that was paired a moment ago may not have been called yet.
+      if (withStandbys) await this.#options.site().catalogue.sites.meet();
       const connected = info.followers.filter(
         each => each.connected && !(withStandbys && this.#options.site().catalogue.sites.isPaired(each.site)),
       );

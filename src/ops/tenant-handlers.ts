@@ -327,12 +327,13 @@ export class TenantHandlers implements LocalOperations {
     progress: Progress = silent,
   ): Promise<BackupOutcome> {
     const userTenant = this.#registry.get(name);
-    if (dest !== undefined) await this.#host.catalogue?.noteBackup(userTenant.record.incarnation, dest);
-    return backUpTenant(this.#host, userTenant, {
+    const outcome = await backUpTenant(this.#host, userTenant, {
       location: dest ?? destOf(userTenant).location,
       reuse,
       progress,
     });
+    if (dest !== undefined) await this.#host.catalogue?.noteBackup(userTenant.record.incarnation, dest);
+    return outcome;
   }
 
   async listArchive(name: string): Promise<ArchiveListing> {

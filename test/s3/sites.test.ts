@@ -2,10 +2,16 @@
  * Two real sites that nothing joins but a bucket on a real S3 server: the standby is made from it and follows, the roles are changed
  * over it, and when the new primary dies the other one goes on with what is there.
  */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { readCatalogue } from '../../src/archive/catalogue/objects.ts';
+import { openObjectStore } from '../../src/archive/store/open.ts';
+import { LocalSite } from '../../src/lab/local-site.ts';
+import { pairSites } from '../../src/lab/paired-sites.ts';
+import { nodeClock } from '../../src/platform/clock.ts';
+import { nodeRandom } from '../../src/platform/random.ts';
 import { isPresent } from '../support/requirement.ts';
 import { expectOnePrimary } from '../support/role-kill.ts';
 import { anyS3Server, s3ServerPrograms, type S3ServerSettings, stopS3Server } from '../support/s3-server.ts';
@@ -62,5 +68,38 @@ describe.runIf(runs)('over a bucket alone', () => {
       expect(await isWritable(a)).toBe(true);
       await query(a, 'INSERT INTO kept VALUES (1)');
     });
+  });
+
+  test('a tenant comes back from an encrypted bucket at the paired site, and an erase leaves no object of it', async () => {
+    const keyFile = join(directory, 'archive.key');
+    await writeFile(keyFile, 'ab'.repeat(32));
+    const keys = `access_id=${settings.accessKeyId}&access_key=${settings.secretAccessKey}&key_file=${keyFile}`;
+    const dest = `s3://erase-${Date.now()}/site?endpoint=${settings.endpoint}&create=true&${keys}`;
+    const [a, b] = ['a', 'b'].map(name => new LocalSite(name, join(directory, 'paired')));
+    onTestFinished(async () => void (await Promise.all([a.kill(), b.kill()])));
+    await Promise.all([a.start(), b.start()]);
+    for (const { api } of [a, b]) await api.call('archive-default', { dest });
+    const [name] = await pairSites(a, b, 1);
+    const { incarnation } = await a.api.call('tenant-show', { name });
+    await a.api.call('tenant-drop', { name, withStandbys: true });
+    expect(await b.api.call('tenant-undrop', { name })).toEqual({ notes: [] });
+    await until(
+      'the erase is complete',
+      async () => {
+        await b.api.call('tenant-erase', { name, planOnly: false }).catch(() => {});
+        return Promise.all([a, b].map(site => readdir(join(site.dataDirectory, 'tenants'))));
+      },
+      found => !/\d{4}/.test(found.join()),
+    );
+    const store = await openObjectStore(dest, {
+      clock: nodeClock,
+      random: nodeRandom,
+      variables: {},
+      dataDirectory: null,
+      access: 'read',
+    });
+    onTestFinished(() => store.close());
+    expect((await store.list('')).filter(key => key.includes(incarnation))).toEqual([]);
+    expect((await readCatalogue(store))?.isErased(incarnation)).toBe(true);
   });
 });

@@ -5,10 +5,12 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { JobList } from '../../src/api/job-types.ts';
 import type { SiteInfo } from '../../src/api/site-types.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
 import { ObjectDirectory } from '../../src/archive/file/object-directory.ts';
 import { must } from '../../src/base/assert.ts';
 import { SiteExchange } from '../../src/ops/catalogue/site-exchange.ts';
 import { type CommandResult, runCommand } from './clusters/cli.ts';
+import { executeAt } from './clusters/clients.ts';
 import type { Site } from './clusters/server.ts';
 import { SiteRoles } from './clusters/site-roles.ts';
 
@@ -187,6 +189,34 @@ test('retention removes a dropped tenant after its window, unless another site h
     await world.start(b);
     await world.eventually('the standby is gone', async () => (await namesAt(world, b)).join() === 't1');
   }));
+
+test('a paired standby crosses a gap through the archive, and fences that although it has its own', () => {
+  const sites = new SiteRoles({ tenants: 1 }, async world => {
+    const { a, b } = world;
+    await world.call(b, 'archive-default', { dest: `${world.archive.location}-of-b` });
+    world.kill(b);
+    await world.scheduler.sleep(70_000);
+    const serving = must(a.servers[0]?.serving, 'a server');
+    const { log } = serving.parts.registry.get('t0');
+    const needed = log.state().end.lsn;
+    await executeAt(serving, 't0', 'CREATE TABLE filler (bytes)');
+    await world.eventually('the log is recycled', async () => {
+      await executeAt(serving, 't0', 'INSERT INTO filler VALUES (randomblob(150000))');
+      await world.call(a, 'tenant-checkpoint', { name: 't0' });
+      return log.state().beginLsn > needed;
+    });
+    await world.mustWrite(a, 't0');
+    await world.start(b);
+    await world.eventually('b has caught up', async () => (await world.missing(b, 't0')).length === 0);
+    world.kill(a);
+    const claims = vi.spyOn(EpochFence.prototype, 'claimEpoch');
+    onTestFinished(() => claims.mockRestore());
+    expect(await succeed(b, 'failover t0')).toContain(`${world.archive.location} is fenced`);
+    expect(claims.mock.settledResults[0]).toMatchObject({ value: { kind: 'claimed' } });
+  });
+  for (const { config } of sites.a.servers) Object.assign(config.log, { diskBytesMax: 2_097_152 });
+  return sites.run();
+});
 
 test('tokens move with the whole site, and a revocation reaches both', () =>
   play(async world => {

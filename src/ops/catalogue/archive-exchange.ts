@@ -9,6 +9,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Attempts, within } from './attempts.ts';
 import type { StoredEntry } from './catalogue-store.ts';
+import { endedIn } from './entries.ts';
 import { archivesAtOnce, auditMs, refreshValidMs, refreshWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 
@@ -85,7 +86,7 @@ export class ArchiveExchange {
   }
 
   /** Learns what is new in the archive of a followed site. Throws the archive's errors. */
-  async read({ site, from }: Pick<Pairing, 'site' | 'from'>, location: string): Promise<void> {
+  async read({ site, id, from }: Pick<Pairing, 'site' | 'id' | 'from'>, location: string): Promise<void> {
     const { store, withArchive, siteId, clock } = this.#ports;
     const seen = this.#read.get(site)?.keys ?? new Set();
     const { records, keys } = await withArchive(location, archive => readNewRecords(archive, seen));
@@ -93,10 +94,13 @@ export class ArchiveExchange {
       const copies = store.copiesOf(keyOf(record));
       const isKnown = copies.length > 0 || store.entry(keyOf(record)) !== undefined;
       // The right to write an archive is not the right to delete a primary.
-      if (record.kind === 'erased')
-        return (isKnown || from === null) && !copies.some(({ isPrimary }) => isPrimary);
+      if (endedIn(record) !== null && copies.some(each => each.isPrimary || each.isFenced)) return false;
+      if (record.kind === 'erased') return isKnown || from === null;
       // Unrelated sites may share the location.
-      return isKnown || (from === null ? record.site !== siteId : record.site === store.links.get(site)?.id);
+      return (
+        isKnown ||
+        (from === null ? record.site !== siteId : record.site === (id ?? store.links.get(site)?.id))
+      );
     });
     if (relevant.length > 0) await store.learn(site, relevant);
     this.#read.set(site, { keys, at: clock.now() });
@@ -123,7 +127,7 @@ export class ArchiveExchange {
       this.#auditedAt = clock.now();
       this.#written.clear();
     }
-    const shared = this.siteLocations.map(placeOf);
+    const shared = this.siteLocations.map(withKeyFile);
     const state = `${store.revision} ${this.#auditedAt} ${shared.join()}`;
     if (state === this.#plannedFor) return;
     this.#plannedFor = state;
@@ -131,7 +135,7 @@ export class ArchiveExchange {
     const { entries } = store;
     for (const [location, archived] of Map.groupBy(entries, ({ dest }) => dest?.location)) {
       if (location === undefined) continue;
-      const own = (shared.includes(placeOf(location)) ? entries : archived).filter(
+      const own = (shared.includes(withKeyFile(location)) ? entries : archived).filter(
         ({ origin }) => origin === null,
       );
       const written = this.#written.get(location) ?? 0;
@@ -141,6 +145,9 @@ export class ArchiveExchange {
       if (!this.#owed.has(location)) this.writes.failures.delete(location);
   }
 }
+
+const withKeyFile = (location: string): string =>
+  `${placeOf(location)} ${/key_file=[^&]*/.exec(location)?.[0]}`;
 
 /** The same for two locations that differ only in how they are accessed. */
 export function placeOf(location: string): string {

@@ -41,6 +41,12 @@ export class Attempts {
     );
   }
 
+  /** Ends the pause after a failure. */
+  hurry(key: string): void {
+    const failure = this.failures.get(key);
+    if (failure !== undefined) this.failures.set(key, { ...failure, at: Number.NEGATIVE_INFINITY });
+  }
+
   /** Runs `work` after the run in progress, without a pause. Rejects only with a fatal error. */
   async run(key: string, work: () => Promise<unknown>): Promise<void> {
     while (this.running.has(key)) await this.running.get(key);

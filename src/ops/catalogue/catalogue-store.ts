@@ -7,6 +7,7 @@ import { type CatalogueRecord, keyOf, type SiteRecord, supersedes } from '../../
 import { tenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
 import { originOf, type ProtectionSetting, wantedOf } from '../../role/protection/record.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
@@ -32,6 +33,7 @@ export interface CatalogueStoreOptions {
   readonly siteId: string;
   readonly clusterName: string;
   readonly clock: Clock;
+  readonly logger: Logger;
   /** The tokens of invited proxies, which each site admits by itself. */
   readonly proxyTokens: () => readonly string[];
 }
@@ -55,6 +57,7 @@ const settingsOf = (id: string): string => `
 const copiesQuery = `
   SELECT t.id, t.name, t.incarnation, t.create_time, r.role, r.epoch, r.step, r.row ->> '$.fenced.ownEpoch' AS fenced,
     r.row ->> 'droppedIn' AS dropped, r.row ->> '$.group.name' AS grp, r.row -> 'protection' AS protection, d.sealed,
+    iif(r.row ->> '$.order.isDecided' AND r.row ->> '$.order.oldEpoch' = r.epoch, r.row ->> '$.order.epoch', NULL) AS ordered,
     l.locality, l.primary_zone, l.arbitration, ${settingsOf('t.id')}
   FROM __obs_tenant t JOIN __obs_role r ON r.tenant_id = t.id
   LEFT JOIN __obs_archive_dest d ON d.tenant_id = t.id LEFT JOIN __obs_ls l ON l.tenant_id = t.id
@@ -136,7 +139,15 @@ export class CatalogueStore {
           .map(({ name }) => name);
         const isGone =
           record.kind === 'erased' || (record.kind === 'tenant' && record.drop?.data === 'expired');
-        const cleanup = isGone ? (before?.cleanup ?? { names, archives: [], awaitsSites: false }) : undefined;
+        if (before?.record.kind === 'erased' && record.kind === 'tenant')
+          this.#options.logger.error(
+            { tenant: record.name, site: origin },
+            'another site had opened an erased tenant; erase it there',
+          );
+        const cleanup =
+          isGone && (names.length > 0 || before !== undefined)
+            ? (before?.cleanup ?? { names, archives: [], awaitsSites: false })
+            : undefined;
         // An erasure is passed on to this site's own standby sites and archives.
         return {
           ...before,
@@ -163,13 +174,23 @@ export class CatalogueStore {
     this.links.set(pairing, link);
   }
 
-  /** The role manager refuses to open a copy with this mark. The new revision makes it read the row again. */
-  async mark({ id, droppedIn }: Copy, epoch: number | null): Promise<void> {
-    if (droppedIn === epoch) return;
+  /** The role manager refuses to open a copy with this mark. */
+  async mark(copy: Copy, droppedIn: number | null): Promise<void> {
+    if (copy.droppedIn !== droppedIn) await this.#changeRow(copy, droppedIn, 0);
+  }
+
+  /** Lets a dropped copy be opened, above the epoch of its drop, which its archive may not show. */
+  unmark(copy: Copy, epoch: number): Promise<void> {
+    return this.#changeRow(copy, null, epoch);
+  }
+
+  /** The new revision makes the role manager read the row again. */
+  async #changeRow({ id }: Copy, droppedIn: number | null, ceded: number): Promise<void> {
     await this.#options.session.run(
-      `UPDATE __obs_role SET revision = revision + 1, row = json_set(row, '$.revision', revision + 1, '$.droppedIn', json(?))
-       WHERE tenant_id = ?`,
-      JSON.stringify(epoch),
+      `UPDATE __obs_role SET revision = revision + 1, row = json_set(row, '$.revision', revision + 1,
+       '$.droppedIn', ?, '$.ceded', max(row ->> 'ceded', ?)) WHERE tenant_id = ?`,
+      droppedIn,
+      ceded,
       id,
     );
   }
@@ -334,16 +355,17 @@ export class CatalogueStore {
   async #markCopies(): Promise<void> {
     for (const key of this.#stale) {
       const record = this.entry(key)?.record;
-      if (record === undefined) continue;
+      if (record?.kind !== 'tenant' && record?.kind !== 'erased') continue;
       for (const copy of this.copiesOf(key))
-        if (!copy.isPrimary) await this.mark(copy, this.returning.has(key) ? null : endedIn(record));
+        if (!copy.isPrimary && copy.epoch <= record.epoch)
+          await this.mark(copy, this.returning.has(key) ? null : endedIn(record));
     }
     this.#stale.clear();
   }
 }
 
 function copyOf(row: SysRow, box: SecretBox): Copy {
-  const { sealed, fenced, dropped, grp, locality, arbitration } = row;
+  const { sealed, ordered, fenced, dropped, grp, locality, arbitration } = row;
   const id = tenantId(Number(row['id']));
   const setting = parsed<ProtectionSetting | null>(row, 'protection');
   return {
@@ -351,8 +373,9 @@ function copyOf(row: SysRow, box: SecretBox): Copy {
     name: String(row['name']),
     incarnation: String(row['incarnation']),
     createTime: Number(row['create_time']),
-    epoch: Number(row['epoch']),
-    isPrimary: row['role'] === 'PRIMARY' && fenced === null,
+    // A cold standby whose failover is decided opens as the primary.
+    epoch: Number(ordered ?? row['epoch']),
+    isPrimary: (row['role'] === 'PRIMARY' || ordered !== null) && fenced === null,
     isFenced: fenced !== null,
     isChangingRole: row['step'] !== null,
     droppedIn: dropped === null ? null : Number(dropped),

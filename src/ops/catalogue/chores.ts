@@ -97,7 +97,7 @@ export class Chores {
         logger.info({ tenant: copy.name }, 'removed the standby of a dropped tenant');
       };
     }
-    const keepMs = this.keepMs(record);
+    const keepMs = store.copiesOf(key).some(({ isPrimary }) => isPrimary) ? null : this.keepMs(record);
     if (keepMs === null || clock.now() - this.#startedAt < Math.min(keepMs, expiryGraceMs)) return null;
     if (earliestWall(clock) < dropTimeOf(record) + keepMs * 1_000) return null;
     const expired = {
@@ -105,7 +105,11 @@ export class Chores {
       version: record.version + 1,
       drop: { ...record.drop, data: 'expired' as const },
     };
-    const cleanup = { names: [record.name], archives: record.archives, awaitsSites: true };
+    const cleanup = {
+      names: [record.name],
+      archives: record.archives,
+      awaitsSites: record.archives.length > (entry.locations ?? []).length,
+    };
     return () =>
       store.amend(key, now =>
         now.record === record && !store.returning.has(key) ? { record: expired, cleanup } : {},

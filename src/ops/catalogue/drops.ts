@@ -3,12 +3,12 @@ import type { DropOptions, UndropRequest } from '../../api/catalogue-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { claimOf } from '../../archive/erase.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
 import { type Copy, type Drop, dropTimeOf, type Entry, tenantOf } from './entries.ts';
 import type { CataloguePorts } from './ports.ts';
-import { applyToTenant, noteOn } from './settings.ts';
+import { applyJobs, applyToTenant, noteOn } from './settings.ts';
 
 export const archiveSource = (location: string, incarnation: string): string =>
   `LOCATION=${location}${location.includes('?') ? '&' : '?'}tenant=${incarnation}`;
@@ -21,12 +21,13 @@ export async function prepareDrop(
 ): Promise<Drop> {
   const { operations, askLeader, site, logger } = ports;
   const { name: tenant, dest } = copy;
-  // The site may not have got round to the archive of a new tenant.
-  const owed = dest === null && withStandbys ? site().defaultArchive : null;
+  // The site may not have got round to the archive of a new tenant, or may be starting it right now.
+  const isOwed = dest === null || (!dest.enabled && site().archiving.includes(copy.incarnation));
+  const owed = isOwed && withStandbys ? (dest?.location ?? site().defaultArchive) : null;
   let isArchived = false;
   try {
     if (owed !== null) await operations.setLogArchiveDest(tenant, `LOCATION=${owed}`);
-    if (owed !== null) await operations.archivelog(tenant);
+    if (owed !== null) await unlessFailed(operations.archivelog(tenant));
     if (owed !== null || dest?.enabled === true) {
       if (withStandbys)
         await operations.backup(tenant, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});
@@ -97,11 +98,16 @@ export async function undrop(
     const source = archiveSource(location, incarnation);
     if (here() === undefined)
       await operations.createStandbyTenant({ name, source, ifNotExists: false }, progress);
-    else await operations.setLogRestoreSource(name, source);
+    else if (here()?.isChangingRole === false) {
+      await operations.setLogRestoreSource(name, `${source} DELAY=0s`);
+      await operations.recoverStandby(name, { kind: 'unlimited' });
+    }
     await store.update();
     const copy = here();
     if (copy === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
-    await store.mark(copy, null);
+    await store.unmark(copy, epoch);
+    // The promotion replaces the record, so its retention window must be in place by then.
+    await applyJobs(ports, copy, record.jobs);
     if (copy.dest?.enabled !== true) {
       const lag = dest?.lagTargetMs ? ` LAG_TARGET=${dest.lagTargetMs}ms` : '';
       const terms = dest

@@ -73,7 +73,15 @@ export function primaryEntry(before: Entry | undefined, copy: Copy, site: string
   const end = periods.length === 0 ? 0 : (periods.at(-1)?.to ?? null);
   const record: TenantRecord = {
     kind: 'tenant',
-    ...{ incarnation, name, site, epoch, version, group, protection, jobs, parameters },
+    incarnation,
+    name,
+    site,
+    epoch,
+    version,
+    group,
+    protection,
+    jobs,
+    parameters,
     periods: end === null ? periods : [...periods, { from: Math.max(end, createTime), to: null }],
     drop: null,
     archives: dest?.enabled === true ? withLocation(archives, publicLocation(dest.location)) : archives,
@@ -135,12 +143,13 @@ export function keepMsOf(
 
 /** The living tenants of a paired site that should have a copy here, and have none. */
 export function missingAt(
-  { site, pattern, isFollower }: Pairing,
+  { site, id, pattern, isFollower }: Pairing,
   entries: readonly Entry[],
   isHere: (incarnation: string) => boolean,
 ): TenantRecord[] {
   const theirs = entries.flatMap(entry => (entry.origin === site && tenantOf(entry)) || []);
-  const living = theirs.filter(({ drop }) => drop === null);
+  // A rebuilt site may be paired under the name of a lost one.
+  const living = theirs.filter(each => each.drop === null && each.site === (id ?? each.site));
   // The site that issued the credential follows once the other has taken one of its tenants over.
   if (!isFollower && !living.some(({ incarnation }) => isHere(incarnation))) return [];
   return living.filter(({ incarnation, name }) => !isHere(incarnation) && matchesGlob(pattern, name));

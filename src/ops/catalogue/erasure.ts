@@ -35,6 +35,8 @@ export class Erasure {
   readonly #ports: CataloguePorts;
   readonly #sites: SiteExchange;
   readonly #archives: ArchiveExchange;
+  /** The archives that a retry need not visit again, by record and location. */
+  readonly #cleaned = new WeakMap<object, Map<string, ErasedPlace>>();
 
   constructor(ports: CataloguePorts, sites: SiteExchange, archives: ArchiveExchange) {
     this.#ports = ports;
@@ -87,11 +89,17 @@ export class Erasure {
     const locations = (record.kind === 'erased' ? backups : []).reduce(withLocation, entry.locations ?? []);
     const incarnation = keyOf(record);
     const servers = record.kind === 'erased' ? await this.#cleanServers(entry, planOnly) : [];
-    const own = await Promise.all(locations.map(location => this.#cleanArchive(entry, location, planOnly)));
+    const cleaned = this.#cleaned.get(record) ?? new Map<string, ErasedPlace>();
+    // A server that is cut off may still be archiving.
+    if (!planOnly && !servers.some(isPending)) this.#cleaned.set(record, cleaned);
+    const cleanArchive = async (location: string): Promise<ErasedPlace> => {
+      const place = cleaned.get(location) ?? (await this.#cleanArchive(entry, location, planOnly));
+      if (!planOnly && !isPending(place)) cleaned.set(location, place);
+      return place;
+    };
+    const own = await Promise.all(locations.map(cleanArchive));
     const others = (cleanup?.archives ?? []).filter(name => !locations.map(placeOf).includes(placeOf(name)));
-    const foreign = await Promise.all(
-      others.map(name => this.#cleanArchive(entry, this.#archives.withKeys(name), planOnly)),
-    );
+    const foreign = await Promise.all(others.map(name => cleanArchive(this.#archives.withKeys(name))));
     const sites = cleanup?.awaitsSites === true ? await this.#awaitSites(incarnation, planOnly, waitMs) : [];
     // Each site cleans the archives that it has written, which may be directories of its own machines.
     const isDelegated = sites.length > 0 && !sites.some(isPending);
@@ -116,7 +124,6 @@ export class Erasure {
       ...store.copies.flatMap(copy => (copy.name === name ? copy.incarnation : [])),
     ];
     const found = new Map(keys.map(key => [key, { epoch: 0, archives: [] as string[] }]));
-    const sites = [siteId, ...[...store.links.values()].map(({ id }) => id)];
     const { defaultArchive } = this.#ports.site();
     if (defaultArchive === null) return found;
     const error = await failureOf(
@@ -124,8 +131,8 @@ export class Erasure {
         for (const incarnation of await incarnationsOf(archive, name)) {
           if (tenantOf(store.entry(incarnation)) !== undefined) continue;
           const claim = await claimOf(archive, incarnation, clock);
-          // An unrelated site may have a tenant of the same name there.
-          if (claim !== null && sites.includes(claim.siteId))
+          // Another site may have a living tenant of the same name there.
+          if (claim?.siteId === siteId)
             found.set(incarnation, { epoch: claim.epoch, archives: [publicLocation(defaultArchive)] });
         }
       }),
@@ -147,7 +154,7 @@ export class Erasure {
     const isElsewhere =
       known === undefined
         ? copies.some(({ droppedIn }) => droppedIn === null)
-        : known.drop === null && !before?.isHeld;
+        : known.drop === null && !before?.isHeld && (copies.length > 0 || before?.origin !== null);
     if (isElsewhere)
       throw refused(
         name,
@@ -240,11 +247,13 @@ export class Erasure {
     const isWorking = ({ site }: { site: string }): boolean =>
       !sites.hasErased(site, incarnation) && !sites.failure(site);
     for (const deadline = clock.now() + waitMs; !planOnly; await sleep(clock, erasePollMs)) {
-      await sites.send('all');
+      await sites.send(waitMs > 0 ? 'all' : 'reachable');
       if (clock.now() >= deadline || !sites.pairings.some(isWorking)) break;
     }
     return sites.pairings.map(({ site }) => {
       const place = `site ${site}`;
+      if (!planOnly && tenantOf(this.#ports.store.entry(incarnation))?.drop === null)
+        return { place, state: 'manual', detail: 'another site has opened the tenant since; erase it there' };
       const detail = 'its replicas, saved files and archives';
       if (planOnly || sites.hasErased(site, incarnation))
         return { place, state: planOnly ? 'planned' : 'done', detail };

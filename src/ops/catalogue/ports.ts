@@ -35,7 +35,7 @@ export interface FilesReport {
 export interface CataloguePorts {
   readonly store: CatalogueStore;
   readonly siteId: string;
-  readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
+  readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive' | 'archiving'>;
   /** Throws OBS_CLUSTER_NOT_LEADER until the root service has started. */
   readonly root: () => RootService;
   readonly operations: ServerOperations;

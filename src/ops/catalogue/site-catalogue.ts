@@ -73,6 +73,8 @@ export class SiteCatalogue {
     },
     undropTenant: async (request, progress = () => {}) => {
       await this.#ports.store.update();
+      // The standby of the dropped tenant may be in the middle of its removal.
+      await within(this.#ports.clock, publishWaitMs, this.#chores.settle());
       const notes = await undrop(this.#ports, this.archives, request, progress);
       await this.#publish(this.#ports.store.copies.find(({ name }) => name === request.name)?.dest?.location);
       return { notes };
@@ -211,7 +213,7 @@ export class SiteCatalogue {
     const { kind, pattern, parallel } = request;
     if (kind === 'rollback') return change();
     await store.update();
-    if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('all'));
+    if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('reachable'));
     else await this.refresh('now');
     await within(clock, catalogueTickMs, this.#chores.settle());
     const missing = this.#missing().filter(({ name }) => matchesGlob(pattern, name));
@@ -223,6 +225,8 @@ export class SiteCatalogue {
     const left = missing.filter(
       ({ record }) => !store.copiesOf(record.incarnation).some(({ isPrimary }) => isPrimary),
     );
+    // The standby of a dropped tenant may still have the name.
+    if (left.length > 0) await within(clock, refreshWaitMs, this.#chores.settle());
     const added = await runBatch(left, each => this.#recover(each, request), {
       parallel,
       now: () => clock.now(),
@@ -313,7 +317,7 @@ export class SiteCatalogue {
 
   /** What does not arrive in time is sent again later. */
   async #publish(location: string | undefined): Promise<void> {
-    const sent = Promise.all([this.sites.send('all'), location && this.archives.sendTo(location)]);
+    const sent = Promise.all([this.sites.send('reachable'), location && this.archives.sendTo(location)]);
     await within(this.#ports.clock, publishWaitMs, sent);
   }
 

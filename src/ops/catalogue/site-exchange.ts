@@ -54,17 +54,25 @@ export class SiteExchange {
     );
   }
 
-  /** Calls the sites that are due, or all of them. */
-  async send(which: 'due' | 'all'): Promise<void> {
-    const due = this.pairings.filter(
-      each => which === 'all' || (this.#calls.isDue(each.site) && this.#isOwed(each)),
-    );
+  /** Calls the sites that are owed a call, those that are not known to be away, or all. */
+  async send(which: 'due' | 'reachable' | 'all'): Promise<void> {
+    const due = this.pairings.filter(each => {
+      if (which === 'due') return this.#calls.isDue(each.site) && this.#isOwed(each);
+      return which === 'all' || this.failure(each.site) === undefined || this.#calls.isDue(each.site);
+    });
     await Promise.all(due.map(pairing => this.#calls.run(pairing.site, () => this.#call(pairing))));
   }
 
   async serve(pairing: Pairing, request: unknown): Promise<Message> {
     await this.#take(pairing, request);
+    this.#calls.hurry(pairing.site);
     return this.#messageFor(pairing);
+  }
+
+  /** Learns the ids of new paired sites. */
+  async meet(): Promise<void> {
+    await this.#ports.store.update();
+    if (this.pairings.some(({ site }) => !this.#ports.store.links.has(site))) await this.send('all');
   }
 
   /** Whether the site with this id gets the catalogue. */

@@ -120,7 +120,11 @@ export function leadCatalogue(
     // The catalogue needs no conditional writes, so it does without the probes of an archiver.
     withArchive: async (location, use) => {
       const store = await openHostStore(host, location, 'read', timing);
-      return use(store).finally(() => store.close());
+      try {
+        return await use(store);
+      } finally {
+        await store.close();
+      }
     },
     askLeader: async ({ id, name }, order) => {
       const call = { findMs: routedFindMs, timeoutMs: dropHoldMs + rootCallMs, repeatable: true };

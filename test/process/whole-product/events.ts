@@ -148,6 +148,15 @@ async function migrate({ deployment, primary }: Scene): Promise<void> {
   assert.doesNotMatch(JSON.stringify(result), /OBS_SQL_TABLE_EXISTS/);
 }
 
+/** A tenant of its own comes and goes. Any step may be refused, but an erase leaves nothing to bring back. */
+async function dropAndErase({ deployment, primary, random }: Scene): Promise<void> {
+  const name = `brief-${random.between(0, 1_000_000)}`;
+  const succeeds = async (command: string) => (await deployment.run(primary, `tenant ${command}`)).code === 0;
+  if (!primary.isUp || !(await succeeds(`create ${name}`))) return;
+  if (await succeeds(`drop ${name} --yes`)) await succeeds(`undrop ${name}`);
+  if (await succeeds(`erase ${name} --yes`)) assert.equal(await succeeds(`undrop ${name}`), false);
+}
+
 /** None has an override, and any may be refused. */
 export const commands: Record<string, Event> = {
   failover: { weight: 6, run: failOver },
@@ -173,6 +182,7 @@ export const commands: Record<string, Event> = {
     },
   },
   rewind: { weight: 1, needs: ({ hasArchive }) => hasArchive, run: rewind },
+  'drop, undrop and erase': { weight: 1, needs: ({ hasObserver }) => !hasObserver, run: dropAndErase },
   migration: { weight: 1, run: migrate },
   'size limit': { weight: 1, run: scene => runIfUp(scene, scene.primary, 'tenant limit --all --size 1GiB') },
   balance: { weight: 1, run: scene => runIfUp(scene, scene.site, 'cluster balance') },

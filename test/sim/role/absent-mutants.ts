@@ -49,4 +49,20 @@ export const absentMutants: readonly Mutant[] = [
     caughtBy: /^W15: /,
     seed: 41,
   },
+  {
+    mistake: 'the overrides of single guards also open a dropped history',
+    patches: [
+      wrap(
+        World.prototype,
+        it => it.command,
+        (real, site, command) =>
+          real(
+            site,
+            command.kind === 'activate' && command.overrides?.length ? { ...command, force: true } : command,
+          ),
+      ),
+    ],
+    caughtBy: /^W16: /,
+    seed: 1,
+  },
 ];

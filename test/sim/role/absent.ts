@@ -1,17 +1,41 @@
 /**
- * Role changes from which one party was absent: a member that a forced failover of its group left out (Y5), and
- * a standby that missed a switchover (W15).
+ * Role changes from which one party was absent: a member that a forced failover of its group left out (Y5), a
+ * standby that missed a switchover (W15), and a primary that was dropped (W16).
  */
 import { withoutGroup } from '../../../src/role/group/membership.ts';
+import { eligibilityOf } from '../../../src/role/observer/eligibility.ts';
 import type { Counts } from '../simulators.ts';
 import { GroupWorld } from '../tenant-groups/world.ts';
 import { checkAll, InvariantBroken } from './invariants/all.ts';
 import { integers } from './random-run.ts';
-import { command, primaries, restart } from './scenario.ts';
+import { command, freshCommand, primaries, restart } from './scenario.ts';
 import { type Transport, World } from './world.ts';
 
-export const runAbsent = (seed: number): Counts =>
-  (seed % 2 === 0 ? leaveOut : missSwitchover)(integers(seed));
+export const runAbsent = (seed: number): Counts => ({
+  ...(seed % 2 === 0 ? leaveOut : missSwitchover)(integers(seed)),
+  ...dropPrimary(integers(seed)),
+});
+
+/** The root service marks the standby's row at any moment before its failover is recorded. */
+function dropPrimary(random: () => number): Counts {
+  const world = new World({ sites: 2, transport: 'both', random, check: checkAll });
+  const standby = world.site('B');
+  world.settle();
+  world.crash('A');
+  world.command('B', { ...freshCommand(world, 'activate'), overrides: ['primary', 'archive', 'unapplied'] });
+  for (let events = Math.floor(random() * 25); events > 0; events -= 1) world.event();
+  const { row } = standby;
+  if (row.operation !== null || row.role !== 'STANDBY') return {};
+  standby.row = { ...row, droppedIn: row.epoch, revision: row.revision + 1 };
+  world.wake();
+  world.settle();
+  const terms = { enrolment: { id: 'one', others: 'promote', observeOnly: false }, peer: 'A' } as const;
+  if (standby.writable || eligibilityOf(standby.row, terms, null) !== null)
+    throw new InvariantBroken('W16: a dropped history can be opened without force');
+  command(world, 'B', 'activate', true);
+  if (!standby.writable) throw new InvariantBroken('W16: force does not open a dropped history');
+  return { 'refused after a drop': 1 };
+}
 
 function leaveOut(random: () => number): Counts {
   const transport = (['network', 'archive', 'both'] as const satisfies Transport[])[Math.floor(random() * 3)];
