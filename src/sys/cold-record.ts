@@ -52,14 +52,16 @@ interface ColdRole {
   readonly isOrdered: boolean;
   /** What the other site has yet to answer: the request of a switchover, or the order of a failover. */
   readonly asks: 'handover' | 'undecided' | 'decided' | null;
+  /** The address of the site to which this one has given the tenant. */
+  readonly givenTo?: string | undefined;
 }
 
 /** A standby with a decided order counts as the primary that it becomes when it wakes. */
-export function coldRoleOf({ role, epoch, order, handover }: RoleRow): ColdRole {
+export function coldRoleOf({ role, epoch, order, handover, unfollowed: givenTo }: RoleRow): ColdRole {
   if (order === undefined)
-    return { role, epoch, isOrdered: false, asks: handover === undefined ? null : 'handover' };
+    return { role, epoch, givenTo, isOrdered: false, asks: handover === undefined ? null : 'handover' };
   if (order.isDecided) return { role: 'PRIMARY', epoch: order.epoch, isOrdered: true, asks: 'decided' };
-  return { role, epoch, isOrdered: true, asks: 'undecided' };
+  return { role, epoch, givenTo, isOrdered: true, asks: 'undecided' };
 }
 
 export interface ColdEntry extends ColdRecord, ColdRole {

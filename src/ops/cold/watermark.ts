@@ -48,6 +48,8 @@ export class ColdWatermark {
   #published: Watermark | null = null;
   #open: readonly number[] = [];
   #scn = scn(0);
+  /** By ticket: how far the beat shows a tenant unchanged that this site has given away. Its marker is still this site's. */
+  #given = new Map<number, Scn>();
   #upTo = 0;
   #rounds = 0;
   #roundAt = 0;
@@ -120,9 +122,13 @@ export class ColdWatermark {
     const rounds = isCrowded ? crowdedRenewRounds : 1;
     if (now >= this.#roundAt) {
       const closedScn = view.head?.scn ?? this.#scn;
+      const given = this.#members().flatMap(({ role, number, peer }): [number, Scn][] => {
+        const contact = role === 'STANDBY' ? view.head?.contacts[peer ?? ''] : undefined;
+        return contact === undefined ? [] : [[number, contact.scn]];
+      });
       await this.#checkStored(store);
       await this.#heedNotices(store);
-      if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
+      if (this.#rounds++ % rounds === 0) [this.#scn, this.#given] = [closedScn, new Map(given)];
     }
     await this.#publish(store, watermarkRoundMs * rounds);
     if (now >= this.#roundAt) this.#roundAt = now + watermarkRoundMs;
@@ -167,7 +173,9 @@ export class ColdWatermark {
         ([ticket, at]) => cold.has(ticket) || this.#scn - at < closedTicketMs * 1_000,
       ),
       ...this.#open.map((ticket): [number, Scn] => [ticket, last?.scn ?? scn(0)]),
-    ].filter(([ticket]) => !open.has(ticket));
+    ]
+      .filter(([ticket]) => !open.has(ticket))
+      .map(([ticket, at]): [number, Scn] => [ticket, scn(Math.max(at, this.#given.get(ticket) ?? 0))]);
     const watermark = { scn: this.#scn, renewMs, open: runLengths(tickets), closed };
     if (JSON.stringify(watermark) !== JSON.stringify(last))
       await store.put(this.#layout.watermark, encodeWatermark(watermark));

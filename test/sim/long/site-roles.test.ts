@@ -1,0 +1,63 @@
+/** Role changes of a whole site whose tenants are cold. */
+// @module-tag shard3
+import { expect, test } from 'vitest';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
+import { must } from '../../../src/base/assert.ts';
+import { openHostStore } from '../../../src/replica/host-store.ts';
+import { totals } from '../clusters/costs.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+import { runSeedRange } from '../command.ts';
+import { longSeeds, seedCounts } from '../seeds.ts';
+
+test('every script keeps its invariants', async () => {
+  const counts = await runSeedRange('site-roles', longSeeds('site-roles'));
+  expect(counts).toMatchObject({ seeds: seedCounts['site-roles'].long, violations: 0 });
+});
+
+test('a role change, and the first write after it, cost no more with more tenants', async () => {
+  const costsWith = async (tenants: number): Promise<object[]> => {
+    const spent: object[] = [];
+    await new SiteRoles({ tenants, cools: true }, async world => {
+      const { a, b, scheduler } = world;
+      await world.untilCold();
+      const isOfTenant = await world.concerns(world.names);
+      for (const [site, kind, name] of [
+        [b, 'switchover', 't0'],
+        [a, 'failover', 't1'],
+      ] as const) {
+        if (kind === 'failover') await world.untilCold().then(() => world.kill(b));
+        const change = totals(await scheduler.costs.during(() => world.changeRoles(site, { kind })));
+        expect(change.sysCommit, kind).toBeLessThanOrEqual(15);
+        await scheduler.sleep(15_000);
+        const write = await scheduler.costs.during(async () =>
+          expect(await world.write(site, name)).toBe(true),
+        );
+        const own = write.filter(cost => site.hosts.includes(cost.server) && isOfTenant(cost));
+        spent.push({ opens: change.open, write: totals(own) });
+      }
+    }).run();
+    return spent;
+  };
+  expect(await costsWith(20)).toEqual(await costsWith(3));
+});
+
+test('after a handover the giver reports its source, and the archive stays complete', async () => {
+  await new SiteRoles({ tenants: 1, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    await world.changeRoles(b, { kind: 'switchover' });
+    await scheduler.sleep(20_000);
+    const { incarnation, cold, standby, syncScn } = await world.call<TenantInfo>(a, 'tenant-show', {
+      name: 't0',
+    });
+    expect({ cold, source: standby?.source }).toEqual({ cold: true, source: `SERVICE=${b.peerAddresses}` });
+    const { host } = must(b.servers[0]?.serving, 'a server').parts;
+    const store = await openHostStore(host, world.archive.location, 'read');
+    const reader = new ArchiveReader({ store, clock: host.clock, identity: { incarnation } });
+    await world.eventually(
+      'the archive is complete',
+      async () => (await reader.completeHead()).checkpointScn >= syncScn,
+    );
+  }).run();
+});
