@@ -52,7 +52,7 @@ export function* openTakenLog(context: RoleContext): Procedure<void> {
   const row = context.row();
   if (row.unopened === undefined || !holdsWrites(row)) return;
   const opening = must(row.opening, 'the opening of a primary');
-  yield* claimArchives(context, row);
+  yield* claimArchive(context, row);
   yield* enterAppend(context, opening);
   const { operationId: id, kind } = opening;
   const step = kind === 'activate' ? 'F6' : 'O6';
@@ -62,23 +62,23 @@ export function* openTakenLog(context: RoleContext): Procedure<void> {
 }
 
 /** An unusable archive does not keep the tenant closed: it may have been lost with the giver, which has consented. */
-function* claimArchives(context: RoleContext, primary: RoleRow): Procedure<void> {
+function* claimArchive(context: RoleContext, primary: RoleRow): Procedure<void> {
   const { epoch, operationId, cut } = must(primary.opening, 'the opening of a primary');
   yield* refuseShorterLog(context, cut);
-  for (const { name } of yield* call('archives', 'list')) {
-    try {
-      if (yield* isClaimed(context, primary, name)) continue;
-      yield* call('archives', 'claim', name, { epoch, site: primary.site, operationId }, cut);
-      yield* isClaimed(context, primary, name);
-    } catch (error) {
-      if (!isArchiveFailure(error)) throw error;
-    }
+  // A cold tenant is handed over only to a site that has its archive as the destination.
+  const archive = yield* call('archive', 'configured');
+  try {
+    if (archive === null || (yield* isClaimed(context, primary, archive))) return;
+    const answer = yield* call('archive', 'claim', { epoch, site: primary.site, operationId });
+    if (answer.kind === 'lost') yield* isClaimed(context, primary, archive);
+  } catch (error) {
+    if (!isArchiveFailure(error)) throw error;
   }
 }
 
 /** Whether the archive has this primary's claim. Throws if it shows a history that the handover did not know of. */
 function* isClaimed(context: RoleContext, primary: RoleRow, archive: string): Procedure<boolean> {
-  const head = yield* call('archives', 'inspect', archive);
+  const head = yield* call('archive', 'head');
   if (head.epoch === primary.epoch && head.site === primary.site) return true;
   const conflict = context.openAnyway() ? null : conflictWith(head, primary, archive);
   if (conflict === null) return false;
@@ -163,7 +163,7 @@ function* settleHandover(context: RoleContext, request: Handover): Procedure<voi
     const start = { epoch, site: context.row().site, cut };
     if (giver.site === from.site && hasGiven(giver, start) && samePosition(giver.end, cut)) {
       yield* call('peers', 'expectFollower', { site: from.site, address: found.address });
-      yield* claimArchives(context, taken(context.row(), request));
+      yield* claimArchive(context, taken(context.row(), request));
       yield* call('local', 'stopPulling');
       const decided = yield* begin(context, {
         operation: { ...newOperation(id, 'switchover', context.now()), peer: from },

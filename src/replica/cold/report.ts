@@ -140,7 +140,7 @@ function standbyInfo(last: TenantInfo, standing: ColdStanding, now: WallMicros):
     syncScn: advanced(last.syncScn, entry, contact?.scn),
     followers: [],
     standby: {
-      source: null,
+      source: entry.givenTo === undefined ? null : `SERVICE=${entry.givenTo}`,
       applyDelayMs: 0,
       ...last.standby,
       sourceSite: entry.peer ?? undefined,

@@ -55,6 +55,7 @@ export class LeaderServices {
   readonly retries: RetryTimer;
   readonly standbyCall: StandbyCall;
   readonly #thawed: { readonly clearance: ColdClearance; readonly moment: Moment } | null;
+  readonly coldRun: number | undefined;
   readonly #options: TenantLeaderOptions;
   readonly #stored: TenantStartState;
   readonly #link: PeerLink;
@@ -68,6 +69,7 @@ export class LeaderServices {
     const { name, incarnation } = record;
     this.#options = options;
     this.#stored = stored;
+    this.coldRun = stored.thaw?.run;
     const clearance = stored.thaw?.clearance ?? null;
     const isLevel = clearance !== null && samePosition(clearance.end, replica.log.state().end);
     this.#thawed = isLevel ? { clearance, moment: momentOf(host.clock) } : null;
@@ -269,6 +271,7 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   get confirmedBy() {
     return services.clearance?.confirmedBy ?? null;
   },
+  coldRun: services.coldRun,
   get awaitsSource() {
     return services.pull.awaitsSource;
   },

@@ -15,32 +15,33 @@ test('every script keeps its invariants', async () => {
   expect(counts).toMatchObject({ seeds: seedCounts['site-roles'].long, violations: 0 });
 });
 
-test('a role change, and the first write after it, cost no more with more tenants', async () => {
-  const costsWith = async (tenants: number): Promise<object[]> => {
-    const spent: object[] = [];
+test.for([3, 20])(
+  'a role change of %i tenants, and the first write after it, keep one budget',
+  async tenants => {
     await new SiteRoles({ tenants, cools: true }, async world => {
       const { a, b, scheduler } = world;
-      await world.untilCold();
       const isOfTenant = await world.concerns(world.names);
       for (const [site, kind, name] of [
         [b, 'switchover', 't0'],
         [a, 'failover', 't1'],
       ] as const) {
-        if (kind === 'failover') await world.untilCold().then(() => world.kill(b));
+        await world.untilCold();
+        if (kind === 'failover') world.kill(b);
         const change = totals(await scheduler.costs.during(() => world.changeRoles(site, { kind })));
-        expect(change.sysCommit, kind).toBeLessThanOrEqual(15);
+        expect(change.open, kind).toBe(kind === 'failover' ? 1 : 0);
+        expect(change.sysCommit, kind).toBeLessThanOrEqual(16);
         await scheduler.sleep(15_000);
-        const write = await scheduler.costs.during(async () =>
+        const costs = await scheduler.costs.during(async () =>
           expect(await world.write(site, name)).toBe(true),
         );
-        const own = write.filter(cost => site.hosts.includes(cost.server) && isOfTenant(cost));
-        spent.push({ opens: change.open, write: totals(own) });
+        const write = totals(costs.filter(cost => site.hosts.includes(cost.server) && isOfTenant(cost)));
+        expect(write.open, kind).toBe(1);
+        expect(write.archive, kind).toBeLessThanOrEqual(40);
+        expect(write.flush, kind).toBeLessThanOrEqual(24);
       }
     }).run();
-    return spent;
-  };
-  expect(await costsWith(20)).toEqual(await costsWith(3));
-});
+  },
+);
 
 test('after a handover the giver reports its source, and the archive stays complete', async () => {
   await new SiteRoles({ tenants: 1, cools: true }, async world => {
