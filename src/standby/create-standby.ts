@@ -10,7 +10,7 @@ import { type Lsn, roleEpoch, scnUnlimited } from '../base/scalars.ts';
 import type { PeerDescription } from '../codec/peer-message.ts';
 import type { Disk } from '../platform/disk.ts';
 import type { Random } from '../platform/random.ts';
-import { copyDatabase, type FileCopyOptions } from './file-copy.ts';
+import { type CopiedFile, copyDatabase, type FileCopyOptions } from './file-copy.ts';
 import { type PullSources, StandbyPuller } from './puller.ts';
 
 /** The checkpoint that goes with the copied file: the copy holds everything before `lsn`. */
@@ -67,7 +67,12 @@ export async function createStandby(options: CreateStandbyOptions): Promise<Crea
   await disk.remove(partPath);
   if (basePath !== undefined) await copyFile(basePath, partPath, constants.COPYFILE_FICLONE);
   const file = await disk.open(partPath, { create: true });
-  const copied = await copyDatabase(file, options).finally(() => file.close());
+  let copied: CopiedFile;
+  try {
+    copied = await copyDatabase(file, options);
+  } finally {
+    await file.close();
+  }
   const { source, download } = copied;
   const { minimumLsn, fileBytes } = download.finish();
   await options.writeCheckpoint({

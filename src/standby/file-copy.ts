@@ -32,7 +32,7 @@ export interface FileCopyOptions {
   readonly onProgress: (progress: CopyProgress) => void;
 }
 
-interface CopiedFile {
+export interface CopiedFile {
   readonly source: PeerDescription;
   readonly download: SnapshotDownload;
   /** The size of the page hashes sent and of the pages received, before compression. */
