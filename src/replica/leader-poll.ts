@@ -24,12 +24,12 @@ import {
   wallMicros,
 } from '../base/scalars.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
-import { type Clock, sleep, type Timer } from '../platform/clock.ts';
+import { sleep, type Timer } from '../platform/clock.ts';
 import type { ApplyBound } from '../role/group/membership.ts';
 import type { ClosedEnd } from '../standby/closed-scn.ts';
 import type { ClusterPorts, ReplicaHost, TenantSettings } from './host.ts';
 import { heardLeaderMs, leaderPollMs, leaderPollRetryMs, memberRequestMs } from './limits.ts';
-import { ageMs, type Moment, momentOf } from './moment.ts';
+import { type Moment, momentOf } from './moment.ts';
 import type { PollScheduler } from './poll-scheduler.ts';
 import type { ReplicaIdentity } from './replica-log.ts';
 

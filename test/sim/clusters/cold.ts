@@ -77,6 +77,7 @@ export class ColdWorld extends ColdSites {
     // The watermark is renewed while the archive lacks a commit.
     await this.call(this.a, 'archive-state', { name: 't0', state: 'DEFER' });
     await this.#commit('t0');
+    await this.#inspect(this.a);
     await this.scheduler.sleep(11_000);
     await this.#inspectArchive();
     await this.call(this.a, 'archive-state', { name: 't0', state: 'ENABLE' });

@@ -22,6 +22,7 @@ import { totals } from '../clusters/costs.ts';
 import type { Site } from '../clusters/server.ts';
 import { applyPatches, wrap } from '../patch.ts';
 
+/** Without tenants, the sites are not paired either. */
 async function withCold(
   size: number,
   tenants: number,
@@ -29,8 +30,7 @@ async function withCold(
 ): Promise<void> {
   class Scripted extends ColdSites {
     protected override async play(): Promise<Record<string, number>> {
-      await this.pair();
-      await this.populate(tenants);
+      await (tenants === 0 ? this.startServers() : this.pair().then(() => this.populate(tenants)));
       await script(this);
       return {};
     }
@@ -194,6 +194,32 @@ test(
       sites.network.partition(a.hosts, b.hosts);
       expect(await sites.write(a, 't0', 20_000)).toBeNull();
       await failover;
+    }),
+);
+
+test(
+  'H7: an archive-only standby sees a cold primary alive, follows its wake, and fences it',
+  { tags: 'shard4' },
+  () =>
+    withCold(1, 0, async sites => {
+      const { a, b, scheduler, archive } = sites;
+      const name = 'solo';
+      await sites.call(a, 'archive-default', { dest: archive.location });
+      await sites.call(a, 'tenant-create', { name, rootPassword: 'secret' });
+      await scheduler.sleep(30_000);
+      await sites.call(b, 'standby-create', { name, source: `LOCATION=${archive.location}` });
+      const end = must(await sites.write(a, name, 10_000, 'CREATE TABLE list (id INT)'), 'a commit');
+      await scheduler.sleep(40_000);
+      const [{ log, standby }] = await sites.list(b);
+      expect(log.endLsn).toBeGreaterThanOrEqual(end.lsn);
+      expect(standby?.lag.apply.seconds).toBeLessThan(15);
+      await expect(sites.call(b, 'failover', { name })).rejects.toMatchObject({
+        code: expect.stringMatching(/^OBS_ROLE_PRIMARY/),
+      });
+      expect(await sites.list(a)).toMatchObject([{ cold: true, role: 'PRIMARY' }]);
+      await sites.call(b, 'failover', { name, overrides: ['primary'] });
+      await scheduler.sleep(12_000);
+      expect(await sites.list(a)).toMatchObject([{ role: 'STANDBY' }]);
     }),
 );
 
