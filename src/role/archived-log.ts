@@ -54,7 +54,21 @@ export function* surveyArchives(
   }
   const newer = readable.find(({ head }) => head.epoch > row.epoch && head.site !== row.site);
   if (newer !== undefined && !order.force) throw claimLost(row, newer.head);
+  for (const { head } of order.force ? [] : readable)
+    if (yield* isLaterClaim(context, head)) throw claimLost(row, head);
   return { readable: readable.sort((a, b) => (a.head.log?.begin ?? 0) - (b.head.log?.begin ?? 0)), notes };
+}
+
+/**
+ * Handovers of a cold tenant raise its epoch without a claim. A third site that has taken it over from the archive
+ * since may therefore have a lower epoch than this one (Z4).
+ */
+export function* isLaterClaim(context: RoleContext, head: ChainHead): Procedure<boolean> {
+  const { site: own, openings } = context.row();
+  if (context.settings.coldRun === undefined || head.site === own) return false;
+  if (openings.some(({ epoch, site }) => epoch === head.epoch && site === head.site)) return false;
+  const { end } = yield* call('local', 'observe');
+  return head.epoch > (openings.findLast(({ cut }) => cut.lsn < end.lsn)?.epoch ?? head.epoch);
 }
 
 /** Null for an empty archive that no primary is known to have written to. */

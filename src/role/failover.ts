@@ -13,7 +13,7 @@ import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, type WallMicros, wallMicros } from '../base/scalars.ts';
 import { isLeaderless } from '../base/silence.ts';
 import { blocksFailover, isArchiveFailure } from './archive-failure.ts';
-import { inspectArchive, surveyArchives, takeArchivedLog } from './archived-log.ts';
+import { inspectArchive, isLaterClaim, surveyArchives, takeArchivedLog } from './archived-log.ts';
 import { giveUpFailover } from './failover-rollback.ts';
 import { afterGroupCut, asIfApplied, type Reach, reachOf } from './group/cut.ts';
 import { GroupWait, refuseAlone } from './group/membership.ts';
@@ -599,6 +599,8 @@ function* claimForFailover(context: RoleContext, operation: RoleOperation): Proc
   try {
     // Read first: a read-only archive still shows the epoch that the failover must open above.
     const head = yield* inspectArchive(archive, isExpected);
+    if (head !== null && !operation.forced && (yield* isLaterClaim(context, head)))
+      return { epoch, detail: '', lostTo: head, unfenced: null };
     if (head !== null) epoch = yield* epochAbove(context, operation, head, epoch);
     let answer = yield* call('archive', 'claim', { epoch, site, operationId: operation.id }, head === null);
     if (answer.kind === 'lost' && overrules(operation, answer.to, site)) {

@@ -236,11 +236,13 @@ export class ColdRoles {
       const request = requestIn(row);
       return request === undefined ? [] : { record, row, request };
     });
-    const tenants = asking.map(({ record, request }) => ({
-      token: record.token,
-      oldEpoch: request.oldEpoch,
-      epoch: request.epoch,
-    }));
+    const tenants = asking
+      .filter(({ row }) => row.order === undefined || row.order.isArchived === true)
+      .map(({ record, request }) => ({
+        token: record.token,
+        oldEpoch: request.oldEpoch,
+        epoch: request.epoch,
+      }));
     const tokens = new Set(await this.ask(peer, tenants));
     const { granted = [], refused = [] } = Object.groupBy(asking, ({ record }) =>
       tokens.has(record.token) ? 'granted' : 'refused',
