@@ -24,19 +24,16 @@ export const siteRoleMutants: readonly Mutant[] = [
     seedsMax,
   },
   {
-    mistake: 'a site gives away a tenant that has woken',
+    mistake: 'a giver answers without storing the handover',
     patches: [
       wrap(
         ColdRoles.prototype,
         it => it.give,
-        async (real, site, request) => {
-          await real(site, request);
-          return request.tenants.map(({ token }) => token);
-        },
+        async (_real, _site, { tenants }) => tenants.map(({ token }) => token),
       ),
     ],
     caughtBy: /^Z2/,
-    seed: 2,
+    seed: 5,
     seedsMax,
   },
   {
@@ -112,7 +109,7 @@ export const siteRoleMutants: readonly Mutant[] = [
       wrap(
         TenantHandlers.prototype,
         it => it.activateStandby,
-        (real, name, { decidedAt: _, ...options }) => real(name, options),
+        (real, name, options) => real(name, { ...options, decidedAt: undefined }),
       ),
     ],
     caughtBy: /^Z6/,

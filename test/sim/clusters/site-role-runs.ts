@@ -154,6 +154,7 @@ const takenBack: Script = async world => {
   await world.untilCold();
   await mustChange(world, b, { kind: 'switchover' });
   network.partition(a.hosts, b.hosts);
+  check(!(await world.write(a, 't2')), 'Z2: t2 has opened at the site that gave it away');
   await world.mustWrite(b, 't0');
   await world.call(b, 'backup', { name: 't0', dest: world.archive.location });
   await world.eventually('t0 is archived', async () => {
