@@ -32,7 +32,7 @@ import { standbyReturnMs } from '../cluster/limits.ts';
 import { sleep } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import type { TenantHost } from '../replica/host.ts';
-import { openHostStore } from '../replica/host-store.ts';
+import { withHostStore } from '../replica/host-store.ts';
 import { mustKeepConfirming, mustNotBeAwaited } from '../replica/leader/awaited-standby.ts';
 import { storedSource } from '../replica/leader/restore-source-text.ts';
 import { refuseDeferred } from '../replica/leader/tenant-archive.ts';
@@ -308,12 +308,9 @@ export class TenantHandlers implements LocalOperations {
   /** Opens the destination, so that a bad one fails now with a specific error. */
   async #preflight(userTenant: UserTenant, location: string, access: StoreAccess): Promise<void> {
     const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
-    const store = await openHostStore(this.#host, location, access, timing);
-    try {
-      await mustHaveKey(store, userTenant.record.incarnation);
-    } finally {
-      await store.close();
-    }
+    await withHostStore(this.#host, { location, access, timing }, store =>
+      mustHaveKey(store, userTenant.record.incarnation),
+    );
   }
 
   async #storeDest(userTenant: UserTenant, dest: StoredArchiveDest | null): Promise<void> {
