@@ -218,6 +218,20 @@ test('a paired standby crosses a gap through the archive, and fences that althou
   return sites.run();
 });
 
+test('cold tenants are dropped and erased like any other', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b } = world;
+    const erased = await show(world, a, 't1');
+    await world.untilCold();
+    await succeed(a, 'tenant erase t1 --yes');
+    expect(traces(world, erased)).toEqual([]);
+    await succeed(a, 'tenant drop t0 --force');
+    world.kill(a);
+    expect((await run(b, 'failover --all')).output).toContain('OBS_SITE_TENANT_DROPPED');
+    await succeed(b, 'tenant undrop t0');
+    expect(await world.missing(b, 't0')).toEqual([]);
+  }).run());
+
 test('tokens move with the whole site, and a revocation reaches both', () =>
   play(async world => {
     const { a, b } = world;

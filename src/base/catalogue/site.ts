@@ -30,7 +30,7 @@ export const siteErrors = {
   },
   OBS_SITE_REMOVAL_REFUSED: {
     message: "cannot {what} tenant '{tenant}': {why}",
-    hint: '{next}.',
+    hint: 'Next: {next}.',
   },
   OBS_SITE_REMOVAL_PENDING: {
     kind: 'unavailable',

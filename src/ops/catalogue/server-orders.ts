@@ -41,6 +41,8 @@ export async function serveLeaderOrder(
 
 /** Writes resume if this fails, or if the root service is lost before it drops the tenant. */
 async function archiveLastCommits({ clock }: TenantHost, tenant: UserTenant): Promise<boolean> {
+  // A tenant that this order has woken starts its archiver when it has opened.
+  await tenant.replica.admit();
   const leader = tenant.lead();
   const { archive, local } = leader;
   const { engine, log } = tenant;

@@ -1,0 +1,66 @@
+import Database from 'better-sqlite3';
+import { expect, test } from 'vitest';
+import { CatalogueStore } from '../../../../src/ops/catalogue/catalogue-store.ts';
+import { SiteExchange } from '../../../../src/ops/catalogue/site-exchange.ts';
+import { issuedPairing } from '../../../../src/ops/site/site-store.ts';
+import { nodeClock as clock } from '../../../../src/platform/clock.ts';
+import { nodeRandom } from '../../../../src/platform/random.ts';
+import { SecretBox } from '../../../../src/rpc/secret-box.ts';
+import { sysAdditions, sysMigrations } from '../../../../src/sys/sys-schema.ts';
+
+const count = 3_000;
+const pairing = { ...issuedPairing('other', 'secret'), from: 'other:2882' };
+
+async function siteOf(
+  siteId: string,
+  askSite?: (from: string, secret: string, message: object) => Promise<unknown>,
+) {
+  const database = new Database(':memory:');
+  for (const sql of [...sysMigrations.flat(), ...sysAdditions]) database.exec(sql);
+  const session = {
+    query: async (sql: string, ...values: unknown[]) => database.prepare(sql).all(values),
+    run: async (sql: string, ...values: unknown[]) => database.prepare(sql).run(values).changes,
+    transaction: (work: (statements: object) => unknown) => work(session),
+  };
+  const box = new SecretBox(nodeRandom.bytes(32), nodeRandom);
+  const store = new CatalogueStore({
+    session,
+    box,
+    siteId,
+    clusterName: siteId,
+    clock,
+    proxyTokens: () => [],
+  });
+  await store.update();
+  const exchange = new SiteExchange({ store, siteId, clock, askSite, site: () => ({ pairings: [pairing] }) });
+  return { database, store, exchange };
+}
+
+test('a paired site gets many tenants in pages, then only the changes, and everything again once it is rebuilt', async () => {
+  const sizes: number[] = [];
+  let b = await siteOf('b');
+  const a = await siteOf('a', (_from, _secret, message) => {
+    sizes.push(JSON.stringify(message).length);
+    return b.exchange.serve(pairing, message);
+  });
+  const change = async (sql: string) => {
+    a.database.exec(sql);
+    await a.store.update();
+    await a.exchange.send('due');
+    return sizes.splice(0);
+  };
+  const tenantsAtB = () => b.store.entries.filter(({ record }) => record.kind === 'tenant').length;
+  const pages = await change(`
+    WITH RECURSIVE n (id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n WHERE id < ${count})
+    INSERT INTO __obs_tenant SELECT id, 't' || id, 'i' || id, 'CREATING', 1, 4096 FROM n;
+    INSERT INTO __obs_role SELECT id, 1, 'PRIMARY', 'NORMAL', 1, NULL, '{}' FROM __obs_tenant;
+    UPDATE __obs_tenant SET status = 'NORMAL'`);
+  expect([tenantsAtB(), Math.max(...pages) < 500_000]).toEqual([count, true]);
+  expect(await change('UPDATE __obs_role SET revision = 2 WHERE tenant_id = 1')).toEqual([]);
+  const dropped = await change("UPDATE __obs_tenant SET status = 'DROPPING' WHERE id = 1");
+  expect(dropped.map(bytes => bytes < 1_000)).toEqual([true]);
+  expect(b.store.entry('i1')?.record).toMatchObject({ drop: { data: 'kept' } });
+  b = await siteOf('rebuilt');
+  await a.exchange.send('all');
+  expect(tenantsAtB()).toBe(count);
+});
