@@ -22,23 +22,32 @@ export const onEachTenant =
   (context: CommandContext, given: string | undefined, options: Options & SelectionOptions): Exit => {
     const selection = selectionOf(given, options);
     if (selection.kind === 'one') return body(context, selection.name, options);
-    return forEachTenant(context, selection, async ({ name }) => {
-      const row: { result?: unknown; detail: string } = { detail: '' };
-      const output: Output = {
-        ...context.output,
-        progress: () => {},
-        result(value, text) {
-          const kept = text.split('\n').filter(line => lines.test(line));
-          row.result = value;
-          row.detail = kept.map(line => line.replace(`${name}: `, '').trim()).join('; ');
-        },
-      };
-      try {
-        const code = (await body({ ...context, output }, name, options)) ?? exitCodes.done;
-        return { ...row, state: code === exitCodes.done ? 'done' : 'incomplete' };
-      } catch (error) {
-        if (!isObError(error) || !skips.includes(error.code)) throw error;
-        return { state: 'skipped', detail: error.message };
-      }
-    });
+    let isSound = true;
+    // A check that finds damage throws nothing, but the whole result must not say ok.
+    const result: Output['result'] = (value, text) =>
+      context.output.result(isSound ? value : { ...(value as object), ok: false }, text);
+    return forEachTenant(
+      { ...context, output: { ...context.output, result } },
+      selection,
+      async ({ name }) => {
+        const row: { result?: unknown; detail: string } = { detail: '' };
+        const output: Output = {
+          ...context.output,
+          progress: () => {},
+          result(value, text) {
+            const kept = text.split('\n').filter(line => lines.test(line));
+            row.result = value;
+            row.detail = kept.map(line => line.replace(`${name}: `, '').trim()).join('; ');
+          },
+        };
+        try {
+          const code = (await body({ ...context, output }, name, options)) ?? exitCodes.done;
+          isSound &&= code === exitCodes.done;
+          return { ...row, state: code === exitCodes.done ? 'done' : 'incomplete' };
+        } catch (error) {
+          if (!isObError(error) || !skips.includes(error.code)) throw error;
+          return { state: 'skipped', detail: error.message };
+        }
+      },
+    );
   };

@@ -153,6 +153,7 @@ export class RootBalance implements BalanceOperations {
           await this.#move(move);
           const step = `${move.kind} ${++done} of ${moves.length}`;
           const detail = `${move.tenant} to ${this.#server(move.to).address}`;
+          this.#context.options.logger.info({ ...move }, 'moved to balance the cluster');
           progress({ step, site: '', state: 'done', detail, ms: this.#context.now - started });
         }
     };

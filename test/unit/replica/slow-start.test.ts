@@ -37,7 +37,9 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
   const write = (_, n) => {
     const tenant = { id: firstId + n, name: `t${n}`, incarnation: 'i', createTime: 1, pageBytes: 4096 };
-    const { log } = tenantPaths(dataDirectory, tenant.id);
+    const { log, database, databaseFile } = tenantPaths(dataDirectory, tenant.id);
+    mkdirSync(database, { recursive: true });
+    writeFileSync(databaseFile, Buffer.alloc(4096));
     mkdirSync(log, { recursive: true });
     writeFileSync(join(log, '000000000000.clog'), '');
     utimesSync(join(log, '000000000000.clog'), 0, n === newest ? 1_003 : 1_000 - n * 10);
@@ -178,6 +180,7 @@ test('a dormant replica is reported as present and dormant, and no report opens 
   expect(samples).toEqual([
     'obstandby_replica_leads{tenant="t0"} 0',
     'obstandby_replica_dormant{tenant="t0"} 1',
+    'obstandby_tenant_database_bytes{tenant="t0"} 4096',
   ]);
   await turn();
   expect(births.size).toBe(1);
