@@ -124,12 +124,17 @@ export class RootBalance implements BalanceOperations {
         const replicas = rootState.replicasOf(id);
         const voters = replicas.filter(({ type }) => type === 'F').map(({ node }) => node);
         const hosts = rootState.seenServers(id).filter(({ node }) => voters.includes(node));
+        // Moving the leader of a cold tenant would only wake it.
+        const leads = (node: NodeId): boolean => {
+          const report = watch.replicas(node).get(id);
+          return report?.leads === true && report.isCold !== true;
+        };
         const best = Math.min(...hosts.map(({ priority }) => priority));
         return {
           name,
           voters,
           learners: replicas.filter(({ type }) => type !== 'F').map(({ node }) => node),
-          leader: voters.find(node => watch.replicas(node).get(id)?.leads) ?? null,
+          leader: voters.find(leads) ?? null,
           leaderZones: hosts.filter(({ priority }) => priority === best).map(({ zone }) => zone),
           isBusy: busy.has(name),
         };

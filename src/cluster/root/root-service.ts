@@ -127,7 +127,7 @@ export class RootService {
       () => this.#sweeps.noteStatuses(),
       () => this.#sweeps.orderReplicas(),
       () => this.#sweeps.moveAway(),
-      () => this.balancer.startIfDue(),
+      async () => this.balancer.startIfDue(),
       () => this.joins.probeSilent(),
       () => this.tenants.removeHalfMade(),
       () => this.#readopt(),
