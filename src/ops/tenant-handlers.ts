@@ -117,7 +117,12 @@ export class TenantHandlers implements LocalOperations {
     const cold = replica?.cold && this.#host.cold?.().info(id, withFollowers);
     if (cold !== undefined) return cold;
     if (replica?.dormant !== undefined)
-      return withFollowers ? dormantTenantInfo(replica.file, replica.dormant.role) : undefined;
+      return withFollowers
+        ? {
+            ...dormantTenantInfo(replica.file, replica.dormant.role),
+            databaseBytes: replica.dormant.databaseBytes,
+          }
+        : undefined;
     const userTenant = replica?.userTenant;
     if (userTenant !== undefined)
       return withFollowers || userTenant.leadership !== null ? tenantInfo(this.#host, userTenant) : undefined;
