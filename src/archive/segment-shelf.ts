@@ -5,7 +5,12 @@
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { RoleEpoch } from '../base/scalars.ts';
-import { type ManifestRecord, type SegmentRecord, splitManifest } from '../codec/manifest.ts';
+import {
+  type ArchiveState,
+  type ManifestRecord,
+  type SegmentRecord,
+  splitManifest,
+} from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { type LogRun, runBuffers } from './archiver/log-run.ts';
 import { isManifestKey, type TenantLayout } from './layout.ts';
@@ -65,11 +70,15 @@ export class SegmentShelf {
     return bytes;
   }
 
-  /** Gives an inline segment an object of its own, so that its manifest can be deleted. */
-  async moveOut(record: SegmentRecord): Promise<void> {
-    const inline = await this.#readInline(record);
-    if (inline !== undefined && isIntact(record, inline))
-      await this.#store.put(record.key, inline, record.sha256);
+  /** Gives the inline segments of manifests `from` to below `end` their own objects, so that those can be deleted. */
+  async moveOut({ segments, forked }: ArchiveState, from: number, end: number): Promise<void> {
+    for (const record of [...segments, ...forked]) {
+      const { inManifest = 0 } = record;
+      if (inManifest < from || inManifest >= end) continue;
+      const inline = await this.#readInline(record);
+      if (inline !== undefined && isIntact(record, inline))
+        await this.#store.put(record.key, inline, record.sha256);
+    }
   }
 
   /** Deletes a retired object. A manifest stays in the chain, and loses only its log. */

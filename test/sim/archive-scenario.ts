@@ -2,7 +2,8 @@
  * Pieces of archive simulations: a tenant's log, archivers that live and die on a shared simulated medium, and the
  * audit that says whether the archive is what the log was.
  */
-import { Archiver, type ArchiverOptions } from '../../src/archive/archiver/driver.ts';
+import type { ArchiverOptions } from '../../src/archive/archiver/contract.ts';
+import { Archiver } from '../../src/archive/archiver/driver.ts';
 import { ArchiveReader } from '../../src/archive/restore-reader.ts';
 import { type ArchiveAudit, verifyArchive } from '../../src/archive/verify.ts';
 import { WatermarkWriter } from '../../src/archive/watermark/writer.ts';

@@ -10,12 +10,12 @@ import { MeasuredSites } from './clusters/measured.ts';
 const name = 'shop';
 
 const budgets = {
-  adopt: { archive: 75, login: 0, flush: 38, sysCommit: 12 },
-  standby: { archive: 20, login: 4, flush: 25, sysCommit: 12 },
-  switchover: { archive: 120, login: 10, flush: 14, sysCommit: 22 },
-  restart: { archive: 85, login: 5, flush: 26, sysCommit: 5 },
-  failover: { archive: 190, login: 0, flush: 12, sysCommit: 8 },
-  return: { archive: 35, login: 7, flush: 19, sysCommit: 10 },
+  adopt: { archive: 73, login: 0, flush: 36, sysCommit: 12 },
+  standby: { archive: 16, login: 4, flush: 24, sysCommit: 11 },
+  switchover: { archive: 95, login: 4, flush: 11, sysCommit: 22 },
+  restart: { archive: 70, login: 3, flush: 19, sysCommit: 3 },
+  failover: { archive: 89, login: 0, flush: 11, sysCommit: 8 },
+  return: { archive: 34, login: 5, flush: 13, sysCommit: 9 },
 };
 
 test('each operation stays within its budget', async () => {

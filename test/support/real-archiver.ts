@@ -1,5 +1,6 @@
 /** An archiver on the real clock, in a hurry: of a first primary whose archive is Mandatory, unless a test says otherwise. */
-import { Archiver, type ArchiverOptions } from '../../src/archive/archiver/driver.ts';
+import type { ArchiverOptions } from '../../src/archive/archiver/contract.ts';
+import { Archiver } from '../../src/archive/archiver/driver.ts';
 import { roleEpoch } from '../../src/base/scalars.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/logger.ts';

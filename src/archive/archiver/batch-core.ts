@@ -100,6 +100,13 @@ export function batchRecords(batch: Batch): readonly ManifestRecord[] {
   return [...batch.opening, ...start, { kind: 'segmentsAdded', segments }];
 }
 
+/** The records only add, merge or delete log. */
+export const areRoutine = (records: readonly ManifestRecord[]): boolean =>
+  records.length === 1 &&
+  records.every(
+    ({ kind }) => kind === 'segmentsAdded' || kind === 'segmentsMerged' || kind === 'objectsDeleted',
+  );
+
 /** What a manifest says to start a round at the archived end, when there is no log to start it with. */
 export function emptyRoundRecords(
   state: ArchiveState,

@@ -6,27 +6,20 @@
 import { AssertionError, assert, must, unreachable } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { archiveRunBytesMax, optionalHoldBytesDefault } from '../../base/limits.ts';
-import type { LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
-import { type Lsn, lsn, type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
-import type { RoundRecord, SealRecord, SegmentRecord } from '../../codec/manifest.ts';
+import type { LogHold } from '../../base/log-access.ts';
+import { type Lsn, lsn, type Scn, scn } from '../../base/scalars.ts';
+import type { SealRecord, SegmentRecord } from '../../codec/manifest.ts';
 import type { Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
 import { ClockSpans } from '../clock-spans.ts';
+import { areRoutine } from './batch-core.ts';
+import { type ArchiverOptions, type ArchiverStatus, refusalOf } from './contract.ts';
 import { ArchiveCore } from './core.ts';
 import { type ArchiveAccess, checkFormat, ensureFormat, repairFormat } from '../archive-format.ts';
-import type {
-  ActivityResult,
-  ArchiveFault,
-  ArchiverEffect,
-  ArchiverInput,
-  ArchiverView,
-  Outcome,
-  RoundState,
-} from './language.ts';
+import type { ActivityResult, ArchiverEffect, ArchiverInput, Outcome } from './language.ts';
 import { headOf } from '../chain/archive-head.ts';
 import type { ChainHead } from '../chain/chain-core.ts';
 import { EpochFence } from '../chain/epoch-fence.ts';
-import { type InlineLog, inlinesLog } from '../inline-log.ts';
+import { inlinesLog } from '../inline-log.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
 import {
@@ -38,79 +31,14 @@ import {
   manifestDeletionsMax,
 } from '../limits.ts';
 import { type LogRun, readLogRange, readLogRun } from './log-run.ts';
-import { LongLag, type LongLagTerms } from './long-lag.ts';
+import { LongLag } from './long-lag.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
-import type { RecentHead } from '../chain/recent-head.ts';
-import { compareHistory, type OpenedEpoch } from './missed-epochs.ts';
+import { compareHistory } from './missed-epochs.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { QuietPeriod } from './quiet-period.ts';
 import { RunBudget, type RunClaim } from './run-budget.ts';
 import { SegmentShelf } from '../segment-shelf.ts';
 import { RequestMeter } from '../store/request-meter.ts';
-import type { WatermarkWriter } from '../watermark/writer.ts';
-
-export interface ArchiverOptions extends ArchiveAccess {
-  readonly log: ReplicatedLog;
-  readonly epoch: RoleEpoch;
-  /** of the role change that made this epoch; the archiver claims with it where the role manager could not */
-  readonly operationId: string;
-  /** where this epoch began to write, if an older epoch may have archived beyond it (failover); else null */
-  readonly openedAt: LogPosition | null;
-  /** the epochs of the log, oldest first; default: none is known */
-  readonly openings?: readonly OpenedEpoch[];
-  readonly binding: 'Optional' | 'Mandatory';
-  readonly pieceSwitchIntervalMs: number;
-  readonly lagTargetMs: number;
-  /** These two apply only to a store that bills its requests. */
-  readonly longLag?: LongLagTerms;
-  readonly inlineLog?: InlineLog;
-  /** begin a new round even where an open one could go on (ALTER SYSTEM ARCHIVELOG) */
-  readonly newRound?: boolean;
-  readonly idleMs?: number;
-  readonly isOverloaded?: () => boolean;
-  /** log kept for an Optional archive that is behind; may change while the archiver runs */
-  readonly optionalHoldBytes?: number;
-  /** vouches for the archive while the log stands still; without it the archiver never goes quiet */
-  readonly watermark?: WatermarkWriter;
-  /** Shared with the role manager's readers of the chain. */
-  readonly recent?: RecentHead;
-  /** shared with the archivers of other tenants; default: one of its own */
-  readonly budget?: RunBudget;
-  readonly logger: Logger;
-  /** a higher epoch owns the archive: this site is not the primary any more */
-  readonly onFenced: (error: ObError) => void;
-  /** a broken invariant: the process must end */
-  readonly onFatal: (error: Error) => void;
-}
-
-export interface ArchiverStatus {
-  readonly dest: string;
-  readonly state: RoundState;
-  readonly comment: string;
-  readonly fault: ArchiveFault | null;
-  readonly backupTime: ArchiverView['backupTime'];
-  readonly restorableFromScn: ArchiverView['restorableFromScn'];
-  readonly epoch: RoleEpoch;
-  readonly round: RoundRecord | null;
-  /** everything below is archived */
-  readonly archivedLsn: Lsn;
-  /** the archive can be restored up to this SCN, which advances while the tenant is idle */
-  readonly checkpointScn: Scn;
-  readonly lagBytes: number;
-  /** the target that is in force now */
-  readonly lagTargetMs: number;
-  readonly holdsLogBack: boolean;
-  /** writes and listings; null if the store does not bill them */
-  readonly requestsPerMinute: number | null;
-  readonly manifestNumber: number;
-  readonly sealed: SealRecord | null;
-}
-
-const routineRecords: ReadonlySet<string | undefined> = new Set([
-  'segmentsAdded',
-  'segmentsMerged',
-  'objectsDeleted',
-]);
 
 interface Caller {
   readonly resolve: () => void;
@@ -314,7 +242,8 @@ export class Archiver {
   }
 
   #wait(withinMs: number | null, inputOf: (token: number) => ArchiverInput): Promise<void> {
-    if (!this.#isOpen) return Promise.reject(this.#refusal({ kind: 'stopped', state: 'STOP' }));
+    if (!this.#isOpen)
+      return Promise.reject(refusalOf(this.#sharedStore.name, { kind: 'stopped', state: 'STOP' }));
     const token = this.#nextToken++;
     return new Promise<void>((resolve, reject) => {
       const giveUp = () => {
@@ -411,12 +340,8 @@ export class Archiver {
       case 'deleteManifests':
         return this.#work(effect.generation, async () => {
           const { from, below } = effect.range;
-          const { segments, forked } = effect.head.state;
           const end = from === null ? below : Math.min(below, from + manifestDeletionsMax);
-          const isAffected = ({ inManifest = 0 }: SegmentRecord) =>
-            inManifest >= (from ?? 1) && inManifest < end;
-          for (const segment of [...segments, ...forked].filter(isAffected))
-            await this.#shelf.moveOut(segment);
+          await this.#shelf.moveOut(effect.head.state, from ?? 1, end);
           return {
             kind: 'manifestsDeleted',
             next: await this.#chain.removeOld(from, below, manifestDeletionsMax),
@@ -451,7 +376,7 @@ export class Archiver {
         return;
       case 'fenced':
         this.#options.logger.warn({ epoch: effect.epoch, site: effect.siteId }, 'archive fenced');
-        this.#options.onFenced(this.#refusal({ kind: 'fenced', epoch: effect.epoch }));
+        this.#options.onFenced(refusalOf(this.#sharedStore.name, { kind: 'fenced', epoch: effect.epoch }));
         return;
       default:
         unreachable(effect);
@@ -604,7 +529,7 @@ export class Archiver {
     if (head === 'lost') return { kind: 'manifestLost' };
     this.#options.recent?.note(this.#options.store, head);
     const { number } = head.state;
-    const isRoutine = records.length === 1 && routineRecords.has(first?.kind);
+    const isRoutine = areRoutine(records);
     if (!this.#inlinesLog || !isRoutine || number % inlineHintBatches === 0) void this.#writeHint(number);
     if (first?.kind === 'claim') await new EpochFence(this.#options).announce(epoch);
     const isBatch = isRoutine && first?.kind === 'segmentsAdded';
@@ -668,26 +593,6 @@ export class Archiver {
     this.#callers.delete(token);
     caller.timer?.cancel();
     if (outcome.kind === 'ok') caller.resolve();
-    else caller.reject(this.#refusal(outcome));
-  }
-
-  #refusal(outcome: Exclude<Outcome, { kind: 'ok' }>): ObError {
-    const dest = this.#options.store.name;
-    switch (outcome.kind) {
-      case 'fenced':
-        return new ObError('OBS_ARCHIVE_FENCED', { dest, epoch: outcome.epoch });
-      case 'sealed':
-        return new ObError('OBS_ARCHIVE_SEALED', {
-          dest,
-          lsn: outcome.by.lsn,
-          switchoverId: outcome.by.switchoverId,
-        });
-      case 'diverged':
-        return new ObError('OBS_ARCHIVE_DIVERGED', { dest, lsn: outcome.lsn });
-      case 'stopped':
-        return new ObError('OBS_ARCHIVE_STOPPED', { dest, state: outcome.state });
-      default:
-        return unreachable(outcome);
-    }
+    else caller.reject(refusalOf(this.#sharedStore.name, outcome));
   }
 }

@@ -7,7 +7,8 @@
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
-import { Archiver, type ArchiverStatus } from '../../archive/archiver/driver.ts';
+import type { ArchiverStatus } from '../../archive/archiver/contract.ts';
+import { Archiver } from '../../archive/archiver/driver.ts';
 import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import type { Destination } from '../../archive/destination-pool.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';

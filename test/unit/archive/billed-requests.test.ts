@@ -1,7 +1,7 @@
 /** Inline log and the longer lag, on a store that bills its requests, in virtual time. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import type { ArchiverOptions } from '../../../src/archive/archiver/driver.ts';
+import type { ArchiverOptions } from '../../../src/archive/archiver/contract.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { ManifestChain } from '../../../src/archive/chain/manifest-chain.ts';
 import { ArchiveKey, encryptedStore } from '../../../src/archive/encryption.ts';

@@ -1,0 +1,91 @@
+/** What the owner of an archiver gives it and gets from it: its options, its status and its refusals. */
+import { unreachable } from '../../base/assert.ts';
+import { ObError } from '../../base/errors.ts';
+import type { LogPosition, ReplicatedLog } from '../../base/log-access.ts';
+import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
+import type { RoundRecord, SealRecord } from '../../codec/manifest.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { ArchiveAccess } from '../archive-format.ts';
+import type { RecentHead } from '../chain/recent-head.ts';
+import type { InlineLog } from '../inline-log.ts';
+import type { WatermarkWriter } from '../watermark/writer.ts';
+import type { ArchiveFault, ArchiverView, Outcome, RoundState } from './language.ts';
+import type { LongLagTerms } from './long-lag.ts';
+import type { OpenedEpoch } from './missed-epochs.ts';
+import type { RunBudget } from './run-budget.ts';
+
+export interface ArchiverOptions extends ArchiveAccess {
+  readonly log: ReplicatedLog;
+  readonly epoch: RoleEpoch;
+  /** of the role change that made this epoch; the archiver claims with it where the role manager could not */
+  readonly operationId: string;
+  /** where this epoch began to write, if an older epoch may have archived beyond it (failover); else null */
+  readonly openedAt: LogPosition | null;
+  /** the epochs of the log, oldest first; default: none is known */
+  readonly openings?: readonly OpenedEpoch[];
+  readonly binding: 'Optional' | 'Mandatory';
+  readonly pieceSwitchIntervalMs: number;
+  readonly lagTargetMs: number;
+  /** These two apply only to a store that bills its requests. */
+  readonly longLag?: LongLagTerms;
+  readonly inlineLog?: InlineLog;
+  /** begin a new round even where an open one could go on (ALTER SYSTEM ARCHIVELOG) */
+  readonly newRound?: boolean;
+  readonly idleMs?: number;
+  readonly isOverloaded?: () => boolean;
+  /** log kept for an Optional archive that is behind; may change while the archiver runs */
+  readonly optionalHoldBytes?: number;
+  /** vouches for the archive while the log stands still; without it the archiver never goes quiet */
+  readonly watermark?: WatermarkWriter;
+  /** Shared with the role manager's readers of the chain. */
+  readonly recent?: RecentHead;
+  /** shared with the archivers of other tenants; default: one of its own */
+  readonly budget?: RunBudget;
+  readonly logger: Logger;
+  /** a higher epoch owns the archive: this site is not the primary any more */
+  readonly onFenced: (error: ObError) => void;
+  /** a broken invariant: the process must end */
+  readonly onFatal: (error: Error) => void;
+}
+
+export interface ArchiverStatus {
+  readonly dest: string;
+  readonly state: RoundState;
+  readonly comment: string;
+  readonly fault: ArchiveFault | null;
+  readonly backupTime: ArchiverView['backupTime'];
+  readonly restorableFromScn: ArchiverView['restorableFromScn'];
+  readonly epoch: RoleEpoch;
+  readonly round: RoundRecord | null;
+  /** everything below is archived */
+  readonly archivedLsn: Lsn;
+  /** the archive can be restored up to this SCN, which advances while the tenant is idle */
+  readonly checkpointScn: Scn;
+  readonly lagBytes: number;
+  /** the target that is in force now */
+  readonly lagTargetMs: number;
+  readonly holdsLogBack: boolean;
+  /** writes and listings; null if the store does not bill them */
+  readonly requestsPerMinute: number | null;
+  readonly manifestNumber: number;
+  readonly sealed: SealRecord | null;
+}
+
+export function refusalOf(dest: string, outcome: Exclude<Outcome, { kind: 'ok' }>): ObError {
+  switch (outcome.kind) {
+    case 'fenced':
+      return new ObError('OBS_ARCHIVE_FENCED', { dest, epoch: outcome.epoch });
+    case 'sealed':
+      return new ObError('OBS_ARCHIVE_SEALED', {
+        dest,
+        lsn: outcome.by.lsn,
+        switchoverId: outcome.by.switchoverId,
+      });
+    case 'diverged':
+      return new ObError('OBS_ARCHIVE_DIVERGED', { dest, lsn: outcome.lsn });
+    case 'stopped':
+      return new ObError('OBS_ARCHIVE_STOPPED', { dest, state: outcome.state });
+    default:
+      return unreachable(outcome);
+  }
+}
