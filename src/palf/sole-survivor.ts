@@ -3,8 +3,11 @@
  *
  * A sole voter commits its whole durable log, which includes every write that this replica acknowledged (C7).
  */
-import type { Lsn, NodeId } from '../base/scalars.ts';
+import { type Lsn, type NodeId, proposalId } from '../base/scalars.ts';
 import type { MetaImage } from '../codec/meta-image.ts';
+
+/** The lost members may have held elections that the survivor missed, and proxies prefer the higher proposal. */
+const missedElectionsMax = 1_000;
 
 /** Returns why a replica whose valid log ends at `end` holds no consistent state, or null if it does. */
 export function whyNotWhole({ impaired, accepted, checkpointLsn }: MetaImage, end: Lsn): string | null {
@@ -19,6 +22,7 @@ export function asSoleMember(meta: MetaImage, self: NodeId): MetaImage {
   return {
     ...meta,
     self,
+    promised: proposalId(meta.promised + missedElectionsMax),
     impaired: null,
     config: { ...config, version, members: [self], learners: [], degraded: [], arbiter: null },
   };

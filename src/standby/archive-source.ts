@@ -29,6 +29,8 @@ type MarkedEnd = ClosedEnd & { readonly epoch: RoleEpoch };
 
 /** Reading the chain's head costs a request, so during a long catch-up it is refreshed at most this often. */
 const headAgeMsMax = 1_000;
+/** An archive whose primary is this late with its sign of life is polled in turns with the others. */
+const abandonedMs = 30_000;
 
 export class StandbyArchiveSource implements ArchiveSource {
   readonly name: string;
@@ -40,6 +42,7 @@ export class StandbyArchiveSource implements ArchiveSource {
   #unwatch: (() => void) | null = null;
   #lookAt = 0;
   #looks = 0;
+  #isAbandoned = false;
 
   constructor(options: StandbyArchiveSourceOptions) {
     this.#options = options;
@@ -55,6 +58,7 @@ export class StandbyArchiveSource implements ArchiveSource {
       return undefined;
     }
     this.#closedEnd = null;
+    this.#setAbandoned(false);
     this.#lookLater(0);
     if (this.#head === null || clock.now() - this.#head.at > headAgeMsMax) {
       this.#head = { is: await reader.head(), at: clock.now() };
@@ -70,6 +74,11 @@ export class StandbyArchiveSource implements ArchiveSource {
   watch(from: LogPosition, onChange: () => void): (() => void) | null {
     const { watcher, reader } = this.#options;
     const [ticket, marked] = [this.#ticket, this.#closedEnd];
+    if (watcher !== undefined && ticket === null && this.#isAbandoned) {
+      this.#unwatch?.();
+      this.#unwatch = watcher.awaitTurn(onChange);
+      return this.#unwatch;
+    }
     if (watcher === undefined || ticket === null || marked?.lsn !== from.lsn) return null;
     const watch: WatermarkWatch = {
       ticket,
@@ -101,12 +110,18 @@ export class StandbyArchiveSource implements ArchiveSource {
   async #lookForMarker(from: LogPosition): Promise<void> {
     const { reader, clock } = this.#options;
     this.#lookLater(this.#looks + 1);
-    const { end, epoch, checkpointScn, quiet } = await reader.completeHead();
+    const { end, epoch, checkpointScn, quiet, life } = await reader.completeHead();
+    this.#setAbandoned((clock.wall() - life.scn) / 1_000 > life.renewMs + abandonedMs);
     if (end?.lsn !== from.lsn || quiet.length === 0) return;
     const known = this.#closedEnd;
     if (known?.lsn !== end.lsn || known.epoch !== epoch || known.scn < checkpointScn)
       this.#closedEnd = { lsn: end.lsn, scn: checkpointScn, epoch };
     this.#ticket = renewedTicket(quiet, clock.wall());
+  }
+
+  #setAbandoned(isAbandoned: boolean): void {
+    if (this.#isAbandoned && !isAbandoned) this.#options.watcher?.giveTurns();
+    this.#isAbandoned = isAbandoned;
   }
 
   #lookLater(looks: number): void {

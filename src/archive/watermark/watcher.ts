@@ -15,6 +15,9 @@ import { readWatermark } from './quiet-markers.ts';
 import { isRenewed, openTickets } from './core.ts';
 import type { Ticket } from './format.ts';
 
+/** If all standbys of a lost site polled their chains, they would starve the store and the site's restore. */
+const turnsPerPoll = 4;
+
 export interface WatermarkWatch {
   readonly ticket: Ticket;
   /** The log still ended at the marker's position as of this SCN. */
@@ -34,6 +37,8 @@ export class WatermarkWatcher {
   readonly #options: WatermarkWatcherOptions;
   /** the longest without a check of its chain first */
   readonly #watches = new Set<WatermarkWatch>();
+  /** The standbys of a primary without a sign of life, in the order of their next read. */
+  readonly #turns = new Set<() => void>();
   readonly #polls: Periodic;
 
   constructor(options: WatermarkWatcherOptions) {
@@ -55,17 +60,33 @@ export class WatermarkWatcher {
     this.#watches.delete(watch);
   }
 
+  /** Calls `read` once, when its turn comes. Returns the function that cancels this. */
+  awaitTurn(read: () => void): () => void {
+    this.#turns.add(read);
+    this.#polls.start();
+    return () => void this.#turns.delete(read);
+  }
+
+  /** By default, all waiting standbys read: the primaries of a site return together. */
+  giveTurns(count = this.#turns.size): void {
+    for (const read of [...this.#turns].slice(0, count)) {
+      this.#turns.delete(read);
+      read();
+    }
+  }
+
   get #isCrowded(): boolean {
     return this.#watches.size >= crowdedTenants;
   }
 
   #pauseMs(): number | null {
-    if (this.#watches.size === 0) return null;
+    if (this.#watches.size + this.#turns.size === 0) return null;
     return this.#isCrowded ? watermarkRoundMs : watermarkPollMs;
   }
 
   async #poll(): Promise<void> {
     const { store, clock } = this.#options;
+    this.giveTurns(turnsPerPoll);
     for (const [writer, watches] of Map.groupBy(this.#watches, ({ ticket }) => ticket.writer)) {
       const watermark = await orElse(readWatermark(store, writer), null);
       const isOpen = watermark !== null && isRenewed(watermark, clock.wall()) && openTickets(watermark);

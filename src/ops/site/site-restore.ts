@@ -80,6 +80,7 @@ export class SiteRestore {
       const readAt = clock.now();
       const unknown = except.find(name => !histories.some(each => each.name === name));
       if (unknown !== undefined) throw new ObError('OBS_SITE_NO_MATCH', { pattern: unknown });
+      await this.#dropErased(inventory, journal);
       const planned = await planTenants({ store, clock }, histories, pattern, untilScn);
       const tenants = await this.#begin(
         journal,
@@ -119,6 +120,25 @@ export class SiteRestore {
     if (restore.place === place && restore.untilScn === untilScn) return restore;
     const point = restore.untilScn === null ? 'its end' : `SCN ${restore.untilScn}`;
     throw refusal(`this site has tenants from a restore of ${restore.place} to ${point}`);
+  }
+
+  /** A rehearsal may have restored a tenant that was erased since. */
+  async #dropErased(
+    { catalogue }: Inventory,
+    { untilScn, cuts, isTakenOver }: RestoreJournal,
+  ): Promise<void> {
+    const { operations, store } = this.#options;
+    const roles = await store.roles();
+    const erased = isTakenOver ? [] : (catalogue?.records.filter(record => record.kind === 'erased') ?? []);
+    for (const { name, tenantId, incarnation: own } of this.#local.values()) {
+      const isErased = erased.some(
+        ({ incarnation }) =>
+          own === incarnation || hasOrigin(own, originOf(incarnation, untilScn ?? cuts[incarnation])),
+      );
+      if (!isErased || roles.get(tenantId)?.role !== 'STANDBY') continue;
+      await operations.dropTenant(name, { force: true, ifExists: true });
+      this.#local.delete(name);
+    }
   }
 
   /** Stores the journal. Until the takeover, a run replaces the standbys that the archive has outdated. */

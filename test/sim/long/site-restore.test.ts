@@ -7,6 +7,7 @@ import { readHeads } from '../../../src/archive/catalogue/inventory.ts';
 import { must } from '../../../src/base/assert.ts';
 import { mustBeAbandoned } from '../../../src/ops/site/archive-takeover.ts';
 import { openHostStore } from '../../../src/replica/host-store.ts';
+import { StandbyArchiveSource } from '../../../src/standby/archive-source.ts';
 import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -191,4 +192,25 @@ test(
       expect(await restore(world, '--take-over', 4)).toMatch(/t1 +failed[^]*t2 +failed/);
       expect(await rolesOf(world)).toEqual(['t0 PRIMARY']);
     }),
+);
+
+test('the standbys of a lost site poll in turns, and follow it when it returns', { tags: 'shard3' }, () =>
+  play(async world => {
+    const { a, b, scheduler } = world;
+    for (let index = 3; index < 12; index += 1) await run(a, `tenant create t${index}`);
+    await lose(world);
+    await scheduler.sleep(60_000);
+    await restore(world);
+    await scheduler.sleep(5_000);
+    const reads = vi.spyOn(StandbyArchiveSource.prototype, 'read');
+    onTestFinished(() => reads.mockRestore());
+    await scheduler.sleep(10_000);
+    expect(reads.mock.calls.length).toBeLessThan(45);
+    await world.start(a);
+    await world.mustWrite(a, 't0');
+    await world.eventually('t0 follows', async () => (await world.missing(b, 't0')).length === 0);
+    await run(a, 'tenant erase t1 --yes');
+    await restore(world);
+    expect(await rolesOf(world)).not.toContain('t1 STANDBY');
+  }),
 );
