@@ -165,7 +165,11 @@ export class Survivor implements Disposable {
         .catch((error: unknown) => !absence.test(catalogued(error).code));
       return isMember ? [address] : [];
     });
-    return (await Promise.all(probes).finally(() => links.stop())).flat();
+    try {
+      return (await Promise.all(probes)).flat();
+    } finally {
+      await links.stop();
+    }
   }
 
   /** The call can be repeated after a crash. */
