@@ -100,18 +100,23 @@ export class ArchiveReader {
     const giveUpAt = this.#clock.now() + callAwaitedMs;
     let head = await this.completeHead();
     const { beacon } = head.life;
-    const markers = new QuietMarkers(this.#store, head.tenant.incarnation);
     while (beacon !== null && head.checkpointScn < wanted && this.#clock.now() < giveUpAt) {
-      try {
-        if (head.life.beacon !== null) await markers.sendNotice(head.life.beacon, true);
-      } catch (error) {
-        if (!isSurvivable(error)) throw error;
-        break;
-      }
+      if (!(await this.#askForHeldLog(head))) break;
       await sleep(this.#clock, callPollMs);
       head = await this.completeHead();
     }
     return until === null ? headOf(head.tenant, this.#head.state) : head;
+  }
+
+  /** Does nothing unless the primary holds log back. Returns false if the request cannot be stored. */
+  async #askForHeldLog({ tenant, life: { beacon } }: CompleteHead): Promise<boolean> {
+    try {
+      if (beacon !== null) await new QuietMarkers(this.#store, tenant.incarnation).sendNotice(beacon, true);
+      return true;
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      return false;
+    }
   }
 
   /** The epochs of the chain, each with the SCN up to which the archive is known to hold that epoch's history. */
@@ -189,7 +194,8 @@ export class ArchiveReader {
         const why = `${dest} ends at LSN ${end.lsn}`;
         throw new ObError('OBS_ARCHIVE_NOT_RUNNING', { tenant: tenant.name, why });
       }
-      await this.waitForMore(left);
+      if (!(await this.waitForMore(Math.min(left, callPollMs))))
+        await this.#askForHeldLog(await this.completeHead());
     }
     await this.confirm(position);
   }

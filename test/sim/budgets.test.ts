@@ -6,6 +6,7 @@ import { isBeacon } from '../../src/archive/watermark/beacon.ts';
 import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
 import { type CostKind, totals } from './clusters/costs.ts';
 import { MeasuredSites } from './clusters/measured.ts';
+import type { Server } from './clusters/server.ts';
 
 const name = 'shop';
 
@@ -72,13 +73,15 @@ test('role changes stop writes for few round trips', async () => {
   }).run();
 });
 
-test('a primary that holds log back is not taken for dead, and its archive has no gap after it dies', async () => {
+const tenantAt = (sites: MeasuredSites, server: Server) =>
+  sites.call(server, 'tenant-show', { name }) as Promise<TenantInfo>;
+
+/** Runs `script` while a busy primary holds its log back from a billed archive. */
+async function whileHoldingBack(script: (sites: MeasuredSites) => Promise<void>): Promise<void> {
   Object.assign(FileObjectStore.prototype, { traits: { isBilled: true } });
   onTestFinished(() => void Reflect.deleteProperty(FileObjectStore.prototype, 'traits'));
   const world = new MeasuredSites(async sites => {
     const { a, b, scheduler } = sites;
-    const archiveAt = async (server: typeof a) =>
-      ((await sites.call(server, 'tenant-show', { name })) as TenantInfo).archive;
     await sites.adopt(name);
     await sites.createStandby(name);
     await sites.startArchive(b, name);
@@ -88,7 +91,37 @@ test('a primary that holds log back is not taken for dead, and its archive has n
     };
     void writing();
     await scheduler.sleep(5_000);
-    expect(await archiveAt(a)).toMatchObject({ lagTargetMs: 60_000, holdsLogBack: true });
+    expect((await tenantAt(sites, a)).archive).toMatchObject({ lagTargetMs: 60_000, holdsLogBack: true });
+    await script(sites);
+  });
+  for (const { config } of [world.a, world.b])
+    Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog: 'new' });
+  await world.run();
+}
+
+test('a backup at the standby obtains the log that the primary holds back', async () => {
+  await whileHoldingBack(async sites => {
+    const { log } = await tenantAt(sites, sites.b);
+    await sites.call(sites.b, 'backup', { name });
+    expect((await tenantAt(sites, sites.a)).archive?.archivedLsn).toBeGreaterThanOrEqual(log.endLsn);
+  });
+});
+
+test.for([
+  ['archive-stop', {}],
+  ['archive-state', { state: 'DEFER' }],
+] as const)('%s first archives the log that was held back', async ([operation, input]) => {
+  await whileHoldingBack(async sites => {
+    const { log } = await tenantAt(sites, sites.a);
+    await sites.measure(() => sites.call(sites.a, operation, { name, ...input }));
+    const far = (await sites.call(sites.b, 'tenant-show', { name: 'far' })) as TenantInfo;
+    expect(far.log.endLsn).toBeGreaterThanOrEqual(log.endLsn);
+  });
+});
+
+test('a primary that holds log back is not taken for dead, and its archive has no gap after it dies', async () => {
+  await whileHoldingBack(async sites => {
+    const { a, b } = sites;
     const plan = () => sites.call(b, 'failover', { name: 'far', verify: true });
     await expect(plan()).rejects.toMatchObject({
       code: 'OBS_ROLE_PRIMARY_ALIVE',
@@ -104,14 +137,11 @@ test('a primary that holds log back is not taken for dead, and its archive has n
     });
     await expect(plan().finally(() => mutant.mockRestore())).resolves.toMatchObject({ certificate: null });
 
-    const before = await archiveAt(a);
+    const { archive: before } = await tenantAt(sites, a);
     a.kill();
     await sites.measure(() => sites.call(b, 'failover', { name }));
-    const after = await archiveAt(b);
+    const { archive: after } = await tenantAt(sites, b);
     expect(after).toMatchObject({ state: 'DOING', roundId: before?.roundId, lagTargetMs: 1_000 });
     expect(await sites.call(b, 'archive-verify', { name })).toMatchObject({ problems: [], holes: [] });
   });
-  for (const { config } of [world.a, world.b])
-    Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog: 'new' });
-  await world.run();
 });

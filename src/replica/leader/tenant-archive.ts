@@ -13,12 +13,12 @@ import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import type { Destination } from '../../archive/destination-pool.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import { RecentHead } from '../../archive/chain/recent-head.ts';
-import { checkKeptMs } from '../../archive/limits.ts';
+import { archiverStopMs, checkKeptMs } from '../../archive/limits.ts';
 import { probeWrite } from '../../archive/store/probe.ts';
 import { RunBudget } from '../../archive/archiver/run-budget.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { isObError, isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import {
   archiveRunBytesMax,
   archiveSealMs,
@@ -130,6 +130,9 @@ export class TenantArchive implements ArchiveFence {
   /** Replaces the destination; the archiver of the old one is closed, its round stays as it is. */
   setDest(dest: StoredArchiveDest | null): Promise<void> {
     return this.#turns.run(async () => {
+      // Otherwise log that was held back might never reach the old destination.
+      if (this.#archiver?.status().holdsLogBack === true)
+        await unlessFailed(this.#archiver.flushTo(this.#options.log.state().end.lsn, archiverStopMs));
       const wasRunning = this.#archiver !== null;
       if (wasRunning && (dest === null || dest.location !== this.#dest?.location || !dest.enabled))
         await this.#closeArchiver('stop');

@@ -91,6 +91,11 @@ describe('inline log', () => {
     expect(reported / perSecond).toBeCloseTo(1, 1);
   });
 
+  test('the reported rate is right after two minutes', async () => {
+    const { perSecond, reported } = await billOf(1, 2_000, 55, false);
+    expect(Math.abs(reported / perSecond - 1)).toBeLessThan(0.2);
+  });
+
   test('a used location keeps the old format until one server converts it, and then all follow', async () => {
     const { world, primary, versions, segments } = billedServer();
     const log = new MemoryClog();
