@@ -5,8 +5,10 @@
  *
  * With two arguments, the function reports an existing row that an upsert found, and the id generated for it (NULL or the
  * row's own id if the id was given explicitly). SQLite's last row id then belongs to an older INSERT, possibly of another
- * client. With NULL and an id, it reports an inserted row.
+ * client. With NULL and an id, it reports an inserted row. With two NULLs and a value, it reports an id
+ * that the client supplied, whose row then does not count as one with a generated id.
  */
+import type { Cell } from '../base/cell.ts';
 import type { DoneResult } from './engine.ts';
 import type { Connection } from './pages/connection.ts';
 
@@ -21,6 +23,7 @@ export class RememberedId {
   #given = 0;
   /** The generated ids that went unused: the first consecutive range, and the last id. */
   #unused = { from: 0n, to: 0n, last: 0n };
+  readonly #supplied = new Set<string>();
 
   constructor(connection: Connection) {
     const options = { directOnly: true, safeIntegers: true };
@@ -30,7 +33,7 @@ export class RememberedId {
     };
     const find = (id: bigint | null, unused: bigint | null): bigint | null => {
       if (id === null) {
-        this.#value ??= unused ?? undefined;
+        if (!this.#supplied.has(String(unused))) this.#value ??= unused ?? undefined;
         return id;
       }
       this.#value = id;
@@ -44,6 +47,11 @@ export class RememberedId {
       this.#found += 1;
       return id;
     };
+    const supply = (_found: null, _inserted: null, id: Cell): Cell => {
+      this.#supplied.add(String(id));
+      return id;
+    };
+    connection.function(rememberingFunction, options, supply);
     connection.function(rememberingFunction, options, remember);
     connection.function(rememberingFunction, options, find);
   }
@@ -54,6 +62,7 @@ export class RememberedId {
     this.#value = undefined;
     this.#found = 0;
     this.#given = 0;
+    this.#supplied.clear();
     const result = run();
     const found = this.#found + this.#given;
     const inserted = found > 0 && result.changes > found;

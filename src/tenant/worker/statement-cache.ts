@@ -219,9 +219,10 @@ export class PreparedStatement {
     return value === undefined ? result : { ...result, lastInsertRowid: exact(value), remembered: true };
   }
 
-  /** The returned rows are only counted, since the function has recorded the first one's id. */
+  /** The returned rows are only counted, since the function has recorded the first generated id. */
   #insertTelling(bound: readonly unknown[]): DoneResult {
-    return { kind: 'done', changes: this.#statement.all(bound).length, lastInsertRowid: 0 };
+    const changes = this.#statement.all(bound).length;
+    return { kind: 'done', changes, lastInsertRowid: changes > 0 ? this.#exactRowid() : 0 };
   }
 
   #read(bound: readonly unknown[], rowsMax: number): Cell[][] {

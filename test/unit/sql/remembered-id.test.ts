@@ -225,6 +225,28 @@ test('INSERT IGNORE tells the first id that a row has', async () => {
   expect(await lastOf(client)).toBe(copied.insertId);
 });
 
+test('INSERT IGNORE with bound ids reports the first generated id that a row has', async () => {
+  await client.query('CREATE TABLE bound (id INT AUTO_INCREMENT PRIMARY KEY, w VARCHAR(9) UNIQUE)');
+  await client.query("INSERT INTO bound (w) VALUES ('taken')");
+  const reportedRow = async (...values: (string | number | null)[]): Promise<unknown> => {
+    const sql = "INSERT IGNORE INTO bound VALUES (?, ?), (?, 'taken'), (?, ?)";
+    const [{ insertId }] = await client.execute<ResultSetHeader>(sql, values);
+    const [[row]] = await client.query<RowDataPacket[]>(`SELECT w FROM bound WHERE id = ${insertId}`);
+    return row?.['w'];
+  };
+  expect(await reportedRow(null, 'a', null, null, 'b')).toBe('a');
+  expect(await reportedRow(0, 'c', '0', null, 'd')).toBe('c');
+  expect(await reportedRow('50', 'e', null, null, 'f')).toBe('f');
+  expect(await reportedRow(null, 'g', null, 60, 'h')).toBe('g');
+  const last = await lastOf(client);
+  expect(await reportedRow(70, 'i', 71, 72, 'j')).toBe('j');
+  expect(await reportedRow(null, 'a', null, null, 'b')).toBeUndefined();
+  expect(await lastOf(client)).toBe(last);
+  const ids = Array.from({ length: 2_000 }, (_, at) => 101 + at);
+  const many = `INSERT IGNORE INTO bound (id) VALUES ${ids.map(() => '(?)').join()}`;
+  expect((await client.execute(many, ids))[0]).toMatchObject({ affectedRows: 2_000, insertId: 2_100 });
+});
+
 test('a key that SQLite fills tells its ids where the INSERT leaves it out', async () => {
   const add = async (sql: string): Promise<number> => (await client.query<ResultSetHeader>(sql))[0].insertId;
   await client.query('CREATE TABLE memo (id INTEGER PRIMARY KEY, note VARCHAR(9) UNIQUE)');

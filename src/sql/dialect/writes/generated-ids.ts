@@ -13,6 +13,9 @@ export interface GeneratedId {
 
 const areMade = (sources: readonly IdSource[]): boolean => sources.every(source => source === 'made');
 
+export const areGiven = ({ sources }: GeneratedId): boolean =>
+  sources.length > 0 && sources.every(source => source === 'given');
+
 /**
  * The value of an expression or query is unknown. If it were NULL but counted as supplied, LAST_INSERT_ID() would keep the id of an
  * older row.
@@ -48,15 +51,18 @@ export function generatedId(
 }
 
 /** An id is also generated for a row that IGNORE skips, so the first used id cannot be derived from the count. Its row reports it instead. */
-export const firstUsedId = (id: GeneratedId | undefined): Fragment =>
-  id === undefined || !areMade(id.sources)
-    ? []
-    : sql` RETURNING ${rememberingFunction}(NULL, ${quoteName(id.column)}) AS ${rememberingFunction}`;
+export const firstUsedId = (id: GeneratedId): Fragment =>
+  sql` RETURNING ${rememberingFunction}(NULL, ${quoteName(id.column)}) AS ${rememberingFunction}`;
+
+/** Wraps the value of a row's column if it may be an id from the client, which `firstUsedId` must skip. */
+export function markSuppliedId(id: GeneratedId, row: number, column: string, value: Fragment): Fragment {
+  const mayBeSupplied = column.toLowerCase() === id.column.toLowerCase() && id.sources[row] !== 'made';
+  return mayBeSupplied ? sql`${rememberingFunction}(NULL, NULL, ${value})` : value;
+}
 
 /** Reports the id of the row that an upsert has found. It is an always-true condition, because assigning the id would trigger foreign key checks. */
 export function foundId(id: GeneratedId | undefined): Fragment {
   if (id === undefined) return [];
   const name = quoteName(id.column);
-  const isGiven = id.sources.length > 0 && id.sources.every(source => source === 'given');
-  return sql` AND ${rememberingFunction}(${name}, ${isGiven ? 'NULL' : `excluded.${name}`}) IS NOT NULL`;
+  return sql` AND ${rememberingFunction}(${name}, ${areGiven(id) ? 'NULL' : `excluded.${name}`}) IS NOT NULL`;
 }

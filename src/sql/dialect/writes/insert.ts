@@ -16,7 +16,7 @@ import type { Printer } from '../print/printer.ts';
 import { columnsOf, printQuery, reading } from '../print/queries.ts';
 import { raising } from '../print/type-checks.ts';
 import { countingReplaced } from './affected-rows.ts';
-import { firstUsedId, generatedId } from './generated-ids.ts';
+import { areGiven, firstUsedId, type GeneratedId, generatedId, markSuppliedId } from './generated-ids.ts';
 import {
   convertedValue,
   defaultOf,
@@ -139,19 +139,28 @@ function rowValue(target: Target, written: WrittenValue, destination: Destinatio
 
 const omittedValues = ({ omitted }: Target): string => omitted.map(({ value }) => `, ${value}`).join('');
 
-function listedRows(target: Target, rows: readonly (readonly WrittenValue[])[], scope: Scope): Fragment {
+function listedRows(
+  target: Target,
+  rows: readonly (readonly WrittenValue[])[],
+  scope: Scope,
+  reported: GeneratedId | undefined,
+): Fragment {
   const { destinations, shape } = target;
   const end = `${omittedValues(target)})`;
   const defaultValue = (destination: Destination): Fragment => {
     const value = implicitValue(shape, destination);
     return value === undefined ? orZero(defaultOf(destination.column), destination) : [value];
   };
-  const row = (values: readonly WrittenValue[]): Fragment => [
+  const row = (values: readonly WrittenValue[], index: number): Fragment => [
     '(',
     listed(
       values.length === 0
         ? destinations.map(defaultValue)
-        : values.map((value, at) => rowValue(target, value, destinations[at] ?? unknownDestination, scope)),
+        : values.map((written, at) => {
+            const destination = destinations[at] ?? unknownDestination;
+            const value = rowValue(target, written, destination, scope);
+            return reported === undefined ? value : markSuppliedId(reported, index, destination.name, value);
+          }),
     ),
     end,
   ];
@@ -218,14 +227,16 @@ export function translateInsert(printer: Printer, given: Insert, scope: Scope, r
   if (isOneRow && origin.rows[0]?.length === 0 && isAsDeclared && upsert.length === 0)
     return written([' DEFAULT VALUES']);
   const columns = insert.columns === null ? ' ' : ` (${names.map(quoteName).join(', ')}) `;
+  const maySkipIds = resolution === 'IGNORE' && !isOneRow && id !== undefined && !areGiven(id);
+  const reported = maySkipIds && reportsIds && !hasTail ? id : undefined;
   const rows =
     origin.kind === 'rows'
-      ? listedRows(target, origin.rows, scope)
+      ? listedRows(target, origin.rows, scope, reported)
       : queriedRows(target, origin.query, scope);
   // SQLite would take the ON of an upsert for that of a join.
   if (hasTail)
     return written([columns, origin.kind === 'rows' ? rows : sql`SELECT * FROM (${rows}) WHERE true`]);
-  if (resolution === 'IGNORE' && !isOneRow && reportsIds) return written([columns, rows, firstUsedId(id)]);
+  if (reported !== undefined) return written([columns, rows, firstUsedId(reported)]);
   if (insert.verb !== 'replace' || shape === null || printer.isPortable) return written([columns, rows]);
   if (origin.kind === 'rows' || id === undefined)
     return written([columns, countingReplaced(printer, rows, shape, names)]);
