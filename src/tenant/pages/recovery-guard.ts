@@ -87,13 +87,15 @@ let kept: { readonly text: string; readonly atMs: number } | undefined;
 /**
  * Reading the locks blocks every file lock on the machine, for a quarter of a second if 2,000 databases are open. So a
  * long listing is reused for a database that no connection has begun to use since this process started: SQLite's first
- * connection creates or truncates the `-shm`. The exception is a connection in exclusive locking mode that is younger
- * than the listing.
+ * connection creates or truncates the `-shm`. A connection in exclusive locking mode has none, so if it is
+ * younger than the listing, it is noticed only once it has written to the `-wal`.
  */
 function reusableListing(path: string): string | undefined {
   if (kept === undefined || performance.now() - kept.atMs > lockListingKeepMs) return undefined;
   const shared = fs.statSync(`${path}-shm`, { throwIfNoEntry: false });
   const startedMs = Date.now() - process.uptime() * 1_000;
+  const wal = fs.statSync(`${path}-wal`, { throwIfNoEntry: false });
+  if (wal !== undefined && wal.size > 0 && wal.mtimeMs >= startedMs) return undefined;
   return shared === undefined || shared.ctimeMs < startedMs ? kept.text : undefined;
 }
 

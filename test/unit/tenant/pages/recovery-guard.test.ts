@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
+import { lockListingKeepBytes } from '../../../../src/tenant/limits.ts';
 import { RawRedo } from '../../../../src/tenant/pages/raw-redo.ts';
 import {
   dropSideFiles,
@@ -66,6 +67,27 @@ test('a long listing of locks is read once for many databases, and again for one
   uptime.mockReturnValue(-3_600);
   refuseForeignHolders(opened);
   expect(read).toHaveBeenCalledTimes(2);
+});
+
+test('a reused listing hides a program in exclusive locking mode only until it writes', async () => {
+  const file = `${scratch.path}/exclusive.db`;
+  createDatabase(file);
+  dropSideFiles(file);
+  const read = vi.spyOn(fs, 'readFileSync').mockReturnValue('\n'.repeat(lockListingKeepBytes));
+  foreignHolders(file);
+  read.mockRestore();
+  const code = `const d = require('better-sqlite3')(${JSON.stringify(file)});
+    process.stdin.on('data', sql => { d.exec(String(sql)); console.log('done'); })`;
+  const child = spawn(process.execPath, ['-e', code], { stdio: ['pipe', 'pipe', 'inherit'] });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  child.stdin.write('PRAGMA locking_mode = EXCLUSIVE; SELECT * FROM sqlite_schema');
+  await once(child.stdout, 'data');
+  refuseForeignHolders(file);
+  child.stdin.write('CREATE TABLE other (a)');
+  await once(child.stdout, 'data');
+  expect(() => refuseForeignHolders(file)).toThrow(
+    expect.objectContaining({ code: 'OBS_TENANT_FILE_IN_USE' }),
+  );
 });
 
 test('side files are dropped, and a missing one is no error', () => {
