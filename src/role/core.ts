@@ -173,6 +173,7 @@ export class RoleCore {
       restartCheckPassed: () => {
         this.#uncheckedEpoch = null;
       },
+      sealAskers: [],
       learn: row => this.#learn(row),
       progress: report => this.#progress(report),
       stepStart: (operationId, step, begins) => {

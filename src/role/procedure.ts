@@ -97,6 +97,8 @@ export interface RoleContext {
    */
   owesRestartCheck(): boolean;
   restartCheckPassed(): void;
+  /** The requesting site of each restart check that is running for a seal without a grant. */
+  readonly sealAskers: string[];
   learn(row: RoleRow): void;
   progress(report: StepReport): void;
   /** Returns the step's start time, which it sets to now if `begins`. */

@@ -154,6 +154,28 @@ export function* confirmSeal(
   asker: string | null = null,
 ): Procedure<void> {
   if (!context.owesRestartCheck()) return;
+  const { tenant, site } = context.row();
+  if (asker === null || !mayHaveLostGrant(seal, site)) return yield* checkSeal(context, seal, asker);
+  // The check for one standby cancels all others, so checks for two at once could cancel both.
+  const { sealAskers } = context;
+  const rival = sealAskers.find(each => each !== asker);
+  if (rival !== undefined) {
+    const waiting = `the check for site ${rival}, which asked first`;
+    const nextStep = `Let the switchover to site ${rival} finish. If it fails, run this command again.`;
+    throw new ObError('OBS_ROLE_SEAL_UNCONFIRMED', { tenant, site, waiting, nextStep });
+  }
+  sealAskers.push(asker);
+  try {
+    yield* checkSeal(context, seal, asker);
+  } finally {
+    sealAskers.pop();
+  }
+}
+
+const mayHaveLostGrant = (seal: SealRecord, own: string): boolean =>
+  seal.site === own && seal.arbiter === 'network' && seal.target === null;
+
+function* checkSeal(context: RoleContext, seal: SealRecord, asker: string | null): Procedure<void> {
   const before = context.row();
   const sites = yield* askFollowers(context, seal.epoch, [seal.site]);
   const { epoch, fenced } = context.row();
@@ -186,7 +208,7 @@ function* revokeLostGrant(
   asker: string | null,
 ): Procedure<readonly string[]> {
   const { site: own } = context.row();
-  if (seal.site !== own || seal.arbiter !== 'network' || seal.target !== null) return [];
+  if (!mayHaveLostGrant(seal, own)) return [];
   const { operationId, epoch } = seal;
   const unrevoked: string[] = [];
   for (const { site, address } of (yield* call('peers', 'followers')).slice(0, roleProbesMax)) {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { checkAll, checkAtRest } from '../../sim/role/invariants/all.ts';
+import { integers } from '../../sim/role/random-run.ts';
 import { command, freshCommand, primaries, refusalOf, restart, runUntil } from '../../sim/role/scenario.ts';
 import { type Transport, World } from '../../sim/role/world.ts';
 
@@ -413,3 +414,36 @@ test('the site that asks a restarted one for the grant is not cancelled for it',
   command(world, 'B', 'switchover-to-primary');
   expect(primaries(world)).toEqual(['B']);
 });
+
+test('of two standbys that ask a restarted site at once, one opens', () => {
+  for (let seed = 1; seed <= 20; seed += 1) {
+    const world = new World({ sites: 3, transport: 'network', check: checkAll, random: integers(seed) });
+    sealA(world);
+    world.crash('A');
+    restart(world, 'A');
+    for (const name of ['B', 'C']) world.command(name, freshCommand(world, 'switchover-to-primary'));
+    restart(world);
+    expect(primaries(world), `seed ${seed}`).toHaveLength(1);
+  }
+});
+
+test.each([
+  ['network', ['A', 'B']],
+  ['both', ['B']],
+] as const)(
+  'only an archive stops the rollback of a copy that never knew the target: %s',
+  (transport, open) => {
+    const world = new World({ sites: 2, transport });
+    const a = world.site('A');
+    sealA(world);
+    const [row, length] = [a.row, a.log.length];
+    command(world, 'B', 'switchover-to-primary');
+    world.crash('A');
+    Object.assign(a, { row, restoreSource: null });
+    a.truncate(length);
+    a.followers.clear();
+    restart(world, 'A');
+    command(world, 'A', 'rollback');
+    expect(primaries(world)).toEqual(open);
+  },
+);
