@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { roleEpoch, wallMicros } from '../../../src/base/scalars.ts';
+import { standbyReturnMs } from '../../../src/cluster/limits.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import type { TenantHost } from '../../../src/replica/host.ts';
 import type { TenantRegistry } from '../../../src/replica/tenant-registry.ts';
@@ -77,4 +78,5 @@ test('a standby is not forgotten before it could reconnect to a tenant that was 
     code: 'OBS_SERVER_FOLLOWER_CONNECTED',
   });
   await handlers.forgetFollower('orders', 'gone');
+  expect(now).toBe(1_000 + standbyReturnMs);
 });

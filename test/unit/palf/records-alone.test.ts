@@ -83,6 +83,7 @@ test('a record of a later mode is not taken without the log that its leader bega
   rig.isCut = () => false;
   rig.boot(first);
   rig.run(10_000);
+  expect(rig.leader).toBeUndefined();
   rig.boot(other);
   rig.until(() => rig.leader !== undefined, 'a leader of both');
   rig.run(5_000);

@@ -117,3 +117,10 @@ test('what was written after a claim that came to nothing, and is here, is not c
   expect(a.row.fenced).toBeNull();
   expect(a.log).toEqual(b.log);
 });
+
+test('a failover that is forced past its own seal in the archive has no site to ask for a count', () => {
+  const world = new World({ sites: 2, transport: 'archive', check: checkAll });
+  command(world, 'A', 'switchover-to-standby');
+  command(world, 'A', 'activate', true);
+  expect(world.site('A').row).toMatchObject({ unfenced: null, certificate: { lostTransactions: null } });
+});

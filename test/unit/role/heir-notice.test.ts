@@ -165,3 +165,15 @@ test('an heir that died before its notice went out gives it when it is resumed',
   expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_HEIR_ALIVE');
   expect(primaries(world)).toEqual(['B']);
 });
+
+test('a target that rolled back before the seal still blocks a failover while it refuses the login', () => {
+  const world = primaryDeadAt('T1');
+  world.settle();
+  restart(world, 'A');
+  command(world, 'B', 'rollback');
+  world.crash('A');
+  world.refusals.set('B', new ObError('OBS_PEER_ACCESS_DENIED', { user: 'u', tenant: 'shop', address: 'B' }));
+  expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_PRIMARY_UNCLEAR');
+  command(world, 'C', 'activate', true);
+  expect(primaries(world)).toEqual(['C']);
+});

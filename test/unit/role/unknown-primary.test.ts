@@ -78,3 +78,15 @@ test('a switchover waits for an election at the primary, whichever request meets
     expect(world.site('B').row).toMatchObject({ role: 'PRIMARY', operation: null });
   }
 });
+
+test('a standby that reads only the archive cannot see a failover that was made without it', () => {
+  const world = new World({ sites: 3, transport: 'both' });
+  world.site('B').archiveName = null;
+  world.site('C').restoreSource = 'archive';
+  world.site('A').followers.delete('C:2882');
+  world.crash('A');
+  command(world, 'B', 'activate');
+  command(world, 'C', 'activate');
+  restart(world);
+  expect(primaries(world)).toEqual(['B', 'C']);
+});

@@ -478,3 +478,13 @@ test('a proxy that accepts and closes before a dead site is taken for nobody, wi
     expect(isSilence(await failure(attempt))).toBe(true);
   }
 });
+
+test('a proxy that terminates TLS in front of a dead site looks like a living site', async () => {
+  const tls = makeCertificate();
+  const proxy = await nodeNet.listen({ host: '127.0.0.1', port: 0 }, { tls }, connection =>
+    connection.onData(() => connection.destroy()),
+  );
+  atEnd(() => proxy.close());
+  const attempt = connectPeer(connectOptions(proxy.address, { tls: { authorities: tls.certificate } }));
+  expect(await refusal(attempt)).toBe('OBS_PEER_BROKE_OFF');
+});

@@ -41,6 +41,11 @@ describe('the cut of a failover', () => {
       'a already shows SCN 70, but b is complete only up to SCN 50',
     ],
     [
+      'a restart lost the closed SCNs, and no member has applied a commit since it joined',
+      [member('a', 70, 70, { isWitness: false }), member('b', 50, 50, { isWitness: false })],
+      'a already shows SCN 70, but b is complete only up to SCN 50',
+    ],
+    [
       'a member cannot apply that far',
       [member('a', 70, 90), member('b', 40, 40, { isStuck: true })],
       'b is complete only up to SCN 40',

@@ -45,8 +45,11 @@ test('an operator can open it without that wait', () => {
   expect(member.writable).toBe(true);
 });
 
-test('a member that cannot start delays it for a bounded time', () => {
+test.for([true, false])('it opens without a member that cannot start (failed over: %s)', hasFailedOver => {
   const { world, other, run, member } = stoppedGroup();
+  if (hasFailedOver) world.order('B', 'failover', { force: true });
+  world.settle(60);
+  expect(other.site('B').writable).toBe(hasFailedOver);
   world.lost.add(other.site('A'));
   run();
   expect(member.writable).toBe(true);
