@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SimRandom } from '../../support/sim/random.ts';
 import { type Deployment, type Layout, thresholdMs } from './deployment.ts';
+import { rehearse } from './rehearsal.ts';
 import { hostOf, type Site } from './site.ts';
 
 export interface Scene {
@@ -183,6 +184,7 @@ export const commands: Record<string, Event> = {
   },
   rewind: { weight: 1, needs: ({ hasArchive }) => hasArchive, run: rewind },
   'drop, undrop and erase': { weight: 1, needs: ({ hasObserver }) => !hasObserver, run: dropAndErase },
+  rehearsal: { weight: 1, needs: ({ hasArchive }) => hasArchive, run: rehearse },
   migration: { weight: 1, run: migrate },
   'size limit': { weight: 1, run: scene => runIfUp(scene, scene.primary, 'tenant limit --all --size 1GiB') },
   balance: { weight: 1, run: scene => runIfUp(scene, scene.site, 'cluster balance') },
