@@ -4,6 +4,8 @@ import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import { FileObjectStore } from '../../src/archive/file/object-store.ts';
 import { isBeacon } from '../../src/archive/watermark/beacon.ts';
 import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
+import { must } from '../../src/base/assert.ts';
+import { runCommand } from './clusters/cli.ts';
 import { type CostKind, totals } from './clusters/costs.ts';
 import { MeasuredSites } from './clusters/measured.ts';
 import type { Server } from './clusters/server.ts';
@@ -70,6 +72,20 @@ test('role changes stop writes for few round trips', async () => {
     const requests = await scheduler.costs.during(() => sites.call(b, 'failover', { name }));
     const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
     within(17, Math.max(...starts) - Math.min(...starts));
+  }).run();
+});
+
+test('status names a tenant whose mode is pending after a failover', async () => {
+  await new MeasuredSites(async sites => {
+    const { a, b } = sites;
+    const status = async () => (await runCommand(must(b.serving, 'a server'), ['status'])).output;
+    await sites.adopt(name);
+    await sites.createStandby(name);
+    await sites.measure(() => sites.call(a, 'tenant-protection', { name, mode: 'maximum-protection' }));
+    expect(await status()).not.toContain('not in force');
+    await sites.measure(async () => a.kill());
+    await sites.call(b, 'failover', { name });
+    expect(await status()).toMatch(/not in force .*: shop/);
   }).run();
 });
 

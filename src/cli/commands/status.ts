@@ -103,6 +103,7 @@ export function addStatus(program: CliCommand): void {
         const lines = [
           ...autoFailoverLines(autoFailover),
           ...siteLines(output, site, abridgeNames(output, unprotected)),
+          ...pendingModeLines(output, tenants),
           ...archiveCostLines(tenants),
           ...steps.shown,
           ...steps.rest,
@@ -142,13 +143,19 @@ const siteInfo = (api: ApiClient): Promise<SiteInfo | null> =>
 const siteLines = (output: Output, site: SiteInfo | null, unprotected: readonly string[]): string[] => [
   ...(site?.pairings ?? []).map(
     ({ site: name, from, pattern, protection }) =>
-      `Paired with ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}${protection ? `, in ${protectionText(protection)}` : ''}`,
+      `Paired with ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}${protection ? `; policy ${protectionText(protection)}` : ''}`,
   ),
   ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
   ...(site?.pending.length ? [`Being set up: ${abridgeNames(output, site.pending).join(', ')}`] : []),
   ...(site?.copies ?? []).map(({ tenant, step, detail }) => `Copying ${tenant} (${step}): ${detail}`),
   ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),
 ];
+
+function pendingModeLines(output: Output, tenants: readonly TenantInfo[]): string[] {
+  const names = tenants.filter(({ protection }) => protection?.pending !== undefined).map(({ name }) => name);
+  const text = `Protection mode not in force until the standby has caught up: ${abridgeNames(output, names).join(', ')}`;
+  return names.length === 0 ? [] : [text];
+}
 
 /** For a replica that failed to open or is damaged, the cluster's steps give more detail. A missing lease is reported once. */
 function tenantSteps(tenants: readonly TenantInfo[], findings: readonly Finding[]): string[] {
