@@ -38,7 +38,8 @@ export class LogRoom {
   /** Throws OBS_LOG_DISK_FULL if a log that ends at `maxLsn` must not take `bytes` more. */
   mustHave(bytes: number, maxLsn: number): void {
     if (this.#hasRoom(bytes, maxLsn)) return;
-    this.recycle();
+    // Ordinary recycling would never make room for a write that is this large.
+    this.recycle(bytes > (refuseAtShare - recycleAtShare) * this.#bytesMax);
     throw new ObError('OBS_LOG_DISK_FULL', {
       stream: this.#options.stream,
       why: this.#why(maxLsn + bytes),

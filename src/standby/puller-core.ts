@@ -270,8 +270,12 @@ export class PullerCore {
         this.#dropQueue();
         this.#leaveNetwork(now);
         this.#leaveArchive();
+        // A first refusal may only mean that recycling has not kept up.
+        this.#writeRetryAt = later(
+          now,
+          this.#writeProblem !== null && needsSomebody(input.problem) ? retryHopelessMs : retryFirstMs * 10,
+        );
         this.#writeProblem = input.problem;
-        this.#writeRetryAt = later(now, needsSomebody(input.problem) ? retryHopelessMs : retryFirstMs * 10);
         return;
       case 'wake':
         this.#wakeAt = null;

@@ -411,6 +411,17 @@ test('a full disk is waited out: ordered entries are committed when it has room 
   expect(place.fatal).toEqual([]);
 });
 
+test('old blocks make room for a write that takes much of the quota', async () => {
+  const log = await place.open({ limits: { blockBytes: 65_536, diskBytesMax: 262_144 } });
+  while (log.state().end.lsn < 200_000) await commit(log, redo(new Uint8Array(4_000).fill(1)));
+  await log.advanceBase(log.state().end.lsn);
+  const large = redo(new Uint8Array(55_000).fill(1));
+  await commit(log, redo('small'));
+  expect(() => log.append(large)).toThrow(code('OBS_LOG_DISK_FULL'));
+  await expect.poll(() => log.state().beginLsn).toBeGreaterThan(0);
+  await commit(log, large);
+});
+
 test('a log that finds the disk full gives up old blocks of its own, however little of its share is used', async () => {
   const log = await place.open({ limits: { blockBytes: 65_536, diskBytesMax: 1_073_741_824 } });
   const write = (count: number) =>
