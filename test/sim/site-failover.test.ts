@@ -1,6 +1,7 @@
 /** A failover of a whole site whose tenants are awake, with an archive so slow that the queue outlasts every lease. */
 import { expect, test } from 'vitest';
 import type { SiteInfo } from '../../src/api/site-types.ts';
+import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import { SiteRoles, unlessRefused } from './clusters/site-roles.ts';
 
 const request = { kind: 'failover', parallel: 1, maxLagMs: 4_000 } as const;
@@ -26,7 +27,9 @@ test('an interrupted failover is resumed as of its decision, and no client resum
     world.kill(a);
     world.archive.latencyMs = 100;
     const failover = unlessRefused(world.changeRoles(b, { ...request, maxLagMs: 20_000 }));
-    await scheduler.sleep(200);
+    // The command reads the archive's catalogue before it records itself.
+    while ((await world.call<TenantInfo>(b, 'tenant-show', { name: 't1' })).switchoverStatus === 'NORMAL')
+      await scheduler.sleep(20);
     world.kill(b);
     await failover;
     await scheduler.sleep(60_000);

@@ -18,6 +18,7 @@ import { errorNumber, isOk, WireClient } from '../../support/mysql-wire.ts';
 import { rowOf } from '../../support/test-proxy.ts';
 import type { WholeFrontEnd } from '../../support/whole-front-end.ts';
 import { until } from '../../support/wait.ts';
+import { passedSocket } from '../../support/passed-socket.ts';
 
 let a: WholeFrontEnd;
 let b: WholeFrontEnd;
@@ -127,7 +128,7 @@ describe('after an unknown outcome', () => {
     loseResponseTo(proxy.relay, 'handed');
     await expect(client.query(insert('handed'))).rejects.toMatchObject({ errno: 4012 });
     await proxy.worker.close(120_000, (snapshot, socket) =>
-      next.worker.resume(socket, structuredClone(snapshot)),
+      next.worker.resume(passedSocket(socket), structuredClone(snapshot)),
     );
     expect(await rowOf(client, count('handed'))).toEqual([1]);
   });

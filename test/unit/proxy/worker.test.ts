@@ -1,6 +1,6 @@
 /** A proxy worker in front of one real front-end and engine, with a relay between them that can fail. */
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, Socket } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
@@ -19,6 +19,7 @@ import { TcpProxy } from '../../support/tcp-proxy.ts';
 import { rowOf, startTestProxy, tableOf } from '../../support/test-proxy.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
 import { until } from '../../support/wait.ts';
+import { passedSocket } from '../../support/passed-socket.ts';
 
 const proxyKey = 'the key';
 const certificate = makeCertificate();
@@ -495,12 +496,9 @@ test('a session is handed to another worker after its transaction, with its stat
   const statement = await client.prepare('SELECT @kept AS kept, CONNECTION_ID() AS id, ? AS given');
   await client.query('BEGIN');
   await client.query("INSERT INTO t VALUES ('handed over')");
-  const closed = old.worker.close(120_000, (snapshot, socket) => {
-    // As between processes, the receiver gets a new socket for the handle, and the sender closes its own.
-    const handle = Object.assign(Reflect.get(socket, '_handle') as object, { reading: false });
-    Object.assign(socket, { _handle: null }).destroy();
-    next.worker.resume(new Socket({ handle } as object), structuredClone(snapshot));
-  });
+  const closed = old.worker.close(120_000, (snapshot, socket) =>
+    next.worker.resume(passedSocket(socket), structuredClone(snapshot)),
+  );
   await client.query('COMMIT');
   await closed;
   expect((await statement.execute(['x']))[0]).toEqual([{ kept: 'yes', id: client.threadId, given: 'x' }]);

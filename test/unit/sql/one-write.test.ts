@@ -1,6 +1,4 @@
 /** An answer leaves in one write to the socket, however many packets it has: each write is a trip to the kernel, and often to the client. */
-import fs from 'node:fs';
-import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -22,7 +20,6 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   vi.restoreAllMocks();
-  syncBuiltinESMExports();
   client.destroy();
   await server.stop();
 });
@@ -35,12 +32,8 @@ test.each([
   ['a ping', () => client.ping()],
   ['a prepared statement', () => client.prepare('SELECT id, v FROM t WHERE id > ?')],
 ])('%s', async (_, ask) => {
-  // Both write as ever, and are watched. The client writes by its stream; the server's sockets are those whose own port is the server's.
-  const direct = vi.spyOn(fs, 'writeSync');
-  syncBuiltinESMExports();
   const streamed = vi.spyOn(Socket.prototype, 'write');
   await ask();
   const sockets = streamed.mock.contexts as Socket[];
-  expect(sockets.filter(socket => socket.localPort === server.port)).toEqual([]);
-  expect(direct.mock.calls.filter(([descriptor]) => fs.fstatSync(descriptor).isSocket())).toHaveLength(1);
+  expect(sockets.filter(socket => socket.localPort === server.port)).toHaveLength(1);
 });
