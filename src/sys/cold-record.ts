@@ -24,6 +24,8 @@ export interface ColdIntent {
   readonly peer: string | null;
   /** A hash of the location to which it was archived from here, or null. */
   readonly archive: string | null;
+  /** At a standby, a hash of the location in `archived`. */
+  readonly standbyArchive?: string | undefined;
   readonly archived?: ColdBackup | undefined;
   /** The revision of the role row that the leader has judged. */
   readonly revision: number;
@@ -69,6 +71,10 @@ export interface ColdEntry extends ColdRecord, ColdRole {
   readonly change: number;
   readonly protection?: ColdProtection;
 }
+
+/** Names the watermark that lists the tenant at this site. A standby's site writes none until it has taken over. */
+export const watermarkKeyOf = ({ archive, standbyArchive, role }: ColdEntry): string | null =>
+  archive ?? (role === 'PRIMARY' ? (standbyArchive ?? null) : null);
 
 /** The last beat of a paired site. It covers every standing record with that peer. */
 export interface ColdContact {

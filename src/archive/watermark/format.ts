@@ -21,6 +21,8 @@ export interface QuietMarker {
   readonly scn: Scn;
   /** null once the idle period is over */
   readonly ticket: Ticket | null;
+  /** The ticket of a cold tenant's standby, whose site opens it if it takes the tenant over without waking it. */
+  readonly standbyTicket?: Ticket | undefined;
 }
 
 export interface Watermark {
@@ -36,6 +38,7 @@ export interface Watermark {
 
 const whole = z.number().int().min(0);
 const anyScn = whole.transform(scn);
+const ticketSchema = z.object({ writer: z.string().regex(/^[\w-]{1,64}$/), number: whole });
 
 const markerSchema = z.object({
   kind: z.literal('quiet-marker'),
@@ -43,7 +46,8 @@ const markerSchema = z.object({
   epoch: whole.max(0xffff_ffff).transform(roleEpoch),
   end: z.object({ lsn: whole.transform(lsn), scn: anyScn, checksum: whole }),
   scn: anyScn,
-  ticket: z.object({ writer: z.string().regex(/^[\w-]{1,64}$/), number: whole }).nullable(),
+  ticket: ticketSchema.nullable(),
+  standbyTicket: ticketSchema.optional(),
 });
 
 const watermarkSchema = z.object({

@@ -14,6 +14,9 @@ import {
   type Watermark,
 } from './format.ts';
 
+/** The writers that speak for cold tenants. Only their markers have a standby's ticket. */
+export const coldWriterPrefix = 'cold-';
+
 /** Null if it is missing or damaged. */
 export async function readWatermark(store: ObjectStore, writer: string): Promise<Watermark | null> {
   const bytes = await store.get(new WriterLayout(writer).watermark);
@@ -41,15 +44,17 @@ export class QuietMarkers {
     }
   }
 
-  /** The newest markers. Read the chain afterwards. */
+  /** The newest markers, once for each of their tickets. Read the chain afterwards. */
   async evidence(): Promise<readonly QuietEvidence[]> {
     const found: QuietEvidence[] = [];
     for (const key of (await this.#keys()).slice(-markersReadMax)) {
       const bytes = await this.#store.get(key);
       const marker = bytes === undefined ? undefined : decodeMarker(bytes);
       if (marker === undefined) continue;
-      const { ticket } = marker;
-      found.push({ marker, watermark: ticket && (await readWatermark(this.#store, ticket.writer)) });
+      for (const ticket of [marker.ticket, ...(marker.standbyTicket ? [marker.standbyTicket] : [])]) {
+        const watermark = ticket && (await readWatermark(this.#store, ticket.writer));
+        found.push({ marker: { ...marker, ticket }, watermark });
+      }
     }
     return found;
   }
@@ -60,7 +65,7 @@ export class QuietMarkers {
    */
   async announceClaim(epoch: RoleEpoch): Promise<boolean> {
     const keys = await this.#keys();
-    for (const key of keys) await this.#notify(key, epoch);
+    for (const key of keys) await Promise.all([this.#notify(key, epoch), this.#notifyStandby(key, epoch)]);
     return keys.length > 0;
   }
 
@@ -68,6 +73,13 @@ export class QuietMarkers {
     const marked = parseMarkerKey(markerKey);
     if (marked === null || marked.epoch >= claimed) return;
     await this.sendNotice(marked.ticket, marked.isBeacon);
+  }
+
+  async #notifyStandby(markerKey: string, claimed: RoleEpoch): Promise<void> {
+    if (parseMarkerKey(markerKey)?.ticket.writer.startsWith(coldWriterPrefix) !== true) return;
+    const bytes = await this.#store.get(markerKey);
+    const marker = bytes && decodeMarker(bytes);
+    if (marker?.standbyTicket && marker.epoch < claimed) await this.sendNotice(marker.standbyTicket, false);
   }
 
   /** Makes the writer close the ticket in its next round, or at once for a beacon. */

@@ -1,4 +1,5 @@
 /** The root service's work for cold tenants: a beat for each paired site, a watermark for each location, and their audits. */
+import { publicLocation } from '../../archive/store/location.ts';
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Topology } from '../../cluster/topology.ts';
@@ -14,7 +15,7 @@ import {
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { destinationsOf } from '../../replica/host-store.ts';
-import type { ColdEntry } from '../../sys/cold-record.ts';
+import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Beat } from './beat.ts';
@@ -128,13 +129,15 @@ export class ColdKeeper {
     if (view.cursor !== this.#locations.cursor)
       this.#locations = {
         cursor: view.cursor,
-        keys: new Set([...view.entries.values()].map(each => each.archive)),
+        keys: new Set([...view.entries.values()].map(watermarkKeyOf)),
       };
     for (const key of this.#locations.keys) {
       if (key === null || this.#watermarks.has(key)) continue;
-      const open = async ({ id }: ColdEntry) => {
-        const location = (await host.store.startState(id)).archiveDest?.location ?? '';
-        return archiveKeyOf(location) === key ? destinationsOf(host).acquire(location, 'write') : null;
+      const open = async ({ id, archive }: ColdEntry) => {
+        const location = (await host.store.startState(id)).archiveDest?.location;
+        const isSame =
+          location && archiveKeyOf(archive === null ? publicLocation(location) : location) === key;
+        return isSame ? destinationsOf(host).acquire(location, 'write') : null;
       };
       const writer = coldWriterOf(host.siteId, key);
       this.#watermarks.set(key, new ColdWatermark({ clock: host.clock, table, view, key, writer, open }));

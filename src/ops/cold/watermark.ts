@@ -27,17 +27,17 @@ import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { closedTicketMs, watermarkLostMs } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
-import type { ColdEntry } from '../../sys/cold-record.ts';
+import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 
 export interface ColdWatermarkOptions {
   readonly clock: Clock;
   readonly table: ColdTable;
   readonly view: ColdView;
-  /** The `archive` of its records. */
+  /** The `watermarkKeyOf` its records. */
   readonly key: string;
   readonly writer: string;
-  /** Null if that tenant has woken and has another location by now. */
+  /** Null if that tenant has another location by now, or none yet. */
   readonly open: (member: ColdEntry) => Promise<Destination | null>;
 }
 
@@ -48,8 +48,6 @@ export class ColdWatermark {
   #published: Watermark | null = null;
   #open: readonly number[] = [];
   #scn = scn(0);
-  /** By ticket: how far the beat shows a tenant unchanged that this site has given away. Its marker is still this site's. */
-  #given = new Map<number, Scn>();
   #upTo = 0;
   #rounds = 0;
   #roundAt = 0;
@@ -100,8 +98,7 @@ export class ColdWatermark {
   tickets(): number[] {
     return this.#members()
       .filter(
-        ({ role, isOrdered, isPending, isDoubted }) =>
-          role === 'PRIMARY' && !isOrdered && isPending !== true && isDoubted !== true,
+        ({ role, isPending, isDoubted }) => role === 'PRIMARY' && isPending !== true && isDoubted !== true,
       )
       .map(({ number }) => number)
       .sort((one, other) => one - other);
@@ -109,7 +106,7 @@ export class ColdWatermark {
 
   #members(): ColdEntry[] {
     const { view, key } = this.#options;
-    return [...view.entries.values()].filter(({ archive }) => archive === key);
+    return [...view.entries.values()].filter(each => watermarkKeyOf(each) === key);
   }
 
   async #renew(now: number): Promise<void> {
@@ -122,13 +119,9 @@ export class ColdWatermark {
     const rounds = isCrowded ? crowdedRenewRounds : 1;
     if (now >= this.#roundAt) {
       const closedScn = view.head?.scn ?? this.#scn;
-      const given = this.#members().flatMap(({ role, number, peer }): [number, Scn][] => {
-        const contact = role === 'STANDBY' ? view.head?.contacts[peer ?? ''] : undefined;
-        return contact === undefined ? [] : [[number, contact.scn]];
-      });
       await this.#checkStored(store);
       await this.#heedNotices(store);
-      if (this.#rounds++ % rounds === 0) [this.#scn, this.#given] = [closedScn, new Map(given)];
+      if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
     }
     await this.#publish(store, watermarkRoundMs * rounds);
     if (now >= this.#roundAt) this.#roundAt = now + watermarkRoundMs;
@@ -143,7 +136,8 @@ export class ColdWatermark {
     const margin = watermarkLostMs * 1_000;
     const isLost =
       this.#published === null
-        ? stored === null && members.some(({ time }) => time < clock.wall() - margin)
+        ? stored === null &&
+          members.some(({ archive, time }) => archive !== null && time < clock.wall() - margin)
         : (stored?.scn ?? 0) < this.#published.scn - margin;
     if (isLost) await table.flag(members, { isDue: true });
     if (this.#published !== null || stored === null) return;
@@ -173,9 +167,7 @@ export class ColdWatermark {
         ([ticket, at]) => cold.has(ticket) || this.#scn - at < closedTicketMs * 1_000,
       ),
       ...this.#open.map((ticket): [number, Scn] => [ticket, last?.scn ?? scn(0)]),
-    ]
-      .filter(([ticket]) => !open.has(ticket))
-      .map(([ticket, at]): [number, Scn] => [ticket, scn(Math.max(at, this.#given.get(ticket) ?? 0))]);
+    ].filter(([ticket]) => !open.has(ticket));
     const watermark = { scn: this.#scn, renewMs, open: runLengths(tickets), closed };
     if (JSON.stringify(watermark) !== JSON.stringify(last))
       await store.put(this.#layout.watermark, encodeWatermark(watermark));

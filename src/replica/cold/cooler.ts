@@ -10,7 +10,8 @@ import { createHash } from 'node:crypto';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
-import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
+import type { Ticket } from '../../archive/watermark/format.ts';
+import { coldWriterPrefix, QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { unlessFailed } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type NodeId, scn, type TenantId } from '../../base/scalars.ts';
@@ -70,7 +71,8 @@ interface Attempt {
 }
 
 /** The name under which a site's root service writes a watermark. Two locations may name one store. */
-export const coldWriterOf = (siteId: string, archiveKey: string): string => `cold-${siteId}-${archiveKey}`;
+export const coldWriterOf = (siteId: string, archiveKey: string): string =>
+  `${coldWriterPrefix}${siteId}-${archiveKey}`;
 
 /** A location may hold keys, which must not reach the record. */
 export const archiveKeyOf = (location: string): string =>
@@ -116,11 +118,11 @@ export class Cooler {
     return request.close === undefined || this.#close(tenant, request.close, Promise.resolve());
   }
 
-  /** Throws OBS_TENANT_NOT_LEADER. */
+  /** Returns the number of its record if it has become cold. Throws OBS_TENANT_NOT_LEADER. */
   async serveStandby(
     peer: string,
     { name, incarnation, epoch, end, token, archived }: StandbyRequest,
-  ): Promise<boolean> {
+  ): Promise<boolean | number> {
     const tenant = this.#options.registry.find(name);
     if (tenant?.record.incarnation !== incarnation) return false;
     const { row } = tenant.role.view();
@@ -128,11 +130,19 @@ export class Cooler {
     if (tenant.pull.session.connection?.peer.site !== peer) return false;
     const attempt = await this.#prepare(tenant, end, peer);
     if (attempt === null || token === null) return attempt !== null;
-    return this.#cool(
+    let number = 0;
+    const isCold = await this.#cool(
       attempt,
-      { token, archived, archive: null },
-      { before: async () => true, after: async () => true },
+      { token, archived, archive: null, standbyArchive: archived && archiveKeyOf(archived.location) },
+      {
+        before: async () => true,
+        after: async entry => {
+          number = entry.number;
+          return true;
+        },
+      },
     );
+    return isCold && number;
   }
 
   async #coolPrimary(tenant: UserTenant): Promise<boolean> {
@@ -144,10 +154,19 @@ export class Cooler {
     if (attempt?.leader.serves !== true) return false;
     const { epoch } = attempt.leader.role.view().row;
     const archived = backupOf(attempt.leader);
-    const coolStandby = async (token: string | null): Promise<boolean> =>
-      standby === undefined ||
-      (standby.localTenant === name &&
-        succeeds(askStandby(standby.site, { name, incarnation, epoch, end, token, archived })));
+    let standbyTicket: Ticket | undefined;
+    const coolStandby = async (token: string | null): Promise<boolean> => {
+      if (standby?.localTenant !== name) return standby === undefined;
+      const reply = await unlessFailed(
+        askStandby(standby.site, { name, incarnation, epoch, end, token, archived }),
+      );
+      if (typeof reply !== 'number') return reply === true;
+      standbyTicket = archived && {
+        writer: coldWriterOf(standby.site, archiveKeyOf(archived.location)),
+        number: reply,
+      };
+      return true;
+    };
     if (!(await coolStandby(null))) return false;
     const { dest } = attempt.leader.archive;
     const location = dest?.enabled === true ? dest.location : null;
@@ -159,7 +178,8 @@ export class Cooler {
         // The standby closes first, or its next login would wake this site again.
         before: () => coolStandby(token),
         after: async entry => {
-          if (location !== null && !(await this.#markArchive(tenant, entry, location))) return false;
+          if (location !== null && !(await this.#markArchive(tenant, entry, location, standbyTicket)))
+            return false;
           await settle(entry, 'confirm');
           return true;
         },
@@ -211,7 +231,7 @@ export class Cooler {
   /** `before` runs while the tenant still serves, and `after` once its replicas have closed. */
   async #cool(
     attempt: Attempt,
-    intent: Pick<ColdIntent, 'token' | 'archive' | 'archived'>,
+    intent: Pick<ColdIntent, 'token' | 'archive' | 'standbyArchive' | 'archived'>,
     { before, after }: Record<'before' | 'after', (entry: ColdEntry) => Promise<boolean>>,
   ): Promise<boolean> {
     const { host, registry, propose, settle } = this.#options;
@@ -260,7 +280,12 @@ export class Cooler {
   }
 
   /** Hands the archive's idle period to the root service. A claim either finds this marker, or is found here (H7). */
-  async #markArchive({ log, record }: UserTenant, entry: ColdEntry, location: string): Promise<boolean> {
+  async #markArchive(
+    { log, record }: UserTenant,
+    entry: ColdEntry,
+    location: string,
+    standbyTicket: Ticket | undefined,
+  ): Promise<boolean> {
     const { host } = this.#options;
     const { epoch, end, number } = entry;
     const { incarnation } = record;
@@ -268,7 +293,13 @@ export class Cooler {
     try {
       const ticket = { writer: coldWriterOf(host.siteId, archiveKeyOf(location)), number };
       // The archiver's last marker may still be on its way, and deletes those that sort before it.
-      await new QuietMarkers(store, incarnation).write({ epoch, end, scn: scn(log.closedScn() + 1), ticket });
+      await new QuietMarkers(store, incarnation).write({
+        epoch,
+        end,
+        scn: scn(log.closedScn() + 1),
+        ticket,
+        standbyTicket,
+      });
       const head = await new ArchiveReader({ store, clock: host.clock, identity: { incarnation } }).head();
       return head.epoch === epoch;
     } finally {

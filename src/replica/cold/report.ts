@@ -7,7 +7,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { type NodeId, roleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import { lowered, settingOf } from '../../role/protection/record.ts';
-import { type ColdEntry, type ColdHead, clearanceOf } from '../../sys/cold-record.ts';
+import { type ColdEntry, type ColdHead, clearanceOf, watermarkKeyOf } from '../../sys/cold-record.ts';
 import { beatSilenceMs } from './limits.ts';
 
 /** What each replica keeps from the moment at which it closed. */
@@ -100,7 +100,7 @@ const advanced = (from: Scn, { isPending }: ColdEntry, to = 0): Scn =>
 function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
   const { entry, head, isUnconfirmed } = standing;
   const { peer, end } = entry;
-  const watermark = head.archives[entry.archive ?? ''];
+  const watermark = head.archives[watermarkKeyOf(entry) ?? ''];
   const isCovered = watermark !== undefined && watermark.upTo >= entry.change;
   const problem = watermark?.problem ?? null;
   const follower = (site: string): TenantInfo['followers'][number] => ({
