@@ -40,6 +40,8 @@ export async function changeColdRoles(
   tenants: readonly TenantInfo[],
 ): Promise<Outcome> {
   const { cold, order } = options;
+  if (order.kind === 'failover' && !order.planOnly && skips(order, 'archive'))
+    await cold.skipArchive(tenants.flatMap(({ role, tenantId }) => (role === 'PRIMARY' ? tenantId : [])));
   const lags = new Map(tenants.map(info => [info.name, lagMsOf(info, order)]));
   const limitMs = order.kind === 'failover' && !order.force ? order.maxLagMs : null;
   const names = tenants.flatMap(({ name }) =>

@@ -156,6 +156,16 @@ export class ColdRoles {
     });
   }
 
+  /** Lets the decided orders of these tenants do without an archive that was lost since. `settle` looks for it again. */
+  async skipArchive(ids: readonly TenantId[]): Promise<void> {
+    for (const page of pagesOf(ids))
+      await this.#options.table.rewrite(page, row => {
+        if (row.order?.isDecided !== true || row.order.overrides.includes('archive')) return null;
+        const { isArchived: _isArchived, ...order } = row.order;
+        return { ...row, order: { ...order, overrides: [...order.overrides, 'archive'] } };
+      });
+  }
+
   /** Returns the rows of the standbys that have become primary, or would. */
   switchOver(peer: string, standbys: readonly ColdStandby[], planOnly: boolean): Promise<RoleRow[]> {
     return this.#during(planOnly ? [] : standbys, async () => {

@@ -1,0 +1,91 @@
+/** Operations on a tenant that has changed its site while cold. */
+// @module-tag shard2
+import { describe, expect, test } from 'vitest';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
+import { must } from '../../../src/base/assert.ts';
+import { roleEpoch } from '../../../src/base/scalars.ts';
+import { watermarkLostMs } from '../../../src/replica/cold/limits.ts';
+import { openHostStore } from '../../../src/replica/host-store.ts';
+import { userLogStream } from '../../../src/replica/replica-log.ts';
+import type { Site } from '../clusters/server.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+
+const show = (world: SiteRoles, site: Site, name: string): Promise<TenantInfo> =>
+  world.call(site, 'tenant-show', { name });
+
+describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
+  /** The other site is lost, and `untilScn` is a time after that. */
+  const play = (tenants: number, script: (world: SiteRoles, site: Site, untilScn: number) => Promise<void>) =>
+    new SiteRoles({ tenants, cools: true }, async world => {
+      const { a: other, b: site, scheduler } = world;
+      await world.untilCold();
+      // By then a missing watermark counts as a lost archive.
+      await scheduler.sleep(watermarkLostMs);
+      await world.untilCold();
+      if (kind === 'failover') world.kill(other);
+      await world.changeRoles(site, { kind });
+      world.kill(other);
+      await scheduler.sleep(5_000);
+      const { syncScn } = await show(world, site, 't0');
+      await scheduler.sleep(25_000);
+      scheduler.waitsForFiles = true;
+      await script(world, site, syncScn);
+    }).run();
+
+  test('the archive is as complete as the status says, and the tenant stays cold', () =>
+    play(2, async (world, site, untilScn) => {
+      const { archive } = await show(world, site, 't0');
+      expect(archive?.checkpointScn).toBeGreaterThan(untilScn);
+      const from = `${world.archive.location}?tenant=t0`;
+      await world.call(site, 'restore', { name: 'copy', from, untilScn: archive?.checkpointScn });
+      expect(await show(world, site, 't0')).toMatchObject({ cold: true });
+    }));
+
+  test('rewind, drop, undrop and erase work at the first attempt', () =>
+    play(4, async (world, site, untilScn) => {
+      await world.call(site, 'tenant-rewind', { name: 't0', untilScn });
+      await world.call(site, 'tenant-drop', { name: 't1', force: true });
+      await world.call(site, 'tenant-undrop', { name: 't1' });
+      await world.call(site, 'tenant-erase', { name: 't2', planOnly: false });
+      await world.start(world.a);
+      await world.scheduler.sleep(20_000);
+      for (const name of ['t0', 't1']) {
+        await world.mustWrite(site, name);
+        expect(await world.missing(site, name)).toEqual([]);
+      }
+      for (const name of world.names) expect(await world.write(world.a, name), name).toBe(false);
+    }));
+});
+
+test('a repeated failover can skip an archive that was lost after the first', () =>
+  new SiteRoles({ tenants: 3, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    world.kill(a);
+    await world.changeRoles(b, { kind: 'failover' });
+    await scheduler.sleep(3_000);
+    scheduler.block(world.archive.become('unmounted'));
+    expect(await world.write(b, 't0')).toBe(false);
+    await world.changeRoles(b, { kind: 'failover', overrides: ['archive'] });
+    for (const name of world.names) {
+      await world.mustWrite(b, name);
+      expect(await world.missing(b, name)).toEqual([]);
+    }
+  }).run());
+
+test("the new site notices a third site's claim without a client", () =>
+  new SiteRoles({ tenants: 1, cools: true }, async world => {
+    const { a, b } = world;
+    await world.untilCold();
+    await world.changeRoles(b, { kind: 'switchover' });
+    world.kill(a);
+    const { name, incarnation } = await show(world, b, 't0');
+    const { host } = must(b.servers[0]?.serving, 'a server').parts;
+    const store = await openHostStore(host, world.archive.location, 'write');
+    const tenant = { name, incarnation, stream: userLogStream };
+    const fence = new EpochFence({ ...host, store, tenant, siteId: 'third' });
+    await fence.claimEpoch({ epoch: roleEpoch(2), operationId: 'restore' });
+    await world.untilAll(b, 'wake', ({ cold }) => cold !== true);
+    expect(await world.write(b, name)).toBe(false);
+  }).run());
