@@ -1,0 +1,192 @@
+/**
+ * Follows the runbooks for the loss of most servers and of all, with their own commands.
+ * `OBS_RESTORE_TENANTS` sets the size of the site that is restored.
+ */
+import { exec } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import Database from 'better-sqlite3';
+import { createConnection, type RowDataPacket } from 'mysql2/promise';
+import { expect, onTestFinished, test } from 'vitest';
+import { must } from '../../src/base/assert.ts';
+import { TaskLimiter } from '../../src/base/task-limiter.ts';
+import { ApiClient } from '../../src/client/api-client.ts';
+import { createClient } from '@libsql/client';
+import { freePort } from '../../src/lab/free-port.ts';
+import { LocalCluster } from '../../src/lab/local-cluster.ts';
+import { program } from '../../src/lab/local-process.ts';
+import { LocalSite } from '../../src/lab/local-site.ts';
+import { startMinio } from '../../src/lab/minio.ts';
+import { pairSites, sitePassword as rootPassword } from '../../src/lab/paired-sites.ts';
+import { obstandby } from '../support/command.ts';
+import { isPresent } from '../support/requirement.ts';
+import { until } from '../support/wait.ts';
+
+const page = readFileSync(new URL('../../docs/emergencies/runbooks.md', import.meta.url), 'utf8');
+
+/** `next` runs the section's next block, and expects an exit code. Every block must have run at the end. */
+function follow(title: string) {
+  const directory = mkdtempSync(join(tmpdir(), 'obstandby-runbook-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
+  const section = page.split(/^## /m).find(text => text.startsWith(title)) ?? '';
+  const blocks = [...section.matchAll(/^```bash\n(.*?)^```$/gms)].map(match => match[1]);
+  const PATH = [dirname(program), dirname(process.execPath), process.env['PATH']].join(delimiter);
+  const next = async (variables: Record<string, string> = {}, exitCode = 0): Promise<string> => {
+    const options = { cwd: directory, env: { ...process.env, PATH, ...variables } };
+    const { promise, resolve } = Promise.withResolvers<[number, string]>();
+    exec(`set -e; exec 2>&1\n${must(blocks.shift(), 'a block')}`, options, (error, output) =>
+      resolve([error === null ? 0 : Number(error.code ?? -1), output]),
+    );
+    const [code, output] = await promise;
+    expect(code, output).toBe(exitCode);
+    return output;
+  };
+  return { directory, blocks, next };
+}
+
+async function sql(
+  { sqlPort: port }: LocalSite,
+  tenant: string,
+  ...statements: string[]
+): Promise<unknown[]> {
+  const login = { host: '127.0.0.1', port, user: `root@${tenant}`, password: rootPassword };
+  const connection = await createConnection(login);
+  try {
+    for (const statement of statements) await connection.query(statement);
+    return (await connection.query<RowDataPacket[]>(select))[0].map(row => row['v']);
+  } finally {
+    connection.destroy();
+  }
+}
+
+const select = 'SELECT v FROM x ORDER BY v';
+const create = 'CREATE TABLE IF NOT EXISTS x (v VARCHAR(64) PRIMARY KEY)';
+const insert = (value: string): string => `REPLACE INTO x VALUES ('${value}')`;
+
+function rowsIn(file: string): unknown[] {
+  const database = new Database(file, { readonly: true });
+  const rows = database.prepare(select).pluck().all();
+  database.close();
+  return rows;
+}
+
+test('Most servers are gone', { tags: 'shard2' }, async () => {
+  const { directory, blocks, next } = follow('Most servers are gone');
+  const cluster = await LocalCluster.make('server', directory);
+  onTestFinished(() => cluster.kill());
+  await cluster.start();
+  const [survivor, second, third] = cluster.servers;
+  await cluster.call('tenant-create', { name: 'orders', rootPassword, primaryZone: 'zone2' });
+  await cluster.call('tenant-create', { name: 'elsewhere', rootPassword, locality: 'F@zone3' });
+  await third.kill();
+  await until(() => cluster.call('tenant-alter', { name: 'orders', primaryZone: 'zone2' }));
+  await until(() => sql(second, 'orders', create, insert('last')));
+  const recover = async (server: LocalSite) =>
+    (await obstandby(server, 'cluster', 'recover', '--accept-loss')).body.error?.code;
+  expect(await recover(survivor)).toBe('OBS_SERVER_DIRECTORY_LOCKED');
+  await survivor.kill();
+  expect(await recover(survivor)).toBe('OBS_CLUSTER_RECOVERY_REFUSED');
+  await second.kill();
+
+  expect(await next({}, 1)).toMatch(/orders +planned[^]*elsewhere +failed[^]*are lost/);
+  await next({}, 4);
+  expect(rowsIn(join(directory, 'saved', 'orders.db'))).toEqual(['last']);
+  await next({}, 4);
+  await survivor.start();
+  expect(await until(() => sql(survivor, 'orders', insert('new')))).toEqual(['last', 'new']);
+  expect(JSON.stringify((await obstandby(survivor, 'status')).body)).toContain('elsewhere');
+  await cluster.call('tenant-drop', { name: 'elsewhere', force: true });
+
+  expect(await recover(third)).toBe('OBS_CLUSTER_RECOVERY_REFUSED');
+  await Promise.allSettled([second.start(), third.start()]);
+  await until('the lost servers stop', () => !second.isRunning && !third.isRunning);
+  expect((await obstandby(second, 'server')).body.error?.code).toBe('OBS_CLUSTER_REPLACED');
+  for (const server of [second, third]) server.wipe();
+  await cluster.start();
+  await next({ SERVER_2: cluster.addressOf(second), SERVER_3: cluster.addressOf(third) });
+  expect(blocks).toEqual([]);
+  await survivor.kill();
+  expect(await until(async () => sql(await cluster.leaderOf('orders'), 'orders'))).toEqual(['last', 'new']);
+});
+
+const count = Number(process.env['OBS_RESTORE_TENANTS'] ?? 5);
+
+test.skipIf(!isPresent('the restore of a site', ['minio']))(
+  'Only the bucket is left',
+  { tags: 'shard3', timeout: 300_000 + count * 5_000 },
+  async () => {
+    const { directory, blocks, next } = follow('Only the bucket is left');
+    await using minio = await startMinio(directory);
+    writeFileSync(join(directory, 'key'), randomBytes(32).toString('hex'), { mode: 0o600 });
+    const ARCHIVE = `${minio.location('backups/site-a')}&key_file=${join(directory, 'key')}`;
+    const libsql = { port: await freePort() };
+    const [a, b] = ['site-a', 'site-b'].map(name => new LocalSite(name, directory));
+    const c = new LocalSite('site-c', directory, process.env, { libsql });
+    onTestFinished(async () => void (await Promise.all([a, b, c].map(site => site.kill()))));
+    await Promise.all([a.start(), b.start()]);
+    await a.api.call('archive-default', { dest: ARCHIVE });
+    const names = await pairSites(a, b, count);
+    const { token } = await a.api.call('token-create', { name: 'monitor' });
+    const living = new Map<string, { rows: unknown[]; authToken: string }>();
+    const turns = new TaskLimiter(6);
+    const untilArchived = async (name: string): Promise<void> => {
+      await until(async () => Boolean((await a.api.call('tenant-show', { name })).archive?.lastBackupTime));
+    };
+    const live = async (name: string, fate: string): Promise<void> => {
+      await sql(a, name, create, insert(`first of ${name}`));
+      await untilArchived(name);
+      if (fate === 'rewound') {
+        const untilScn = (await a.api.call('tenant-show', { name })).log.endScn;
+        await sql(a, name, insert('mistake'));
+        await a.api.call('tenant-rewind', { name, untilScn });
+      } else if (fate !== 'plain') await a.api.call('tenant-drop', { name, force: true });
+      if (fate === 'dropped') return;
+      if (fate === 'created again') await a.api.call('tenant-create', { name, rootPassword });
+      const { token: authToken } = await a.api.call('tenant-token-create', { tenant: name, name: 'app' });
+      const rows = await sql(a, name, create, insert(`last of ${name}`));
+      expect(rows).toHaveLength(fate === 'created again' ? 1 : 2);
+      living.set(name, { rows, authToken });
+    };
+    const fates = ['dropped', 'rewound', 'created again'];
+    await Promise.all(names.map((name, at) => turns.run(() => live(name, fates[at % 10] ?? 'plain'))));
+    for (const name of living.keys()) await untilArchived(name);
+    // Without a standby, the archive does not lag on purpose.
+    await b.kill();
+    await until('the archive has every commit', async () =>
+      (await a.api.call('tenant-list', {})).every(({ archive, log }) => archive?.archivedLsn === log.endLsn),
+    );
+    await a.kill();
+    for (const site of [a, b]) site.wipe();
+
+    expect(await next({ ARCHIVE })).toMatch(/shop-000 .* dropped at /);
+    await next({ ARCHIVE });
+    expect(readdirSync(join(directory, 'files'))).toHaveLength(living.size);
+    for (const [name, { rows }] of living)
+      expect(rowsIn(join(directory, 'files', `${name}.db`))).toEqual(rows);
+    await c.start();
+    await next({ ARCHIVE });
+    await expect(sql(c, 'shop-001', insert('early'))).rejects.toThrow(/read.only/i);
+    // The takeover is also the one command that an empty site needs.
+    await c.kill();
+    c.wipe();
+    await c.start();
+    await next({ ARCHIVE });
+    expect(blocks).toEqual([]);
+    const listed = await new ApiClient({ token, url: `http://${c.addresses.httpAddress}` }).call(
+      'tenant-list',
+      {},
+    );
+    expect(listed.map(({ name }) => name).sort()).toEqual([...living.keys()].sort());
+    for (const [name, { rows, authToken }] of living) {
+      const client = createClient({ url: `http://127.0.0.1:${libsql.port}`, authToken });
+      const [found] = await client.batch([select, insert('new')], 'write');
+      expect(
+        found.rows.map(({ v }) => v),
+        name,
+      ).toEqual(rows);
+      client.close();
+    }
+  },
+);
