@@ -39,6 +39,9 @@ import { StreamRest } from './stream-rest.ts';
 import type { StreamServices } from './stream-services.ts';
 import { type StreamAlarm, StreamTimers } from './stream-timers.ts';
 
+/** The steps of every election and role change. The replica and the role manager log their outcomes. */
+const routineEvents = new Set(['candidate', 'config', 'leader', 'access-mode']);
+
 type Effect<K extends PalfEffect['kind']> = Extract<PalfEffect, { kind: K }>;
 
 interface DriverEvents {
@@ -309,7 +312,7 @@ export class StreamDriver {
         must(this.rest, 'the leases between servers').carryOut(effect);
         return;
       case 'trace':
-        logger.info(effect.trace, effect.trace.event);
+        logger[routineEvents.has(effect.trace.event) ? 'debug' : 'info'](effect.trace, effect.trace.event);
         return;
       default:
         unreachable(effect);

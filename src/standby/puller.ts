@@ -129,6 +129,7 @@ export class StandbyPuller {
   #running = false;
   #closed = false;
   #shown: SyncStatus | null = null;
+  #logged: SyncStatus = 'NORMAL';
   #storedEndAt: number | null = null;
   #unwatchArchive: (() => void) | null = null;
   /** The archive's closed end that was last passed to the core. */
@@ -521,10 +522,14 @@ export class StandbyPuller {
   }
 
   #tellStatus(view: PullerView): void {
-    if (view.status === this.#shown) return;
-    this.#shown = view.status;
     const { logger, onStatus } = this.#options;
-    onStatus?.();
+    if (view.status !== this.#shown) {
+      this.#shown = view.status;
+      onStatus?.();
+    }
+    // A puller that is starting or was told to stop has no fault to report.
+    if (view.status === this.#logged || (view.status === 'NOT AVAILABLE' && !view.problem)) return;
+    this.#logged = view.status;
     const context = { status: view.status, comment: view.comment, lsn: view.flushed.lsn };
     if (view.status === 'NORMAL') logger.info(context, 'standby is following its source');
     else logger.warn(context, 'standby is not following its source');

@@ -57,6 +57,7 @@ export class Archiver {
   /** The store as the server's tenants share it, without the meter. */
   readonly #sharedStore: ArchiveAccess['store'];
   #inlinesLog = false;
+  #isInterrupted = false;
   readonly #nonce: string;
   readonly #runs = new Map<number, { readonly chunk: LogRun; readonly claim: RunClaim }>();
   readonly #budget: RunBudget;
@@ -369,10 +370,7 @@ export class Archiver {
           this.#longLag.end();
           this.#step({ kind: 'wake' });
         }
-        this.#options.logger.info(
-          { state: effect.state, comment: effect.comment },
-          'archive round changed state',
-        );
+        this.#logState(effect.state, effect.comment);
         return;
       case 'fenced':
         this.#options.logger.warn({ epoch: effect.epoch, site: effect.siteId }, 'archive fenced');
@@ -585,6 +583,13 @@ export class Archiver {
     this.#wake = clock.after(Math.max(0, at - clock.now()), () => {
       this.#step({ kind: 'wake' });
     });
+  }
+
+  /** Only an interruption and its end are logged at the default level. */
+  #logState(state: string, comment: string): void {
+    const level = this.#isInterrupted || state === 'INTERRUPTED' ? 'info' : 'debug';
+    this.#isInterrupted = state === 'INTERRUPTED';
+    this.#options.logger[level]({ state, comment }, 'archive round changed state');
   }
 
   #answer(token: number, outcome: Outcome): void {

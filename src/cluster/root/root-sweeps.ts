@@ -99,8 +99,9 @@ export class RootSweeps {
       const order = { tenantId, replicaId: number };
       await options.calls.request(node, 'replica.number', order, { timeoutMs: rootCallMs });
     } else if (replicaId !== 0 && !this.#mayTakePart(tenantId, node)) {
-      options.logger.info({ node, tenant: tenantId, replica: replicaId }, 'removing an obsolete replica');
       const tenantGone = rootState.withId(tenantId) === undefined;
+      const level = tenantGone ? 'debug' : 'info';
+      options.logger[level]({ node, tenant: tenantId, replica: replicaId }, 'removing an obsolete replica');
       const order = { tenantId, replicaId, tenantGone };
       await options.calls.request(node, 'replica.drop', order, { timeoutMs: rootOrderMs });
     }

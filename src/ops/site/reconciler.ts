@@ -126,7 +126,7 @@ export class Reconciler {
     let finding: SiteFinding | null = null;
     try {
       await this.#perform(task);
-      logger.info({ tenant, task: kind }, 'reconciled a tenant');
+      logger[kind === 'archive' ? 'debug' : 'info']({ tenant, task: kind }, 'reconciled a tenant');
     } catch (error) {
       if (this.#isStopped) return;
       if (!isSurvivable(error)) throw error;

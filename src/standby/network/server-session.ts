@@ -269,7 +269,7 @@ export class ServerSession implements FollowerSession {
       const leave = this.#options.enterSnapshot();
       try {
         this.#snapshot = new SnapshotSender(channel, message, this.#options.clock);
-        logger.info({ site: peer.site, tenant: peer.tenant }, 'sending a snapshot to a new standby');
+        logger.debug({ site: peer.site, tenant: peer.tenant }, 'sending a snapshot to a new standby');
         await this.#snapshot.run(tenant, log, peer, followers, this.#knownPages);
       } finally {
         this.#snapshot = null;
