@@ -2,7 +2,7 @@
 import { basename, join } from 'node:path';
 import { type ActionResult, selectTenants } from '../api/tenant-batch.ts';
 import { ObError } from '../base/errors.ts';
-import { ArchiveLocation, takeTenant } from '../server/archive-location.ts';
+import { ArchiveLocation, takeTenant, whyOutdated } from '../server/archive-location.ts';
 import { type ManyTenants, reportOutcomes, runWithProgress } from './batch.ts';
 import type { Output } from './output.ts';
 import { makeFolder, writeExport } from './transfer.ts';
@@ -48,8 +48,13 @@ export async function exportAll(
       const { name, incarnation, until } = tenant;
       const file = join(folder, `${basename(name)}.db`);
       const notes = [file];
-      await writeExport(file, path => archive.copy({ incarnation }, until, path, text => notes.push(text)));
-      return { state: 'done', detail: notes.join('; ') };
+      const doubts: string[] = [];
+      await writeExport(file, async path => {
+        const head = await archive.copy({ incarnation }, until, path, text => notes.push(text));
+        const why = time === null ? whyOutdated(tenant, head) : null;
+        if (why !== null) doubts.push(why);
+      });
+      return { state: doubts.length === 0 ? 'done' : 'incomplete', detail: [...notes, ...doubts].join('; ') };
     }),
   );
   return reportOutcomes(output, outcomes, ...warnings);

@@ -3,6 +3,7 @@ import type { ActionResult } from '../api/tenant-batch.ts';
 import { findTenant, type WantedTenant } from '../archive/archive-format.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
 import { type History, Inventory } from '../archive/catalogue/inventory.ts';
+import type { ArchiveHead } from '../archive/chain/archive-head.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
 import { openObjectStore } from '../archive/store/open.ts';
 import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
@@ -15,6 +16,7 @@ import type { ObjectStore } from '../platform/object-store.ts';
 import { nodeRandom as random } from '../platform/random.ts';
 import { copyArchive } from '../replica/transfer/database-copy.ts';
 
+export { whyOutdated } from '../archive/catalogue/inventory.ts';
 export { takeTenant } from '../ops/site/restore-plan.ts';
 
 /** Every method throws OBS_ARCHIVE_*. */
@@ -78,13 +80,14 @@ export class ArchiveLocation implements AsyncDisposable {
     until: number | null,
     path: string,
     warn: (text: string) => void,
-  ): Promise<void> {
-    const warning = await copyArchive(
+  ): Promise<ArchiveHead> {
+    const { head, warning } = await copyArchive(
       { store: this.#store, clock, identity },
       until === null ? null : scn(until),
       path,
       (backup, error) => warn(`skipping damaged backup ${backup}: ${error.message}`),
     );
     if (warning !== null) warn(warning);
+    return head;
   }
 }

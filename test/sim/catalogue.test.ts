@@ -5,10 +5,12 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import type { JobList } from '../../src/api/job-types.ts';
 import type { SiteInfo } from '../../src/api/site-types.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { writeRecords } from '../../src/archive/catalogue/objects.ts';
 import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
 import { ObjectDirectory } from '../../src/archive/file/object-directory.ts';
 import { must } from '../../src/base/assert.ts';
 import { SiteExchange } from '../../src/ops/catalogue/site-exchange.ts';
+import { openHostStore } from '../../src/replica/host-store.ts';
 import { type CommandResult, runCommand } from './clusters/cli.ts';
 import { executeAt } from './clusters/clients.ts';
 import type { Site } from './clusters/server.ts';
@@ -193,7 +195,7 @@ test('retention removes a dropped tenant after its window, unless another site h
 test('a paired standby crosses a gap through the archive, and fences that although it has its own', () => {
   const sites = new SiteRoles({ tenants: 1 }, async world => {
     const { a, b } = world;
-    await world.call(b, 'archive-default', { dest: `${world.archive.location}-of-b` });
+    await world.call(b, 'archive-default', { dest: `${world.archive.location}-of-b?create=true` });
     world.kill(b);
     await world.scheduler.sleep(70_000);
     const serving = must(a.servers[0]?.serving, 'a server');
@@ -269,3 +271,51 @@ test('the catalogue costs no request while nothing changes, and is written again
     await world.scheduler.sleep(8_000);
     expect(traces(world, await show(world, world.a, 't0')).join()).toContain('/catalogue/');
   }));
+
+test('a primary is erased neither under the name of its standby, nor by a writer of its archive', () =>
+  play(async world => {
+    const { a, b, archive } = world;
+    await succeed(a, `standby create twin --location ${archive.location}?tenant=t0`);
+    expect((await run(a, 'tenant erase twin --yes')).output).toContain('it is a standby of t0');
+
+    const { incarnation } = await show(world, a, 't1');
+    const { host } = must(b.servers[0].serving, 'a server').parts;
+    const store = await openHostStore(host, archive.location, 'write');
+    await writeRecords(store, [{ kind: 'erased', incarnation, epoch: 2 }], () => 'stray');
+    await run(b, 'failover --all --plan');
+    await world.scheduler.sleep(10_000);
+    expect([await world.write(a, 't0'), await world.write(a, 't1')]).toEqual([true, true]);
+  }));
+
+test('an erase spares a new tenant of the same name unless it is selected', () =>
+  play(async world => {
+    const { a } = world;
+    const { incarnation } = await show(world, a, 't0');
+    for (const line of ['drop t0 --yes', 'create t0']) await succeed(a, `tenant ${line}`);
+    expect((await run(a, 'tenant erase t0 --yes')).output).toContain(`${incarnation} (dropped)`);
+    await succeed(a, `tenant erase t0 --yes --incarnation ${incarnation}`);
+    expect(await namesAt(world, a)).toContain('t0');
+  }));
+
+test('an ordinary operation logs few lines beside its audit records', () => {
+  const lines: string[] = [];
+  return new SiteRoles({ tenants: 1, trace: line => lines.push(line) }, async world => {
+    const { a, b } = world;
+    const check = async (site: Site, command: string): Promise<void> => {
+      lines.length = 0;
+      await succeed(site, command);
+      await world.scheduler.sleep(10_000);
+      const logged = lines.filter(line => line.includes('"tenant":"shop"'));
+      if (command.includes('create')) expect(logged.join()).toContain(' b1 replica became leader');
+      for (const server of ['a1', 'b1']) {
+        const own = logged.filter(line => line.includes(` ${server} `) && !line.includes('cluster event'));
+        expect.soft(own.length, own.join('\n')).toBeLessThanOrEqual(2);
+      }
+    };
+    await check(a, 'tenant create shop');
+    await check(b, 'switchover shop');
+    world.kill(b);
+    await check(a, 'failover shop');
+    await check(a, 'tenant drop shop --yes');
+  }).run();
+});

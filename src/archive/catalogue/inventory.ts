@@ -21,7 +21,7 @@ export interface History {
   readonly name: string;
   readonly incarnation: string;
   /**
-   * `uncertain`: it may have been dropped. `rival`: another site's tenant took the name later. `dropped` also
+   * `uncertain`: it may have been dropped or moved. `rival`: another site's tenant took the name later. `dropped` also
    * stands for a tenant that did not exist yet at the chosen time.
    */
   readonly state: 'living' | 'uncertain' | 'rival' | 'dropped';
@@ -58,8 +58,22 @@ export async function readHeads(
   return new Map(heads);
 }
 
+/** Says why the archive of a living tenant may lack its later commits. Null if it was in use to the end. */
+export function whyOutdated({ record }: History, head: ArchiveHead): string | null {
+  if (record === null || record.drop !== null) return null;
+  const time = momentText(head.checkpointScn);
+  if (head.epoch > record.epoch || (head.epoch === record.epoch && head.sealed !== null))
+    return `another site took it over after ${time}, and may have archived it elsewhere`;
+  const status = head.rounds.at(-1)?.status;
+  return status === 'STOP' || status === 'INTERRUPTED'
+    ? `it was no longer archived here after ${time}`
+    : null;
+}
+
 export class Inventory {
   readonly catalogue: Catalogue | null;
+  /** The incarnations that have data in the location. */
+  readonly stored: ReadonlySet<string>;
   readonly #dest: string;
   readonly #pointers: readonly Pointer[];
   /** The heads of the tenants that the catalogue does not list. */
@@ -69,6 +83,7 @@ export class Inventory {
     this.#dest = dest;
     this.catalogue = catalogue;
     this.#pointers = pointers;
+    this.stored = new Set(pointers.map(({ incarnation }) => incarnation));
     this.#heads = heads;
   }
 
@@ -105,11 +120,10 @@ export class Inventory {
   }
 
   #listed(time: number | null): History[] {
-    const stored = new Set(this.#pointers.map(({ incarnation }) => incarnation));
     const owners = new Map(this.catalogue?.ownersAt(time).map(owner => [owner.tenant.name, owner]));
     return (this.catalogue?.tenants ?? []).map(record => {
       const { name, incarnation, periods, drop } = record;
-      const isStored = stored.has(incarnation) && drop?.data !== 'expired';
+      const isStored = this.stored.has(incarnation) && drop?.data !== 'expired';
       const known = { name, incarnation, record, absence: isStored ? null : this.#absence(record) };
       const owner = owners.get(name);
       if (owner?.tenant === record) return { ...known, state: 'living', note: '' };

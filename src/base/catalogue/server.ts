@@ -89,7 +89,7 @@ export const serverErrors = {
   },
   OBS_SERVER_TENANT_HAS_STANDBYS: {
     message: "tenant '{tenant}' is primary and has {count} connected standby(s)",
-    hint: 'Drop the standbys first, or use FORCE (--force).',
+    hint: 'Add --yes (withStandbys in the API) to drop those at paired sites too. Drop other standbys first, or use FORCE (--force).',
   },
   OBS_SERVER_TENANT_STANDBYS_UNKNOWN: {
     kind: 'unavailable',

@@ -38,7 +38,10 @@ export function addRestore(program: CliCommand): void {
     .option('--parallel <count>', 'with --all: tenants to work on at a time')
     .option('--take-over', 'with --all: fence the old site, open the tenants, and continue the archive')
     .option('--primary-down', 'with --take-over: go on even if the old site still writes to the archive')
-    .option('--include-uncertain', 'with --take-over: also open the tenants that no catalogue lists')
+    .option(
+      '--include-uncertain',
+      'with --take-over: also open the tenants that may have been dropped or moved',
+    )
     .description(
       'Restore a tenant or a whole site from an archive, read-only until a failover or --take-over',
     )

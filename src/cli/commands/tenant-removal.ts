@@ -122,7 +122,10 @@ export function addRemoval(tenant: CliCommand): void {
 
   withTarget(tenant.command('erase'))
     .argument('<name>')
-    .option('--incarnation <id>', 'which tenant of that name (default: all, living and dropped)')
+    .option(
+      '--incarnation <id>',
+      'which tenant of that name (default: the only one, or all if none is in use)',
+    )
     .option('--plan', 'show what would be deleted')
     .option('--yes', 'erase without confirmation')
     .option('--abandon', 'do not keep trying the places that cannot be reached now')

@@ -102,7 +102,7 @@ export class ArchiveExchange {
         (from === null ? record.site !== siteId : record.site === (id ?? store.links.get(site)?.id))
       );
     });
-    if (relevant.length > 0) await store.learn(site, relevant);
+    if (relevant.length > 0) await store.learn(site, relevant, 'archive');
     this.#read.set(site, { keys, at: clock.now() });
   }
 

@@ -128,7 +128,7 @@ export class CatalogueStore {
   }
 
   /** Stores the records of another site that are newer than those here. */
-  learn(origin: string, records: readonly CatalogueRecord[]): Promise<void> {
+  learn(origin: string, records: readonly CatalogueRecord[], via?: 'archive'): Promise<void> {
     return this.update(() =>
       records.flatMap(record => {
         const before = this.entry(keyOf(record));
@@ -153,6 +153,7 @@ export class CatalogueStore {
           ...before,
           record,
           origin: record.kind === 'erased' ? null : origin,
+          readFor: via === 'archive' ? origin : undefined,
           isHeld: false,
           cleanup,
         };

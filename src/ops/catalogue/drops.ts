@@ -5,7 +5,7 @@ import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { claimOf } from '../../archive/erase.ts';
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
-import type { ArchiveExchange } from './archive-exchange.ts';
+import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { type Copy, type Drop, dropTimeOf, type Entry, tenantOf } from './entries.ts';
 import type { CataloguePorts } from './ports.ts';
 import { applyJobs, applyToTenant, noteOn } from './settings.ts';
@@ -73,11 +73,12 @@ export async function undrop(
       'See obstandby tenant list --dropped. For a tenant that an earlier release dropped, use obstandby restore',
     );
   const { incarnation, epoch } = record;
-  const { dest, placement = {} } = store.entry(incarnation) ?? {};
+  const { dest, locations = [], placement = {} } = store.entry(incarnation) ?? {};
   const archive = record.archives.at(-1);
   if (archive === undefined)
     throw refused('it had no archive', `If a standby is left, run obstandby failover ${name} --force there`);
-  const location = (record.site === siteId && dest?.location) || archives.withKeys(archive);
+  const location =
+    locations.findLast(each => placeOf(each) === placeOf(archive)) ?? archives.withKeys(archive);
   const here = (): Copy | undefined => store.copies.find(copy => copy.name === name);
   const isTaken = store.entries.some(
     entry => tenantOf(entry)?.name === name && tenantOf(entry)?.drop === null,

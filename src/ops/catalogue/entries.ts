@@ -43,6 +43,8 @@ export interface Entry {
   readonly record: CatalogueRecord;
   /** The pairing that it came from. Null if this site answers for it. */
   readonly origin: string | null;
+  /** The pairing in whose archive the record was read. */
+  readonly readFor?: string | undefined;
   /** The tenant was primary here, or the token was accepted here, when the rows were last read. */
   readonly isHeld?: boolean;
   /** The archives that this site has written the tenant to, with their credentials. */

@@ -29,6 +29,19 @@ export async function removeCopy({ root }: CataloguePorts, { id }: Copy): Promis
 const refused = (tenant: string, why: string, next: string): ObError =>
   new ObError('OBS_SITE_REMOVAL_REFUSED', { what: 'erase', tenant, why, next });
 
+/** A late or repeated erase must not take a new customer who has been given the name. */
+function mustBeOneCustomer(name: string, tenants: readonly ErasedTenant[]): void {
+  if (tenants.length < 2 || !tenants.some(({ isLiving }) => isLiving)) return;
+  const all = tenants.map(
+    ({ incarnation, isLiving }) => `${incarnation} (${isLiving ? 'in use' : 'dropped'})`,
+  );
+  throw refused(
+    name,
+    `several tenants have had the name: ${all.join(', ')}`,
+    'Select one with --incarnation. To erase all, first drop the one in use',
+  );
+}
+
 export class Erasure {
   /** The incarnations that a command is erasing. */
   readonly commanded = new Set<string>();
@@ -60,6 +73,10 @@ export class Erasure {
         { incarnation, isLiving: primary !== undefined, places: await this.#unpaired(primary) },
       ]);
     }
+    mustBeOneCustomer(
+      name,
+      planned.map(([, tenant]) => tenant),
+    );
     try {
       if (!planOnly) {
         for (const [incarnation] of found) this.commanded.add(incarnation);
@@ -151,6 +168,12 @@ export class Erasure {
     const [before, copies] = [store.entry(incarnation), store.copiesOf(incarnation)];
     if (before?.record.kind === 'erased' && before.cleanup !== undefined) return before;
     const known = tenantOf(before);
+    if (known !== undefined && known.name !== name)
+      throw refused(
+        name,
+        `it is a standby of ${known.name}`,
+        `To remove only the standby, drop it. To remove both, erase ${known.name}`,
+      );
     const isElsewhere =
       known === undefined
         ? copies.some(({ droppedIn }) => droppedIn === null)
@@ -169,13 +192,13 @@ export class Erasure {
     }
     const ended = (before && endedIn(before.record)) ?? known?.epoch ?? 0;
     const epoch = 1 + Math.max(ended, unrecorded.epoch, ...copies.map(copy => copy.epoch));
-    const names = [...new Set([name, known?.name ?? name, ...copies.map(copy => copy.name)])];
+    const names = [...new Set([name, ...copies.map(copy => copy.name)])];
     const cleanup = { names, archives: known?.archives ?? unrecorded.archives, awaitsSites: true };
     const record =
       before?.record.kind === 'erased' && before.record.epoch === epoch
         ? before.record
         : ({ kind: 'erased', incarnation, epoch } as const);
-    return { ...before, record, origin: null, isHeld: false, cleanup };
+    return { ...before, record, origin: null, readFor: undefined, isHeld: false, cleanup };
   }
 
   /** The standbys that no pairing has created do not get the catalogue. */

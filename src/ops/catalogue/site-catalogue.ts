@@ -15,7 +15,7 @@ import type { StoredTenant } from '../../sys/sys-store.ts';
 import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant, sourceOf } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { ArchiveExchange } from './archive-exchange.ts';
+import { ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { failureOf, within } from './attempts.ts';
 import { Chores } from './chores.ts';
 import { archiveSource, droppedAmong, prepareDrop, undrop } from './drops.ts';
@@ -247,13 +247,13 @@ export class SiteCatalogue {
   }
 
   /**
-   * Gives the primaries that were restored from `catalogue` their settings, and this site those of their sites. With
-   * `replaces`, it also records that they have taken the place of `tenants`. Returns notes on what was refused.
+   * Gives the primaries that were restored from `catalogue` their settings, and this site those of their sites.
+   * It also records that they have taken the place of `tenants`. Returns notes on what was refused.
    */
   async adopt(
     catalogue: Catalogue,
     tenants: readonly TenantRecord[],
-    { replaces }: { replaces: boolean },
+    { location, stored }: { readonly location: string; readonly stored: ReadonlySet<string> },
   ): Promise<string[]> {
     const { store, operations, siteId, clock } = this.#ports;
     await store.update();
@@ -279,16 +279,22 @@ export class SiteCatalogue {
       if (name !== null)
         notes.push(...(await noteOn(`group ${name}`, operations.createGroup({ name, members }))));
     }
-    if (!replaces) return notes;
+    // The location may be a copy of the one that the records name, and the original may still be in use.
+    const archivesOf = ({ incarnation, archives }: TenantRecord): string[] =>
+      stored.has(incarnation) && !archives.map(placeOf).includes(placeOf(location))
+        ? [publicLocation(location)]
+        : archives;
     // This site now answers for the dropped tenants too, so that undrop, erase and retention find them.
     const passed = new Set(tenants.map(({ incarnation }) => incarnation));
     await store.update(() =>
-      catalogue.tenants.flatMap(record => {
+      catalogue.tenants.flatMap(found => {
+        const record = { ...found, archives: archivesOf(found) };
         const { incarnation, periods, drop, epoch } = record;
         const entry = store.entry(incarnation);
         const own = entry?.isHeld === true ? tenantOf(entry) : undefined;
+        const archives = (own?.archives ?? []).reduce(withLocation, record.archives);
         if (entry && own)
-          return drop ? [] : { ...entry, record: { ...own, periods, version: own.version + 1 } };
+          return drop ? [] : { ...entry, record: { ...own, periods, archives, version: own.version + 1 } };
         if (
           entry?.origin === null ||
           store.copiesOf(incarnation).length > 0 ||
@@ -300,7 +306,11 @@ export class SiteCatalogue {
           unseenDrop,
           clock.wall(),
         );
-        return { origin: null, record: drop ? record : replaced };
+        return {
+          origin: null,
+          record: drop ? record : replaced,
+          locations: stored.has(incarnation) ? [location] : [],
+        };
       }),
     );
     return notes;

@@ -135,10 +135,11 @@ export class SiteExchange {
     const records: CatalogueRecord[] = [];
     let [upTo, bytes] = [after, 0];
     const changed = entries.filter(({ origin, number }) => origin === null && number > after);
-    for (const { record, number } of changed.sort((one, other) => one.number - other.number)) {
+    for (const { record, number, readFor } of changed.sort((one, other) => one.number - other.number)) {
       if (bytes > pageBytesMax) break;
       bytes += JSON.stringify(record).length;
-      records.push(record);
+      // A writer of a site's archive must not be able to erase that site's primaries through this one.
+      if (record.kind !== 'erased' || readFor !== site) records.push(record);
       upTo = number;
     }
     const erasing = entries.flatMap(({ record, cleanup }) =>

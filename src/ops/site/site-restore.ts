@@ -11,7 +11,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import type { BatchReport, SiteRestoreOutcome, SiteRestoreRequest } from '../../api/site-types.ts';
 import { type ActionResult, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { isWarning, type Progress, type TenantInfo } from '../../api/tenant-types.ts';
-import { type Heads, Inventory, readHeads } from '../../archive/catalogue/inventory.ts';
+import { type Heads, Inventory, readHeads, whyOutdated } from '../../archive/catalogue/inventory.ts';
 import { archivePlace, type StoreAccess } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -84,7 +84,7 @@ export class SiteRestore {
       const planned = await planTenants({ store, clock }, histories, pattern, untilScn);
       const tenants = await this.#begin(
         journal,
-        planned.filter(({ name }) => !except.includes(name)),
+        planned.filter(({ name }) => !except.includes(name)).map(each => this.#withDoubt(each)),
       );
       const restored = await this.#forEach(tenants, each => takeTenant(each, () => this.#restore(each)));
       const warnings = [...inventory.warnings];
@@ -97,10 +97,19 @@ export class SiteRestore {
       });
       const records = outcomes.settled.flatMap(({ record }) => record ?? []);
       if (site.state.defaultArchive === null) await site.update(() => ({ defaultArchive: this.#location }));
+      const source = { location: this.#location, stored: inventory.stored };
       if (inventory.catalogue)
-        warnings.push(...(await catalogue.adopt(inventory.catalogue, records, { replaces: true })));
+        warnings.push(...(await catalogue.adopt(inventory.catalogue, records, source)));
       return { tenants: outcomes.tenants, warnings };
     });
+  }
+
+  /** A tenant that has left this archive gives no sign of life there, although it may have a primary. */
+  #withDoubt(tenant: PlannedTenant): PlannedTenant {
+    const head = this.#heads.get(tenant.incarnation);
+    if (tenant.state !== 'living' || head === undefined || isObError(head)) return tenant;
+    const note = head.owner?.siteId === this.#options.siteId ? null : whyOutdated(tenant, head);
+    return note === null ? tenant : { ...tenant, state: 'uncertain', note };
   }
 
   /** Returns the journal of the restore that this run continues, or a new one at an empty site. */
@@ -294,6 +303,10 @@ export class SiteRestore {
     use: (store: ObjectStore) => Promise<Result>,
   ): Promise<Result> {
     const store = await this.#options.ports.openArchive(this.#location, access);
-    return use(store).finally(() => store.close());
+    try {
+      return await use(store);
+    } finally {
+      await store.close();
+    }
   }
 }

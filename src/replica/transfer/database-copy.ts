@@ -7,6 +7,7 @@
 import { open, writeFile } from 'node:fs/promises';
 import { readBackupFile } from '../../archive/backup/base-backup.ts';
 import { type RestoreBaseOptions, restoreBase } from '../../archive/backup/restore-base.ts';
+import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
 import type { WantedTenant } from '../../archive/archive-format.ts';
 import { ObError } from '../../base/errors.ts';
@@ -108,13 +109,13 @@ export const redoFromLog = (
     read: from => log.read(from.lsn, copyRedoBytes),
   });
 
-/** Copies the state at `until`, or at the end of the archive. Returns a warning or null. Throws OBS_ARCHIVE_*. */
+/** Copies the state at `until`, or at the end of the archive. Throws OBS_ARCHIVE_*. */
 export async function copyArchive(
   archive: { readonly store: ObjectStore; readonly clock: Clock; readonly identity: WantedTenant },
   until: Scn | null,
   path: string,
   onDamaged: RestoreBaseOptions['onDamaged'],
-): Promise<string | null> {
+): Promise<{ readonly head: ArchiveHead; readonly warning: string | null }> {
   const { store } = archive;
   const reader = new ArchiveReader(archive);
   const head = await reader.currentHead(until);
@@ -137,7 +138,7 @@ export async function copyArchive(
       read: from => reader.read(from, transferChunkBytes),
     },
   );
-  return reader.clockWarning(until);
+  return { head, warning: await reader.clockWarning(until) };
 }
 
 interface Piece {

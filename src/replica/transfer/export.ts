@@ -82,12 +82,13 @@ export async function copyPast(
   if (location === null) throw new ObError('OBS_ARCHIVE_NOT_CONFIGURED', { tenant: name });
   const store = await openHostStore(host, location, 'read');
   try {
-    return await copyArchive(
+    const { warning } = await copyArchive(
       { store, clock: host.clock, identity: { incarnation } },
       until,
       path,
       (backup, { code }) => host.logger.warn({ backup, code }, 'export skipped a damaged backup'),
     );
+    return warning;
   } finally {
     await store.close();
   }

@@ -22,7 +22,7 @@ export class SimArchive {
   /** The archive is silent for these processes alone. */
   cutOff: readonly (SimProcess | undefined)[] = [];
   readonly #path: string;
-  readonly #directories = new WeakMap<SimProcess, ObjectDirectory>();
+  readonly #directories = new WeakMap<SimProcess, Map<string, ObjectDirectory>>();
   readonly #running = new Set<Promise<unknown>>();
 
   /** Takes over all file archives of this process. */
@@ -49,14 +49,24 @@ export class SimArchive {
     this.state = state;
   }
 
-  async #call({ call, parameters, bytes, clock, withinMs, dest, what }: MediaCall): Promise<unknown> {
+  async #call({
+    directory: path,
+    call,
+    parameters,
+    bytes,
+    clock,
+    withinMs,
+    dest,
+    what,
+  }: MediaCall): Promise<unknown> {
     if (this.state === 'silent' || this.cutOff.includes(processOf(clock))) {
       await sleep(clock, withinMs);
       throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest, why: `${what} took longer than ${withinMs} ms` });
     }
     const process = must(processOf(clock), 'the process that calls the archive');
-    const directory = this.#directories.get(process) ?? new ObjectDirectory(this.#path);
-    this.#directories.set(process, directory);
+    const opened = this.#directories.get(process) ?? new Map<string, ObjectDirectory>();
+    const directory = opened.get(path) ?? new ObjectDirectory(path);
+    this.#directories.set(process, opened.set(path, directory));
     // Only a directory needs the check that it lies outside the data directory.
     if (call !== 'apart') {
       process.count('archive', `${call} ${String(parameters[0])}`);

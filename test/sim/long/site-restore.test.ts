@@ -1,5 +1,5 @@
 /** `restore --all` on whole sites under virtual time. Site b loses its disks, and is rebuilt from the archive. */
-import { globSync, mkdirSync, rmSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
@@ -213,4 +213,47 @@ test('the standbys of a lost site poll in turns, and follow it when it returns',
     await restore(world);
     expect(await rolesOf(world)).not.toContain('t1 STANDBY');
   }),
+);
+
+test('a site that took over a copy of the archive leaves the original alone', { tags: 'shard3' }, () =>
+  play(async world => {
+    const { a, b, scheduler } = world;
+    await run(a, 'group create pair t0 t1');
+    await run(a, 'tenant drop t2 --yes');
+    await scheduler.sleep(25_000);
+    const [original, copy] = [archivePath(world), `${archivePath(world)}-copy`];
+    cpSync(original, copy, { recursive: true });
+    await run(b, `restore --all --from ${copy} --take-over`);
+    await scheduler.sleep(10_000);
+    for (const line of [
+      'group drop pair',
+      'tenant drop t0 --yes',
+      'tenant erase t0 --yes',
+      'tenant undrop t2',
+    ])
+      await run(b, line);
+    const namesIn = (path: string): string[] => globSync('*', { cwd: join(path, 'tenants') }).sort();
+    expect([namesIn(original), namesIn(copy)]).toEqual([world.names, ['t1', 't2']]);
+    await run(a, 'tenant undrop t2');
+    for (const name of world.names) await world.mustWrite(a, name);
+  }),
+);
+
+test('tenants that have left the archive are opened only on request', { tags: 'shard4' }, () =>
+  new SiteRoles({ tenants: 4 }, async world => {
+    const { a, b } = world;
+    await run(b, `archive default ${world.archive.location}-of-b?create=true`);
+    await run(a, 'archive stop t0');
+    await run(b, 'switchover t1');
+    await lose(world);
+    await run(b, 'failover t2');
+    await world.scheduler.sleep(10_000);
+    await empty(world);
+    expect(await restore(world, '--take-over', 4)).toMatch(
+      /t0 .*no longer archived.*\nt1 .*took it over.*\nt2 .*took it over/,
+    );
+    expect(await rolesOf(world)).toEqual(['t0 STANDBY', 't1 STANDBY', 't2 STANDBY', 't3 PRIMARY']);
+    await restore(world, '--take-over --include-uncertain');
+    expect(await rolesOf(world)).toEqual([...primaries, 't3 PRIMARY']);
+  }).run(),
 );
