@@ -613,7 +613,8 @@ export class PullerCore {
       };
     }
     if (this.#writeProblem !== null) {
-      return { status: statusOf(this.#writeProblem), comment: this.#writeProblem.message, ...idle };
+      const { message, code } = this.#writeProblem;
+      return { status: statusOf(this.#writeProblem), comment: message, problem: code, ...idle };
     }
     const bounded = this.#until === scnUnlimited ? '' : `recovering until SCN ${this.#until}`;
     if (this.#network.kind === 'streaming') {
