@@ -13,12 +13,12 @@ import type {
   ServerEventInfo,
   TenantJob,
   TenantPlacement,
-} from './cluster-types.ts';
-import type { BalanceOperations } from './balance-operations.ts';
+} from './cluster/cluster-types.ts';
+import type { BalanceOperations } from './cluster/balance-operations.ts';
 import type { DataOperations } from './data-operations.ts';
-import type { ClusterEvent, EventFilter } from './event-types.ts';
-import type { FleetOperations } from './fleet-operations.ts';
-import type { GroupOperations } from './group-types.ts';
+import type { ClusterEvent, EventFilter } from './cluster/event-types.ts';
+import type { FleetOperations } from './proxy/fleet-operations.ts';
+import type { GroupOperations } from './site/group-types.ts';
 import type {
   ArchiveListing,
   BackupOutcome,
@@ -31,14 +31,14 @@ import type {
   JobSchedule,
   JobSelection,
   RestoreTestOutcome,
-} from './job-types.ts';
-import type { CatalogueOperations, DropOptions } from './catalogue-types.ts';
-import type { ParameterName } from './parameters.ts';
+} from './cluster/job-types.ts';
+import type { CatalogueOperations, DropOptions } from './site/catalogue-types.ts';
+import type { ParameterName } from './cluster/parameters.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
-import type { ProtectionInfo, ProtectionOrder } from './protection-types.ts';
-import type { AutoFailoverOperations } from './auto-failover-types.ts';
-import type { SiteOperations } from './site-types.ts';
-import type { DrillOutcome, ReinstateOutcome } from './rejoin-types.ts';
+import type { ProtectionInfo, ProtectionOrder } from './site/protection-types.ts';
+import type { AutoFailoverOperations } from './site/auto-failover-types.ts';
+import type { SiteOperations } from './site/site-types.ts';
+import type { DrillOutcome, ReinstateOutcome } from './site/rejoin-types.ts';
 import type {
   FailoverOptions,
   FailoverOutcome,
@@ -56,7 +56,7 @@ import type {
   TokenChange,
   TokenInfo,
   TokenScope,
-} from './token-types.ts';
+} from './cluster/token-types.ts';
 import type { Verification } from './verify-types.ts';
 
 export interface ServerOperations

@@ -14,9 +14,9 @@ import type {
 import type { AutomaticOrder } from '../role/observer/eligibility.ts';
 import type { StepReport } from '../role/steps.ts';
 import type { StandbyLag, SyncStatus } from '../standby/sync-status.ts';
-import type { ArbitrationState } from './parameters.ts';
-import type { ProtectionInfo } from './protection-types.ts';
-import type { Obstacle } from './readiness.ts';
+import type { ArbitrationState } from './cluster/parameters.ts';
+import type { ProtectionInfo } from './site/protection-types.ts';
+import type { Obstacle } from './status/readiness.ts';
 
 export type { RoleChange } from '../role/history.ts';
 export type { LossCertificate } from '../role/row.ts';

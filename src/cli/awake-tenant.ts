@@ -1,5 +1,5 @@
 /** The status of a tenant for a command that needs its real state. That of a dormant tenant has placeholders. */
-import { awakeStatus } from '../api/awake-status.ts';
+import { awakeStatus } from '../api/status/awake-status.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { ApiClient } from '../client/api-client.ts';
 

@@ -7,9 +7,9 @@ import type { ApiClient } from '../client/api-client.ts';
 import type { CliCommand, Exit } from './cli-command.ts';
 import { usageError } from './exit-codes.ts';
 import type { Output } from './output.ts';
-import { configDefaultText } from './program-options.ts';
-import { connectTarget, secretVariable, type TargetOptions } from './target.ts';
-import { durationMs } from './times.ts';
+import { configDefaultText } from './options/program-options.ts';
+import { connectTarget, secretVariable, type TargetOptions } from './options/target.ts';
+import { durationMs } from './options/times.ts';
 
 const serverPollMs = 50;
 const startingErrors = ['OBS_CLI_NOT_RUNNING', 'OBS_API_UNREACHABLE', 'OBS_SERVER_STARTING'] as const;

@@ -1,11 +1,11 @@
 /** Entry point of the command line. Commands are defined in `commands/` and registered by `every-command.ts`. */
 import { readFileSync } from 'node:fs';
 import { type Command, CommanderError } from 'commander';
-import { shareLookups } from '../server/lookups.ts';
-import { extraAuthorities } from '../server/authorities.ts';
+import { shareLookups } from '../server/network/lookups.ts';
+import { extraAuthorities } from '../server/security/authorities.ts';
 import { CliCommand } from './cli-command.ts';
 import { exitCodes, usageError } from './exit-codes.ts';
-import { applyValueRules } from './option-values.ts';
+import { applyValueRules } from './options/option-values.ts';
 import { createOutput } from './output.ts';
 
 shareLookups();

@@ -11,7 +11,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { ArchiveLocation } from '../server/archive-location.ts';
-import { copyForAdoption, finishExport, prepareCopy } from '../server/sqlite-files.ts';
+import { copyForAdoption, finishExport, prepareCopy } from '../server/sqlite/sqlite-files.ts';
 
 type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin'> & {
   readonly dialect: 'mysql' | 'sqlite';

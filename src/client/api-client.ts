@@ -9,7 +9,7 @@ import type {
   SiteLoad,
   TenantDetail,
   TenantSelection,
-} from '../api/overview-types.ts';
+} from '../api/status/overview-types.ts';
 import type { Progress, StepReport } from '../api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
 import { apiLineBytesMax } from '../base/limits.ts';

@@ -1,5 +1,5 @@
 /** A loss certificate as text, for the command line and the dashboard. */
-import type { GroupCertificate } from '../api/group-types.ts';
+import type { GroupCertificate } from '../api/site/group-types.ts';
 import type { LossCertificate } from '../api/tenant-types.ts';
 import { timeText } from './time-text.ts';
 

@@ -1,5 +1,5 @@
 /** Describes a cluster event in words, for the command line and the dashboard. */
-import type { ClusterEvent } from '../api/event-types.ts';
+import type { ClusterEvent } from '../api/cluster/event-types.ts';
 import { secondsText } from '../base/quantities.ts';
 
 export interface EventText {

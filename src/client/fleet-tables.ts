@@ -5,7 +5,7 @@ import type {
   FleetRequests,
   LoadSummary,
   ProxyInfo,
-} from '../api/fleet-types.ts';
+} from '../api/proxy/fleet-types.ts';
 import { timeText } from './time-text.ts';
 
 export interface TextTable {

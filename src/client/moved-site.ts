@@ -1,6 +1,6 @@
 /** Decides whether a watcher may believe what one site says about the addresses of another. */
-import { isNewerSite } from '../api/route-core.ts';
-import type { SiteRecord } from '../api/route-types.ts';
+import { isNewerSite } from '../api/proxy/route-core.ts';
+import type { SiteRecord } from '../api/proxy/route-types.ts';
 import { isSignedBy } from '../platform/signed-urls.ts';
 
 /** Returns a record that another site has passed on, if it proves that the `known` site has new config servers. */

@@ -1,5 +1,5 @@
 /** A tenant's protection or a pairing's policy in one line, for the command line and the dashboard. */
-import type { ProtectionInfo } from '../api/protection-types.ts';
+import type { ProtectionInfo } from '../api/site/protection-types.ts';
 
 type Shown = Pick<ProtectionInfo, 'mode' | 'maxLagMs'> & Partial<ProtectionInfo>;
 

@@ -3,7 +3,7 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
-import { changesSchema } from '../api/route-protocol.ts';
+import { changesSchema } from '../api/proxy/route-protocol.ts';
 import { ObError } from '../base/errors.ts';
 
 const sitesSchema = z.array(z.object({ urls: z.array(z.string()), routes: changesSchema }));

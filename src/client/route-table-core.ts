@@ -1,7 +1,7 @@
 /** Builds one route table from what a watcher knows of its configured sites. Pure. */
-import { isNewerRoute } from '../api/route-core.ts';
-import type { RouteChanges, RouteLink } from '../api/route-protocol.ts';
-import type { RouteTable, SiteRecord, TenantRoute } from '../api/route-types.ts';
+import { isNewerRoute } from '../api/proxy/route-core.ts';
+import type { RouteChanges, RouteLink } from '../api/proxy/route-protocol.ts';
+import type { RouteTable, SiteRecord, TenantRoute } from '../api/proxy/route-types.ts';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../base/address.ts';
 import { pinnedUrl, pinOfUrl } from './pinned-url.ts';
 

@@ -2,7 +2,7 @@
  * Keeps a route table current. It watches every config server of the configured sites at once, so a dead or hung one delays
  * nothing, and it follows their tenants' links to other sites. What a site last reported stays until that site reports again.
  */
-import { isNewerSite, SiteRoutes } from '../api/route-core.ts';
+import { isNewerSite, SiteRoutes } from '../api/proxy/route-core.ts';
 import {
   type RouteChanges,
   type RouteLink,
@@ -10,8 +10,8 @@ import {
   type WatchResponse,
   watchPath,
   watchResponseSchema,
-} from '../api/route-protocol.ts';
-import type { RouteSource, RouteTable, SiteRecord } from '../api/route-types.ts';
+} from '../api/proxy/route-protocol.ts';
+import type { RouteSource, RouteTable, SiteRecord } from '../api/proxy/route-types.ts';
 import { backoffMs } from '../base/backoff.ts';
 import { isObError, type ObError } from '../base/errors.ts';
 import { type Clock, sleep, type Timer } from '../platform/clock.ts';

@@ -6,7 +6,7 @@
  *
  * Must never choose a site whose role epoch is below the highest one known, even if no other site can be reached.
  */
-import type { RouteTable, TenantRoute } from '../api/route-types.ts';
+import type { RouteTable, TenantRoute } from '../api/proxy/route-types.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 
 /** One tenant at one site: a primary or one of its standbys. */

@@ -1,5 +1,5 @@
 /** A job's schedule as text, for the command line and the dashboard. */
-import type { JobSchedule } from '../api/job-types.ts';
+import type { JobSchedule } from '../api/cluster/job-types.ts';
 
 export function scheduleText({ when, timeZone, jitterMs, keepMs }: JobSchedule): string {
   const timing =

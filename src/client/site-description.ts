@@ -1,5 +1,5 @@
 /** Asks one config server for the name of its site and for all its config servers, so that a proxy depends on none of them. */
-import { watchPath, watchResponseSchema } from '../api/route-protocol.ts';
+import { watchPath, watchResponseSchema } from '../api/proxy/route-protocol.ts';
 import { ObError } from '../base/errors.ts';
 import { isUntrusted } from './api-client.ts';
 import { askConfigServer } from './route-request.ts';

@@ -1,5 +1,5 @@
 /** Whether tenants survive an accident, in words, for the command line and the dashboard. */
-import { type Answer, type SiteAnswer, verdicts } from '../api/survival-types.ts';
+import { type Answer, type SiteAnswer, verdicts } from '../api/status/survival-types.ts';
 import { countText, secondsText } from '../base/quantities.ts';
 
 /** A wall-clock time or an SCN, in UTC. */

@@ -17,7 +17,7 @@ import type { Verdict } from '../palf/inputs.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { Periodic } from '../platform/periodic.ts';
-import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
+import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { nodeShape, parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { type ArbitrationSettings, timeoutMsOf } from './arbitration.ts';

@@ -3,7 +3,7 @@
  * replica is degraded. Contains only types and rules, and makes no decisions.
  */
 import { z } from 'zod';
-import type { ParameterName } from '../api/parameters.ts';
+import type { ParameterName } from '../api/cluster/parameters.ts';
 import { parseDuration } from '../base/duration.ts';
 import { ObError } from '../base/errors.ts';
 import { arbitratedReplicas } from '../base/limits.ts';

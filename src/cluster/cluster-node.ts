@@ -11,7 +11,7 @@ import type { Clock, Timer } from '../platform/clock.ts';
 import { isNoRoom } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { NodeEndpoints } from '../replica/host.ts';
-import type { LocalReplicas } from '../replica/local-replicas.ts';
+import type { LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { LeaderCalls } from '../rpc/leader-calls.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
 import type { TenantId } from '../base/scalars.ts';
-import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
+import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import { reportedReplicasMax } from './limits.ts';
 import {

@@ -7,7 +7,11 @@ import { ObError } from '../base/errors.ts';
 import type { NodeId, TenantId } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { compareVersions } from '../codec/config-record.ts';
-import { type LocalReplica, type LocalReplicas, replicaSpecSchema } from '../replica/local-replicas.ts';
+import {
+  type LocalReplica,
+  type LocalReplicas,
+  replicaSpecSchema,
+} from '../replica/lifecycle/local-replicas.ts';
 import { nodeShape, parseBody, tenantShape, versionShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { isNewer, type Revision, revisionSchema } from './topology.ts';

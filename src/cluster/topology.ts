@@ -4,7 +4,7 @@
  * leader.
  */
 import { z } from 'zod';
-import { arbitrationStates } from '../api/parameters.ts';
+import { arbitrationStates } from '../api/cluster/parameters.ts';
 import { serverEventsReportMax } from '../base/limits.ts';
 import { addressShape, nodeShape, tenantShape } from '../rpc/node-body.ts';
 import { arbitrationSettingsSchema, noArbitration } from './arbitration.ts';

@@ -10,7 +10,7 @@ import { backoffMs } from '../base/backoff.ts';
 import { isSurvivable, ObError } from '../base/errors.ts';
 import { sleep } from '../platform/clock.ts';
 import type { ReplicaHost } from '../replica/host.ts';
-import type { PageWatch } from '../replica/replay-tap.ts';
+import type { PageWatch } from '../replica/storage/replay-tap.ts';
 import type { TenantReplica } from '../replica/tenant-replica.ts';
 import { requireDuckdb } from './installation.ts';
 import { batchIntervalMs, queryPollMs, readyWaitMs, restartMsMax, restartMsMin } from './limits.ts';

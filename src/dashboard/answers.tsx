@@ -1,6 +1,6 @@
 /** The three questions, answered for the site or for one tenant. A stale answer is unknown, whatever it was. */
 import type { ComponentChildren, JSX } from 'preact';
-import type { AutoFailoverState, AutoFailoverSummary } from '../api/auto-failover-summary.ts';
+import type { AutoFailoverState, AutoFailoverSummary } from '../api/status/auto-failover-summary.ts';
 import {
   type Question,
   questions,
@@ -8,7 +8,7 @@ import {
   type SiteSurvival,
   type Survival,
   type Verdict,
-} from '../api/survival-types.ts';
+} from '../api/status/survival-types.ts';
 import { answerText, countsText, figureTexts, reasonTexts } from '../client/survival-text.ts';
 import { AdviceList, sentence } from './widgets.tsx';
 

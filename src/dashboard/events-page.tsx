@@ -1,8 +1,8 @@
 /** The cluster's event history, newest first. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ClusterEvent, EventModule } from '../api/event-types.ts';
-import type { Overview } from '../api/overview-types.ts';
+import type { ClusterEvent, EventModule } from '../api/cluster/event-types.ts';
+import type { Overview } from '../api/status/overview-types.ts';
 import { eventText } from '../client/event-text.ts';
 import { momentText } from '../client/survival-text.ts';
 import { api, useLoaded } from './live.ts';

@@ -1,6 +1,6 @@
 /** The form fields of a failover: its lag limit, and the guards that the operator overrides. */
 import type { JSX } from 'preact';
-import type { SiteRoleChange } from '../api/site-types.ts';
+import type { SiteRoleChange } from '../api/site/site-types.ts';
 import { parseDuration } from '../base/duration.ts';
 
 export type Guards = Pick<SiteRoleChange, 'force' | 'overrides' | 'maxLagMs'>;

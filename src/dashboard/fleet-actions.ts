@@ -1,6 +1,6 @@
 /** The changes to a proxy fleet that the dashboard offers: the fields of each, and its request. */
-import type { FleetChange, FleetInfo, ProxyInfo } from '../api/fleet-types.ts';
-import type { ProxyParameterName } from '../api/proxy-parameters.ts';
+import type { FleetChange, FleetInfo, ProxyInfo } from '../api/proxy/fleet-types.ts';
+import type { ProxyParameterName } from '../api/proxy/proxy-parameters.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { api } from './live.ts';
 

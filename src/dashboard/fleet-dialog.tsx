@@ -1,7 +1,7 @@
 /** The dialog of a change to a proxy fleet. It shows the plan for the entered values before it lets the change run. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { FleetChange } from '../api/fleet-types.ts';
+import type { FleetChange } from '../api/proxy/fleet-types.ts';
 import { Modal } from './dialog.tsx';
 import type { Field, FleetAction, Values } from './fleet-actions.ts';
 import { ErrorNotice } from './widgets.tsx';

@@ -1,8 +1,8 @@
 /** The site's background jobs: what needs attention, the default schedules, and the latest runs. */
 import type { JSX } from 'preact';
-import { jobSteps } from '../api/job-attention.ts';
-import type { JobRun } from '../api/job-types.ts';
-import type { Overview } from '../api/overview-types.ts';
+import { jobSteps } from '../api/status/job-attention.ts';
+import type { JobRun } from '../api/cluster/job-types.ts';
+import type { Overview } from '../api/status/overview-types.ts';
 import { secondsText } from '../base/quantities.ts';
 import { scheduleText } from '../client/schedule-text.ts';
 import { momentText } from '../client/survival-text.ts';

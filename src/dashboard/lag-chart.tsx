@@ -2,7 +2,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
-import type { LagChart, LagSeries } from '../api/overview-types.ts';
+import type { LagChart, LagSeries } from '../api/status/overview-types.ts';
 import { secondsText } from '../base/quantities.ts';
 
 const height = 260;

@@ -1,6 +1,6 @@
 /** The page's connection to its server: login, the stream of overviews, and requests that follow it. */
 import { useEffect, useState } from 'preact/hooks';
-import type { Overview } from '../api/overview-types.ts';
+import type { Overview } from '../api/status/overview-types.ts';
 import { isObError } from '../base/errors.ts';
 import { ApiClient } from '../client/api-client.ts';
 

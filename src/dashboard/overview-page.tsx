@@ -1,9 +1,9 @@
 /** The first page: what is wrong, what the tenants survive, the servers, the other sites, and the tenants. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { atRiskWarningSeconds } from '../api/lags.ts';
-import type { Overview, RemoteSite } from '../api/overview-types.ts';
-import type { Question } from '../api/survival-types.ts';
+import { atRiskWarningSeconds } from '../api/status/lags.ts';
+import type { Overview, RemoteSite } from '../api/status/overview-types.ts';
+import type { Question } from '../api/status/survival-types.ts';
 import { countText } from '../base/quantities.ts';
 import { SiteAnswers } from './answers.tsx';
 import { ProxyCard } from './proxy-card.tsx';

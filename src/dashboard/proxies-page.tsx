@@ -1,8 +1,8 @@
 /** The site's proxy fleets: their proxies, parameters, performance and requests, and the buttons that change them. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { FleetInfo, ProxyInfo } from '../api/fleet-types.ts';
-import type { Overview } from '../api/overview-types.ts';
+import type { FleetInfo, ProxyInfo } from '../api/proxy/fleet-types.ts';
+import type { Overview } from '../api/status/overview-types.ts';
 import {
   parameterTables,
   performanceTables,

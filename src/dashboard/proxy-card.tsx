@@ -1,6 +1,6 @@
 /** One proxy, from the reports that it sends to this server. */
 import type { JSX } from 'preact';
-import type { ProxySummary } from '../api/overview-types.ts';
+import type { ProxySummary } from '../api/status/overview-types.ts';
 import { countText } from '../base/quantities.ts';
 
 export function ProxyCard({ proxy }: { proxy: ProxySummary }): JSX.Element {

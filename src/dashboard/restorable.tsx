@@ -1,6 +1,6 @@
 /** The times to which a tenant can be restored, and the base backups that make it so. */
 import type { JSX } from 'preact';
-import type { ArchiveListing } from '../api/job-types.ts';
+import type { ArchiveListing } from '../api/cluster/job-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { bytesText } from '../base/quantities.ts';
 import { momentText } from '../client/survival-text.ts';

@@ -1,7 +1,7 @@
 /** Role changes from the page: the plan, confirmation by typing the tenant's name, the steps as they run, and the result. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { GroupOutcome } from '../api/group-types.ts';
+import type { GroupOutcome } from '../api/site/group-types.ts';
 import type { Progress, StepReport, TenantInfo } from '../api/tenant-types.ts';
 import { certificateText, groupCertificateText, groupCutText } from '../client/certificate-text.ts';
 import { failedSteps } from '../client/failed-steps.ts';

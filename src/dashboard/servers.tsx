@@ -1,7 +1,7 @@
 /** The servers of this site with their load, and the busiest tenants. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { ServerLoad, ServerSummary } from '../api/overview-types.ts';
+import type { ServerLoad, ServerSummary } from '../api/status/overview-types.ts';
 import { bytesText, countText } from '../base/quantities.ts';
 import { api, useLoaded } from './live.ts';
 import { type PageProps, sentence, Sparkline } from './widgets.tsx';

@@ -1,8 +1,8 @@
 /** The whole site on the first page: its pairings, what they still need, and role changes of many tenants. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Overview } from '../api/overview-types.ts';
-import type { BatchReport, SiteRoleChange } from '../api/site-types.ts';
+import type { Overview } from '../api/status/overview-types.ts';
+import type { BatchReport, SiteRoleChange } from '../api/site/site-types.ts';
 import { outcomeSummary, type TenantOutcome } from '../api/tenant-batch.ts';
 import { countText } from '../base/quantities.ts';
 import { Confirmation, Modal } from './dialog.tsx';

@@ -7,7 +7,7 @@ import {
   historyRanges,
   type TenantDetail,
   type TenantSummary,
-} from '../api/overview-types.ts';
+} from '../api/status/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError } from '../base/errors.ts';
 import { bytesText } from '../base/quantities.ts';

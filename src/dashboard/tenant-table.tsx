@@ -1,8 +1,8 @@
 /** The tenants, worst first. The server selects the rows, so neither the page nor a response grows with their number. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import type { TenantSummary } from '../api/overview-types.ts';
-import { type Question, questions, questionText } from '../api/survival-types.ts';
+import type { TenantSummary } from '../api/status/overview-types.ts';
+import { type Question, questions, questionText } from '../api/status/survival-types.ts';
 import { ageText, bytesText, secondsText } from '../base/quantities.ts';
 import { VerdictMark } from './answers.tsx';
 import { api, pageRows, useLoaded } from './live.ts';

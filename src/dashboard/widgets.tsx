@@ -1,7 +1,7 @@
 /** Small components that several pages share. Server text is only ever rendered as text. */
 import { type ComponentChildren, createContext, type JSX } from 'preact';
 import { useContext } from 'preact/hooks';
-import type { Lag, Overview, TenantSummary } from '../api/overview-types.ts';
+import type { Lag, Overview, TenantSummary } from '../api/status/overview-types.ts';
 import { isObError } from '../base/errors.ts';
 import { lagBytesText, secondsText } from '../base/quantities.ts';
 import { withSiteNames } from '../client/site-names.ts';

@@ -2,7 +2,7 @@
  * A local cluster whose tenants have an even number of full replicas and an arbiter: 2F1A, or 4F1A (two data centres of two
  * servers each, with the arbiter in a third location).
  */
-import type { ReplicaInfo, ServerEventInfo } from '../api/cluster-types.ts';
+import type { ReplicaInfo, ServerEventInfo } from '../api/cluster/cluster-types.ts';
 import { must } from '../base/assert.ts';
 import { LocalArbiter } from './local-arbiter.ts';
 import { LocalCluster, type LocalClusterOptions } from './local-cluster.ts';

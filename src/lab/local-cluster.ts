@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ClusterInfo, ReplicaInfo } from '../api/cluster-types.ts';
+import type { ClusterInfo, ReplicaInfo } from '../api/cluster/cluster-types.ts';
 import type { OperationInput, OperationName, OperationResult } from '../api/operations.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { abortable } from '../base/abortable.ts';

@@ -1,5 +1,5 @@
 /** Two paired sites with many tenants, for the site benchmark and the site tests. */
-import type { RoleChangeOutcome } from '../api/site-types.ts';
+import type { RoleChangeOutcome } from '../api/site/site-types.ts';
 import { runBatch } from '../api/tenant-batch.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError, reviveError } from '../base/errors.ts';

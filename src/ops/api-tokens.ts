@@ -11,7 +11,7 @@ import {
   type TokenInfo,
   type TokenScope,
   tokenScopes,
-} from '../api/token-types.ts';
+} from '../api/cluster/token-types.ts';
 import { isFatal, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';

@@ -3,7 +3,7 @@
  * state.
  */
 import { z } from 'zod';
-import type { ArbitrationRecords, ArbitrationInfo } from '../api/cluster-types.ts';
+import type { ArbitrationRecords, ArbitrationInfo } from '../api/cluster/cluster-types.ts';
 import { isObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';

@@ -1,5 +1,5 @@
 /** Listing, verification and purge of a tenant's archive. They run on the tenant's leader, alongside its archiver. */
-import type { ArchiveListing } from '../api/job-types.ts';
+import type { ArchiveListing } from '../api/cluster/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
 import { type PurgeOutcome, purgeArchive } from '../archive/purge.ts';
@@ -10,8 +10,8 @@ import { lsn, scn } from '../base/scalars.ts';
 import { earliestWall } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { TenantHost } from '../replica/host.ts';
-import { openHostStore } from '../replica/host-store.ts';
-import { userLogStream } from '../replica/replica-log.ts';
+import { openHostStore } from '../replica/sites/host-store.ts';
+import { userLogStream } from '../replica/storage/replica-log.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
 import { listedBackupsMax } from './jobs/limits.ts';
 

@@ -1,5 +1,5 @@
 /** Decides whether a server can stand in for another one that is about to stop. Pure. */
-import type { ClusterInfo } from '../api/cluster-types.ts';
+import type { ClusterInfo } from '../api/cluster/cluster-types.ts';
 import { promoteLagBytesMax } from '../cluster/limits.ts';
 
 /** Counts this server's full replicas that are not open, do not vote, have no leader, or lag behind it. */

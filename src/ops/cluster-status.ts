@@ -3,10 +3,10 @@
  * reports to the others, in pages.
  */
 import { z } from 'zod';
-import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster-types.ts';
+import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster/cluster-types.ts';
 import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
-import { lagsOf } from '../api/lags.ts';
-import type { Lags } from '../api/overview-types.ts';
+import { lagsOf } from '../api/status/lags.ts';
+import type { Lags } from '../api/status/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
@@ -15,7 +15,7 @@ import type { ClusterNode } from '../cluster/cluster-node.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts';
 import { tenantEntry } from '../cluster/topology-copy.ts';
-import type { LocalReplica, LocalReplicas } from '../replica/local-replicas.ts';
+import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { silentTenantInfo } from '../replica/tenant-info.ts';
 import { parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';

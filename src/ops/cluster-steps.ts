@@ -1,7 +1,7 @@
 /** Derives the actions that an operator must take for the servers and replicas of a cluster. Pure. */
-import { addressOf, failureOf, serverOf } from '../api/cluster-lookup.ts';
-import type { ClusterInfo, ReplicaInfo } from '../api/cluster-types.ts';
-import { type Problem, problemText } from '../api/problem.ts';
+import { addressOf, failureOf, serverOf } from '../api/cluster/cluster-lookup.ts';
+import type { ClusterInfo, ReplicaInfo } from '../api/cluster/cluster-types.ts';
+import { type Problem, problemText } from '../api/status/problem.ts';
 import { localityText, localityWithout, parseLocality } from '../cluster/locality.ts';
 
 /** One line for each required action or change in progress. */

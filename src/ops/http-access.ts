@@ -4,7 +4,7 @@
  * from the server's own page: other pages on the same host receive the cookie too, whatever their port.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import type { TokenScope } from '../api/token-types.ts';
+import type { TokenScope } from '../api/cluster/token-types.ts';
 import { ObError } from '../base/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { StoredToken } from '../sys/token-table.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { Registry } from 'prom-client';
-import { lagsOf } from '../api/lags.ts';
+import { lagsOf } from '../api/status/lags.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isSynchronous } from '../role/protection/record.ts';
 import { isBackupCurrent } from './jobs/idle-tenants.ts';

@@ -6,7 +6,7 @@ import type { FastifyInstance } from 'fastify';
 import type { ServerOperations } from '../api/operations.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ColdReports } from '../replica/host.ts';
-import type { TenantRegistry } from '../replica/tenant-registry.ts';
+import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
 import { replicasBehind } from './caught-up.ts';
 
 /** Anyone may call a probe, so a survey of the cluster serves all callers until this long after its end. */

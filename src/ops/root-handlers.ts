@@ -1,8 +1,13 @@
 /** Operations that run on the leader of the root service. Validates their arguments and passes them to the root service. */
-import type { CatalogueOperations, DropOptions } from '../api/catalogue-types.ts';
-import type { ArbiterOutcome, ArbitrationRecords, TenantJob, TenantPlacement } from '../api/cluster-types.ts';
-import type { FleetOperations } from '../api/fleet-operations.ts';
-import type { GroupOperations } from '../api/group-types.ts';
+import type { CatalogueOperations, DropOptions } from '../api/site/catalogue-types.ts';
+import type {
+  ArbiterOutcome,
+  ArbitrationRecords,
+  TenantJob,
+  TenantPlacement,
+} from '../api/cluster/cluster-types.ts';
+import type { FleetOperations } from '../api/proxy/fleet-operations.ts';
+import type { GroupOperations } from '../api/site/group-types.ts';
 import type {
   JobFilter,
   JobHistoryFilter,
@@ -11,12 +16,12 @@ import type {
   JobRun,
   JobSchedule,
   JobSelection,
-} from '../api/job-types.ts';
+} from '../api/cluster/job-types.ts';
 import type { RootOperations } from '../api/operations.ts';
-import type { ParameterName } from '../api/parameters.ts';
-import type { AutoFailoverOperations } from '../api/auto-failover-types.ts';
-import type { SiteOperations } from '../api/site-types.ts';
-import type { ReinstateOutcome } from '../api/rejoin-types.ts';
+import type { ParameterName } from '../api/cluster/parameters.ts';
+import type { AutoFailoverOperations } from '../api/site/auto-failover-types.ts';
+import type { SiteOperations } from '../api/site/site-types.ts';
+import type { ReinstateOutcome } from '../api/site/rejoin-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import { withOrigin } from '../base/origin-mark.ts';
@@ -28,7 +33,7 @@ import type { RootService } from '../cluster/root/root-service.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { LoadShedder } from '../platform/load-shedder.ts';
 import type { Random } from '../platform/random.ts';
-import type { CopyRequest, TenantPlace } from '../replica/provisioner.ts';
+import type { CopyRequest, TenantPlace } from '../replica/creation/provisioner.ts';
 import type { GroupControl } from './group/group-control.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';

@@ -8,9 +8,14 @@
  * leader can tell what became of it, or if it is a server's removal.
  */
 import { z } from 'zod';
-import type { ArbitrationInfo, BootstrapReport, ClusterInfo, ServerEventInfo } from '../api/cluster-types.ts';
-import type { ClusterEvent, EventFilter } from '../api/event-types.ts';
-import type { JobFilter, JobList } from '../api/job-types.ts';
+import type {
+  ArbitrationInfo,
+  BootstrapReport,
+  ClusterInfo,
+  ServerEventInfo,
+} from '../api/cluster/cluster-types.ts';
+import type { ClusterEvent, EventFilter } from '../api/cluster/event-types.ts';
+import type { JobFilter, JobList } from '../api/cluster/job-types.ts';
 import {
   type ForwardedRoute,
   type InternalCalls,
@@ -21,7 +26,7 @@ import {
   type RootOperations,
   type ServerOperations,
 } from '../api/operations.ts';
-import type { SiteInfo } from '../api/site-types.ts';
+import type { SiteInfo } from '../api/site/site-types.ts';
 import type { Progress, StepReport, TenantInfo } from '../api/tenant-types.ts';
 import type {
   CreatedTenantToken,
@@ -30,7 +35,7 @@ import type {
   TokenChange,
   TokenInfo,
   TokenScope,
-} from '../api/token-types.ts';
+} from '../api/cluster/token-types.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { routedFindMs, routedVerbMs, serverEventsMax, serverEventsReportMax } from '../base/limits.ts';

@@ -1,6 +1,6 @@
 /** Collects what is wrong with the machines of a cluster for `status`, and confirms steps of their clocks. */
 import { z } from 'zod';
-import type { SiteFinding } from '../api/site-types.ts';
+import type { SiteFinding } from '../api/site/site-types.ts';
 import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { clockCheckMs, rootCallMs } from '../base/limits.ts';

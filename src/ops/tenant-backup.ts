@@ -1,5 +1,5 @@
 /** Takes a base backup on a tenant's leader, at the primary or at a standby, or finds an existing one that makes it unnecessary. */
-import type { BackupOutcome, BackupReuse } from '../api/job-types.ts';
+import type { BackupOutcome, BackupReuse } from '../api/cluster/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
 import { listBaseBackups, writeBaseBackup } from '../archive/backup/base-backup.ts';
@@ -11,8 +11,8 @@ import { lsn } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import type { BackupRecord } from '../codec/backup.ts';
 import type { TenantHost } from '../replica/host.ts';
-import { withHostStore } from '../replica/host-store.ts';
-import { userLogStream } from '../replica/replica-log.ts';
+import { withHostStore } from '../replica/sites/host-store.ts';
+import { userLogStream } from '../replica/storage/replica-log.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
 
 interface BackupRequest {

@@ -5,9 +5,14 @@
  */
 
 import type { RewindOutcome, SqlOperations } from '../api/data-operations.ts';
-import type { ArchiveListing, BackupOutcome, BackupReuse, RestoreTestOutcome } from '../api/job-types.ts';
-import type { ProtectionInfo, ProtectionOrder } from '../api/protection-types.ts';
-import type { DrillOutcome } from '../api/rejoin-types.ts';
+import type {
+  ArchiveListing,
+  BackupOutcome,
+  BackupReuse,
+  RestoreTestOutcome,
+} from '../api/cluster/job-types.ts';
+import type { ProtectionInfo, ProtectionOrder } from '../api/site/protection-types.ts';
+import type { DrillOutcome } from '../api/site/rejoin-types.ts';
 import type {
   FailoverOptions,
   FailoverOutcome,
@@ -18,7 +23,7 @@ import type {
   SwitchoverOutcome,
   TenantInfo,
 } from '../api/tenant-types.ts';
-import type { TenantTokenInfo } from '../api/token-types.ts';
+import type { TenantTokenInfo } from '../api/cluster/token-types.ts';
 import type { ColumnstoreComparison, ColumnstoreInfo } from '../api/columnstore-types.ts';
 import type { Verification } from '../api/verify-types.ts';
 import { mustHaveKey } from '../archive/archive-format.ts';
@@ -32,21 +37,21 @@ import { standbyReturnMs } from '../cluster/limits.ts';
 import { sleep } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import type { TenantHost } from '../replica/host.ts';
-import { withHostStore } from '../replica/host-store.ts';
+import { withHostStore } from '../replica/sites/host-store.ts';
 import { mustKeepConfirming, mustNotBeAwaited } from '../replica/leader/awaited-standby.ts';
 import { storedSource } from '../replica/leader/restore-source-text.ts';
 import { refuseDeferred } from '../replica/leader/tenant-archive.ts';
 import { expireTenantCells } from '../replica/cell-expiry.ts';
 import { Drills } from '../replica/rejoin/drill.ts';
-import { RestoreTests } from '../replica/restore-test.ts';
+import { RestoreTests } from '../replica/creation/restore-test.ts';
 import {
   closedTenantInfo,
   dormantTenantInfo,
   tenantInfo,
   unfencedArchiveInfo,
 } from '../replica/tenant-info.ts';
-import type { TenantRegistry } from '../replica/tenant-registry.ts';
-import { ScratchWork } from '../replica/scratch-work.ts';
+import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
+import { ScratchWork } from '../replica/creation/scratch-work.ts';
 import { rewindTenant } from '../replica/transfer/rewind.ts';
 import { type UserTenant, untilWritable } from '../replica/user-tenant.ts';
 import { Verifier } from '../replica/verify/verifier.ts';

@@ -1,5 +1,5 @@
 /** Sets a tenant's protection mode at its leader: checks the standby and the cluster, stores the mode, and waits for its effect. */
-import type { ProtectionInfo, ProtectionOrder } from '../api/protection-types.ts';
+import type { ProtectionInfo, ProtectionOrder } from '../api/site/protection-types.ts';
 import { ObError } from '../base/errors.ts';
 import { admitPollMs } from '../base/limits.ts';
 import { sleep } from '../platform/clock.ts';

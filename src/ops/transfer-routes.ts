@@ -2,7 +2,7 @@
 import { finished, type Readable } from 'node:stream';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { Caller } from '../api/event-types.ts';
+import type { Caller } from '../api/cluster/event-types.ts';
 import { exportRequest, newUpload } from '../api/file-requests.ts';
 import { BufferPool, freeBuffer } from '../base/buffer-pool.ts';
 import { ObError } from '../base/errors.ts';

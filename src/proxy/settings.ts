@@ -1,5 +1,5 @@
 /** The settings of a proxy worker, and its counters. */
-import type { ProxyParameters } from '../api/proxy-parameters.ts';
+import type { ProxyParameters } from '../api/proxy/proxy-parameters.ts';
 
 /** A worker reads them at each use, so they can be changed in place. */
 export type ProxySettings = ProxyParameters;

@@ -2,7 +2,7 @@
  * Follows one tenant, at all its sites, while sessions use it. Feeds the route table, probe results and refusals to the routing
  * core, and holds requests in a bounded FIFO queue until the core names a leader.
  */
-import type { RouteSource } from '../api/route-types.ts';
+import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
 import {

@@ -1,6 +1,6 @@
 /** The recordings of a proxy's workers, by minute. The supervisor keeps them in memory, so they outlast a restart of the workers. */
-import { loadMinutesMax, trafficMinutesMax } from '../api/fleet-operations.ts';
-import { addLoad, type LoadPoint, mergeTraffic, noLoad, type Traffic } from '../api/proxy-traffic.ts';
+import { loadMinutesMax, trafficMinutesMax } from '../api/proxy/fleet-operations.ts';
+import { addLoad, type LoadPoint, mergeTraffic, noLoad, type Traffic } from '../api/proxy/proxy-traffic.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Recording } from './traffic-recorder.ts';
 

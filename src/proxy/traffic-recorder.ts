@@ -2,7 +2,13 @@
  * Records a worker's statements and disconnects until the next report. The totals count every statement, and every slow or failed
  * one gets a digest. Other statements are sampled once the worker is busy, because a digest costs a noticeable part of forwarding.
  */
-import { type Load, mergeTraffic, noLoad, type Traffic, trafficEntriesMax } from '../api/proxy-traffic.ts';
+import {
+  type Load,
+  mergeTraffic,
+  noLoad,
+  type Traffic,
+  trafficEntriesMax,
+} from '../api/proxy/proxy-traffic.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import { digestOf, malformedDigestOf } from './digest.ts';

@@ -1,7 +1,7 @@
 /** The data path of one proxy process: accepts clients, and watches each tenant for as long as a session uses it. */
 import type { Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
-import type { RouteSource } from '../api/route-types.ts';
+import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
 import { sysTenantId } from '../base/scalars.ts';
 import { findTarget, leaderFor, type Target } from '../client/routing.ts';

@@ -28,15 +28,15 @@ import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/main/worker-pool.ts';
-import type { ArchiveProbes } from './archive-probes.ts';
+import type { ArchiveProbes } from './sites/archive-probes.ts';
 import type { ColdStanding } from './cold/report.ts';
 import type { GroupClock } from './group/group-clock.ts';
 import type { RetryQueue } from './leader/retry-queue.ts';
-import type { PollScheduler } from './poll-scheduler.ts';
-import type { SiteLease } from './site-lease.ts';
-import type { SiteNames } from './site-names.ts';
-import type { SiteSightings } from './site-sightings.ts';
-import type { SourceContacts } from './source-contacts.ts';
+import type { PollScheduler } from './follower/poll-scheduler.ts';
+import type { SiteLease } from './sites/site-lease.ts';
+import type { SiteNames } from './sites/site-names.ts';
+import type { SiteSightings } from './sites/site-sightings.ts';
+import type { SourceContacts } from './sites/source-contacts.ts';
 
 /** The running configuration. Read a value when it is needed, since a reload may change it. */
 export interface TenantSettings {

@@ -11,7 +11,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { ReplicaHost } from './host.ts';
 import type { Leadership, LeaderTerm } from './leader-term.ts';
 import { leadRetryMs } from './limits.ts';
-import { type ReplicaBirth, type ReplicaIdentity, sysLogStream } from './replica-log.ts';
+import { type ReplicaBirth, type ReplicaIdentity, sysLogStream } from './storage/replica-log.ts';
 import { TenantReplica } from './tenant-replica.ts';
 
 /** The leader's work besides its tables. */

@@ -1,5 +1,5 @@
 /** Collects a tenant's status from its components, without blocking, for `status`, the views and the metrics. */
-import type { Obstacle } from '../api/readiness.ts';
+import type { Obstacle } from '../api/status/readiness.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { locationToRepeat } from '../archive/store/location.ts';
 import { scnAheadMsMax } from '../base/limits.ts';
@@ -7,12 +7,12 @@ import type { LogState } from '../base/log-access.ts';
 import { momentText } from '../base/moment.ts';
 import { lsn, roleEpoch, type Scn, scn, scnUnlimited, wallMicros } from '../base/scalars.ts';
 import { forGroup } from '../role/group/membership.ts';
-import { archiveToFence } from '../role/late-fence.ts';
+import { archiveToFence } from '../role/fencing/late-fence.ts';
 import { isUnfinished, type RoleRow } from '../role/row.ts';
 import { restoreSourceText } from '../standby/restore-source.ts';
 import { unknownLag } from '../standby/sync-status.ts';
 import type { RoleSummary, StoredRestoreSource } from '../sys/sys-store.ts';
-import { type ClosedTenant, failureInfo } from './closed-tenant.ts';
+import { type ClosedTenant, failureInfo } from './lifecycle/closed-tenant.ts';
 import type { TenantHost } from './host.ts';
 import { archiveStep } from './leader/archive-step.ts';
 import {
@@ -23,7 +23,7 @@ import {
   unarchivedSince,
 } from './leader/next-step.ts';
 import type { TenantLeader } from './leader/tenant-leader.ts';
-import type { ReplicaFile } from './replica-file.ts';
+import type { ReplicaFile } from './storage/replica-file.ts';
 import type { UserTenant } from './user-tenant.ts';
 
 const withoutLease = {

@@ -19,17 +19,22 @@ import type { ReplyHold } from '../tenant/main/commit-pipeline.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import { Admission } from './admission.ts';
 import type { ReplicaHost } from './host.ts';
-import { askLastServed, type Guidance, type LeaderPolicy, LeaderPoll } from './leader-poll.ts';
+import { askLastServed, type Guidance, type LeaderPolicy, LeaderPoll } from './follower/leader-poll.ts';
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
 import { heardLeaderMs, wantedMs } from './limits.ts';
 import { ageMs, type Moment, momentOf } from './moment.ts';
-import type { ReplayTap } from './replay-tap.ts';
-import { ReplicaEngine } from './replica-engine.ts';
-import { ReplicaRecovery } from './replica-recovery.ts';
+import type { ReplayTap } from './storage/replay-tap.ts';
+import { ReplicaEngine } from './storage/replica-engine.ts';
+import { ReplicaRecovery } from './storage/replica-recovery.ts';
 import { ReplicaScns } from './replica-scns.ts';
-import { ReadIndex } from './read-index-request.ts';
+import { ReadIndex } from './follower/read-index-request.ts';
 import { followSuccessors } from './planned-transfer.ts';
-import { openReplicaLog, type ReplicaBirth, type ReplicaIdentity, userLogStream } from './replica-log.ts';
+import {
+  openReplicaLog,
+  type ReplicaBirth,
+  type ReplicaIdentity,
+  userLogStream,
+} from './storage/replica-log.ts';
 
 export interface ReplicaOptions {
   readonly host: ReplicaHost;

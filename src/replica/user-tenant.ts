@@ -13,7 +13,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
 import { ForkState } from './rejoin/fork-state.ts';
-import { type ReplicaBirth, userLogStream } from './replica-log.ts';
+import { type ReplicaBirth, userLogStream } from './storage/replica-log.ts';
 import { leadsElsewhere, TenantReplica } from './tenant-replica.ts';
 
 export class UserTenant {

@@ -12,16 +12,16 @@ import {
   refuseReturnedPrimary,
   underOrder,
   verifyActivation,
-} from './failover.ts';
+} from './failover/failover.ts';
 import type { Reach } from './group/cut.ts';
 import { reviewGroup } from './group/left-member.ts';
 import { type GroupDefinition, GroupWait, joinGroup, refuseAlone } from './group/membership.ts';
 import { type AutomaticOrder, isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
-import { skips } from './overrides.ts';
+import { skips } from './failover/overrides.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { changeProtection, type ProtectionChange } from './protection/record.ts';
-import { beginRollback, stillSealed } from './rollback.ts';
+import { beginRollback, stillSealed } from './switchover/rollback.ts';
 import { decidedOrder, type FailoverOverride, isUnfinished, type RoleRow } from './row.ts';
 import { type OperationKind, plannedSteps, roleSteps, type StepReport, stepReport } from './steps.ts';
 import {
@@ -30,8 +30,8 @@ import {
   catchUpBefore,
   checkOpenable,
   checkSwitchover,
-} from './switchover-to-primary.ts';
-import { beginSeal, checkSealable } from './switchover-to-standby.ts';
+} from './switchover/switchover-to-primary.ts';
+import { beginSeal, checkSealable } from './switchover/switchover-to-standby.ts';
 import { change, load, refuseFenced, refuseUnfinished, type RowChange, rowChanged } from './transition.ts';
 
 /** `group` names the group on whose behalf the command is given. */

@@ -9,11 +9,11 @@ import { assert, must, unreachable } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
 import type { RoleEpoch, WallMicros } from '../base/scalars.ts';
 import { type CommandResult, commandName, isSetting, type RoleCommand, runCommand } from './commands.ts';
-import { handleControl, needsLane } from './control-handlers.ts';
-import type { ControlReply, ControlRequest } from './control-ops.ts';
+import { handleControl, needsLane } from './protocol/control-handlers.ts';
+import type { ControlReply, ControlRequest } from './protocol/control-ops.ts';
 import { finishDeferred, isOwed, meetOtherSite, openTakenLog } from './deferred-steps.ts';
-import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fence.ts';
-import { asksHeirFirst, type Notice, notifyOldPrimary, owesNotice } from './fence-notice.ts';
+import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fencing/fence.ts';
+import { asksHeirFirst, type Notice, notifyOldPrimary, owesNotice } from './fencing/fence-notice.ts';
 import {
   awaitGroup,
   awaitRestartChecks,
@@ -21,14 +21,14 @@ import {
   isLeftOut,
   isReplacedMember,
 } from './group/left-member.ts';
-import { archiveToFence, fenceArchive } from './late-fence.ts';
+import { archiveToFence, fenceArchive } from './fencing/late-fence.ts';
 import { deferredPausesMax, roleEffectsMax, roleProceduresMax } from './limits.ts';
-import { lacksLineage, recoverLineage } from './lineage.ts';
+import { lacksLineage, recoverLineage } from './fencing/lineage.ts';
 import { isUnconfirmed } from './observer/eligibility.ts';
 import { runOperation } from './operation.ts';
-import { skips } from './overrides.ts';
+import { skips } from './failover/overrides.ts';
 import type { Follower } from './ports.ts';
-import { findPrimary, followPrimary, pause, reachPrimary, searches } from './primary-search.ts';
+import { findPrimary, followPrimary, pause, reachPrimary, searches } from './fencing/primary-search.ts';
 import {
   call,
   type EpochSign,
@@ -38,7 +38,7 @@ import {
   type RoleSettings,
 } from './procedure.ts';
 import { Recovery } from './recovery.ts';
-import { confirmEpoch, noWaiver, unconfirmed, type Waiver } from './restart-check.ts';
+import { confirmEpoch, noWaiver, unconfirmed, type Waiver } from './fencing/restart-check.ts';
 import {
   decidedOrder,
   type FailoverOverride,
@@ -47,7 +47,7 @@ import {
   isUnfinished,
   type RoleRow,
 } from './row.ts';
-import { SiblingNotices } from './sibling-notice.ts';
+import { SiblingNotices } from './fencing/sibling-notice.ts';
 import { roleSteps, type StepId, type StepReport } from './steps.ts';
 import { load } from './transition.ts';
 

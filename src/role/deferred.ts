@@ -7,7 +7,7 @@
  */
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, scnUnlimited, type WallMicros } from '../base/scalars.ts';
-import { possibleHeirs } from './heir-notice.ts';
+import { possibleHeirs } from './switchover/heir-notice.ts';
 import { unwrittenEpochsMax } from './limits.ts';
 import type { AutomaticOrder } from './observer/eligibility.ts';
 import { judgeAutomatic } from './observer/promotion.ts';

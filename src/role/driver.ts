@@ -9,7 +9,7 @@ import { must } from '../base/assert.ts';
 import { refuseEpochLeap } from '../base/epoch-leap.ts';
 import { isSurvivable, ObError } from '../base/errors.ts';
 import type { CommandResult, RoleCommand } from './commands.ts';
-import { type ControlReply, decodeControlRequest } from './control-ops.ts';
+import { type ControlReply, decodeControlRequest } from './protocol/control-ops.ts';
 import { type Outcome, RoleCore, type RoleInput, type RoleOutput, type RoleView } from './core.ts';
 import type { Follower, RoleClock, RolePorts } from './ports.ts';
 import type { EpochSign, RoleEffect, RoleSettings } from './procedure.ts';

@@ -10,7 +10,7 @@ import { ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, scnUnlimited } from '../base/scalars.ts';
 import { GroupWait } from './group/membership.ts';
-import { fencePairedArchive } from './late-fence.ts';
+import { fencePairedArchive } from './fencing/late-fence.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import { protectionOf, withoutPromise } from './protection/record.ts';
 import {

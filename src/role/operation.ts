@@ -4,11 +4,11 @@
  */
 import { assert } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
-import { claimAndActivate, cutLog, stopTakingLog } from './failover.ts';
-import { giveUpFailover } from './failover-rollback.ts';
+import { claimAndActivate, cutLog, stopTakingLog } from './failover/failover.ts';
+import { giveUpFailover } from './failover/failover-rollback.ts';
 import { enterPrimary, openLog } from './opening.ts';
 import { briefError, call, type Procedure, type RoleContext } from './procedure.ts';
-import { claimAndReopen, handClaimBack, stayStandby, unsealPrimary } from './rollback.ts';
+import { claimAndReopen, handClaimBack, stayStandby, unsealPrimary } from './switchover/rollback.ts';
 import { isUnfinished, type RoleRow } from './row.ts';
 import { roleSteps, type StepId, stepReport } from './steps.ts';
 import {
@@ -17,8 +17,8 @@ import {
   repointOldPrimary,
   sealPrimary,
   tellStandbys,
-} from './switchover-to-primary.ts';
-import { archiveSeal, drainAndSeal, enterStandby, leaveAppend } from './switchover-to-standby.ts';
+} from './switchover/switchover-to-primary.ts';
+import { archiveSeal, drainAndSeal, enterStandby, leaveAppend } from './switchover/switchover-to-standby.ts';
 import { current, journalEntry } from './transition.ts';
 
 type StepProcedure = (context: RoleContext, row: RoleRow) => Procedure<RoleRow>;

@@ -9,13 +9,13 @@
 import type { AccessMode, LogPosition } from '../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts';
 import type { RoleEntry } from '../codec/role-entry.ts';
-import type { ControlReply, ControlRequest } from './control-ops.ts';
+import type { ControlReply, ControlRequest } from './protocol/control-ops.ts';
 import type { GroupMember } from './group/membership.ts';
 import type { PeerLease, RevokeRequest } from './observer/protocol.ts';
 import type { Revocation } from './observer/site-core.ts';
 import type { HeldLease } from './protection/verdict.ts';
 import type { EpochStart, LogSuffix, RoleRow, SealRecord, SourceContact } from './row.ts';
-import type { Evidence } from './signs-of-life.ts';
+import type { Evidence } from './failover/signs-of-life.ts';
 import type { JournalEntry } from './steps.ts';
 
 export interface RoleStore {

@@ -5,7 +5,7 @@
  */
 import type { ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
-import type { ServerGrant } from './observer/server-lease.ts';
+import type { ServerGrant } from './observer/lease-share.ts';
 import type { RolePorts } from './ports.ts';
 import type { EpochStart, RoleRow } from './row.ts';
 import type { JournalEntry, StepReport } from './steps.ts';

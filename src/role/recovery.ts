@@ -8,12 +8,12 @@
  */
 import { isObError } from '../base/errors.ts';
 import { type CommandResult, runCommand } from './commands.ts';
-import type { SiteDescription } from './control-ops.ts';
+import type { SiteDescription } from './protocol/control-ops.ts';
 import { onBehalfOf } from './group/membership.ts';
 import { call, type Procedure, type RoleContext } from './procedure.ts';
 import type { RoleRow } from './row.ts';
-import { refuseOtherTenant } from './seal-search.ts';
-import { askLeader } from './site-request.ts';
+import { refuseOtherTenant } from './switchover/seal-search.ts';
+import { askLeader } from './protocol/site-request.ts';
 import { load, rowChanged } from './transition.ts';
 
 type Remedy = 'resume' | 'rollback';

@@ -7,7 +7,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
-import type { Caller } from '../api/event-types.ts';
+import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
@@ -25,11 +25,11 @@ import { nodeNet } from '../platform/net.ts';
 import { nodeRandom } from '../platform/random.ts';
 import { ResourceBudget } from '../platform/resource-budget.ts';
 import { tuneRuntime } from '../platform/runtime-settings.ts';
-import { flushArchives } from '../replica/final-flush.ts';
+import { flushArchives } from '../replica/lifecycle/final-flush.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
-import { ArchiveProbes } from '../replica/archive-probes.ts';
-import { openHostStore } from '../replica/host-store.ts';
-import { SiteNames } from '../replica/site-names.ts';
+import { ArchiveProbes } from '../replica/sites/archive-probes.ts';
+import { openHostStore } from '../replica/sites/host-store.ts';
+import { SiteNames } from '../replica/sites/site-names.ts';
 import { clusterNet } from '../rpc/cluster-tls.ts';
 import { NodeLinks } from '../rpc/node-links.ts';
 import { MysqlFrontEnd } from '../sql/front-end.ts';
@@ -38,38 +38,38 @@ import { createStatementServices } from '../sql/statement-services.ts';
 import { readUser, rememberUsers } from '../sql/users.ts';
 import type { ServerRow } from '../sql/views/view-types.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
-import { refreshFollowerScns } from '../replica/follower-scns.ts';
+import { refreshFollowerScns } from '../replica/follower/follower-scns.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
-import { advertisedAddresses, reachable, siteAddress } from './advertised.ts';
-import { watchCertificates } from './certificate-watch.ts';
-import { type Certificates, readCertificates } from './certificates.ts';
-import { type ClusterIdentity, clusterIdentity } from './cluster-identity.ts';
+import { advertisedAddresses, reachable, siteAddress } from './network/advertised.ts';
+import { watchCertificates } from './security/certificate-watch.ts';
+import { type Certificates, readCertificates } from './security/certificates.ts';
+import { type ClusterIdentity, clusterIdentity } from './directory/cluster-identity.ts';
 import { createConfigServer, withRegistration } from './wiring/config-server.ts';
 import { startMonitoring } from './wiring/monitoring.ts';
 import { nodesOf, TenantComponents } from './wiring/tenants.ts';
 import type { ServerConfig } from './config/schema.ts';
 import { watchConfig } from './config/watch.ts';
-import { type DataDirectory, openDataDirectory } from './data-directory.ts';
-import { fatalExit } from './fatal-exit.ts';
-import { httpAnnouncement, httpListener } from './http-listener.ts';
+import { type DataDirectory, openDataDirectory } from './directory/data-directory.ts';
+import { fatalExit } from './process/fatal-exit.ts';
+import { httpAnnouncement, httpListener } from './network/http-listener.ts';
 import { Instruments } from './instruments.ts';
-import { joinCluster } from './join-cluster.ts';
-import { openLibsqlPort } from './libsql-port.ts';
-import { listening } from './listening.ts';
+import { joinCluster } from './joining/join-cluster.ts';
+import { openLibsqlPort } from './network/libsql-port.ts';
+import { listening } from './network/listening.ts';
 import {
   frontEndLimitsOf,
   reloadableLimits,
   reloadableSettings,
   tenantSettings,
 } from './config/live-settings.ts';
-import { keepNames } from './known-names.ts';
-import { openServerClock } from './server-clock.ts';
-import { withOwnAddress } from './own-address.ts';
-import { Shutdown } from './shutdown.ts';
-import { directoryOwner, SysPasswordWatch } from './sys-password.ts';
-import { SystemdNotifier } from './systemd.ts';
+import { keepNames } from './network/known-names.ts';
+import { openServerClock } from './process/server-clock.ts';
+import { withOwnAddress } from './network/own-address.ts';
+import { Shutdown } from './process/shutdown.ts';
+import { directoryOwner, SysPasswordWatch } from './security/sys-password.ts';
+import { SystemdNotifier } from './process/systemd.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
 import { sqlOperations } from './tenant-sql.ts';
 

@@ -1,5 +1,5 @@
 /** What sessions need of the server that runs them. */
-import type { Caller } from '../api/event-types.ts';
+import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';

@@ -3,7 +3,7 @@
  * read is of the past, and in the end all replicas hold the same database, page by page.
  */
 import { expect, test } from 'vitest';
-import { attention } from '../../src/api/tenant-attention.ts';
+import { attention } from '../../src/api/status/tenant-attention.ts';
 import { must } from '../../src/base/assert.ts';
 import { forEach } from '../../src/lab/bench/fleet-sites.ts';
 import { eagerReplicasMax } from '../../src/replica/limits.ts';

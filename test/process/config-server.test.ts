@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { ticketWatchPath, watchPath } from '../../src/api/route-protocol.ts';
+import { ticketWatchPath, watchPath } from '../../src/api/proxy/route-protocol.ts';
 import { RouteWatcher } from '../../src/client/route-watcher.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { connectTarget } from '../../src/cli/target.ts';
+import { connectTarget } from '../../src/cli/options/target.ts';
 import { endProcess } from '../../src/lab/local-process.ts';
 import { Containers, image } from '../support/containers.ts';
 import { isPresent } from '../support/requirement.ts';

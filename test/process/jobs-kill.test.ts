@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, test } from 'vitest';
-import type { JobRun } from '../../src/api/job-types.ts';
+import type { JobRun } from '../../src/api/cluster/job-types.ts';
 import { must } from '../../src/base/assert.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { atEnd, endAll, password, temporaryDirectory, writeNotes } from '../support/lone-site.ts';

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import type { JobKind, JobRun } from '../../src/api/job-types.ts';
+import type { JobKind, JobRun } from '../../src/api/cluster/job-types.ts';
 import { must } from '../../src/base/assert.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby, runProgram } from '../support/command.ts';

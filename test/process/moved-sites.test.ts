@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { proxyReportPath } from '../../src/api/route-protocol.ts';
+import { proxyReportPath } from '../../src/api/proxy/route-protocol.ts';
 import { RouteWatcher } from '../../src/client/route-watcher.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';

@@ -2,15 +2,15 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { JobList } from '../../src/api/job-types.ts';
-import type { SiteInfo } from '../../src/api/site-types.ts';
+import type { JobList } from '../../src/api/cluster/job-types.ts';
+import type { SiteInfo } from '../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import { writeRecords } from '../../src/archive/catalogue/objects.ts';
 import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
 import { ObjectDirectory } from '../../src/archive/file/object-directory.ts';
 import { must } from '../../src/base/assert.ts';
 import { SiteExchange } from '../../src/ops/catalogue/site-exchange.ts';
-import { openHostStore } from '../../src/replica/host-store.ts';
+import { openHostStore } from '../../src/replica/sites/host-store.ts';
 import { type CommandResult, runCommand } from './clusters/cli.ts';
 import { executeAt } from './clusters/clients.ts';
 import type { Site } from './clusters/server.ts';

@@ -1,6 +1,6 @@
 /** Failovers whose probe gets no answer, and the mistakes in weighing signs of life that they catch. */
 import { expect, test } from 'vitest';
-import type { Evidence, Sighting } from '../../src/role/signs-of-life.ts';
+import type { Evidence, Sighting } from '../../src/role/failover/signs-of-life.ts';
 import { runSlowLink } from './role/slow-run.ts';
 import type { Mutant } from './role/world.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
-import type { TenantRegistry } from '../../src/replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { run, type TenantNode, TenantNodes } from '../support/tenant-nodes.ts';
 

@@ -8,7 +8,7 @@ import { isObError } from '../../src/base/errors.ts';
 import type { NodeId } from '../../src/base/scalars.ts';
 import { ReplicaStore } from '../../src/columnstore/replica-store.ts';
 import { tailBytesMax } from '../../src/logstream/limits.ts';
-import { tenantPaths } from '../../src/replica/tenant-paths.ts';
+import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { copyApplied } from '../../src/replica/transfer/database-copy.ts';
 import { withInternalSession } from '../../src/sql/internal-session.ts';
 import { createInitialUsers } from '../../src/sql/users.ts';

@@ -7,10 +7,10 @@ import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../src/base/assert.ts';
 import { roleEpoch, type Scn, scn } from '../../src/base/scalars.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
-import { openHostStore } from '../../src/replica/host-store.ts';
-import { userLogStream } from '../../src/replica/replica-log.ts';
-import { createFromArchive } from '../../src/replica/standby-creation.ts';
-import type { TenantRegistry } from '../../src/replica/tenant-registry.ts';
+import { openHostStore } from '../../src/replica/sites/host-store.ts';
+import { userLogStream } from '../../src/replica/storage/replica-log.ts';
+import { createFromArchive } from '../../src/replica/creation/standby-creation.ts';
+import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { run, type TenantNode, TenantNodes } from '../support/tenant-nodes.ts';
 

@@ -6,7 +6,7 @@ import { followerHoldMs, recycleAtShare } from '../../src/base/limits.ts';
 import type { LogState } from '../../src/base/log-access.ts';
 import { lsn, type NodeId, nodeId, tenantId } from '../../src/base/scalars.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
-import { type LeaderPolicy, LeaderPoll } from '../../src/replica/leader-poll.ts';
+import { type LeaderPolicy, LeaderPoll } from '../../src/replica/follower/leader-poll.ts';
 import { type Moment, momentOf } from '../../src/replica/moment.ts';
 import {
   leaderPollMs,
@@ -15,7 +15,7 @@ import {
   sweepsAfterTouch,
   sweptReplicas,
 } from '../../src/replica/limits.ts';
-import { PollScheduler } from '../../src/replica/poll-scheduler.ts';
+import { PollScheduler } from '../../src/replica/follower/poll-scheduler.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rows, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 

@@ -1,6 +1,6 @@
 /** The protection modes with real logs, engines, logins and role managers. */
 import { expect, onTestFinished, test } from 'vitest';
-import type { ProtectionOrder } from '../../src/api/protection-types.ts';
+import type { ProtectionOrder } from '../../src/api/site/protection-types.ts';
 import { addressText } from '../../src/base/address.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { inheritProtection, setProtection } from '../../src/ops/tenant-protection.ts';

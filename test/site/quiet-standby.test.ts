@@ -4,7 +4,7 @@ import { nodeClock } from '../../src/platform/clock.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { setProtection } from '../../src/ops/tenant-protection.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
-import { refreshFollowerScns } from '../../src/replica/follower-scns.ts';
+import { refreshFollowerScns } from '../../src/replica/follower/follower-scns.ts';
 import { tenantInfo } from '../../src/replica/tenant-info.ts';
 import { Subscription } from '../../src/standby/network/subscription.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';

@@ -6,10 +6,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { nodeId, tenantId, wallMicros } from '../../src/base/scalars.ts';
 import { type Disk, nodeDisk } from '../../src/platform/disk.ts';
 import type { ReplicaHost } from '../../src/replica/host.ts';
-import type { ReplicaFile } from '../../src/replica/replica-file.ts';
-import { ReplicaSet } from '../../src/replica/replica-set.ts';
+import type { ReplicaFile } from '../../src/replica/storage/replica-file.ts';
+import { ReplicaSet } from '../../src/replica/lifecycle/replica-set.ts';
 import type { SysTenant } from '../../src/replica/sys-tenant.ts';
-import type { TenantRegistry } from '../../src/replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
 
 const sys = tenantId(1);
 const first = {

@@ -8,7 +8,7 @@ import { type Connection, type Net, nodeNet } from '../../src/platform/net.ts';
 import type { TenantHost } from '../../src/replica/host.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../src/replica/leader/role-peers.ts';
-import { SiteNames } from '../../src/replica/site-names.ts';
+import { SiteNames } from '../../src/replica/sites/site-names.ts';
 import { peerHandshakesMax } from '../../src/standby/limits.ts';
 import { connectLeader } from '../../src/standby/network/leader-connect.ts';
 import { connectPeer } from '../../src/standby/network/log-client.ts';

@@ -7,7 +7,7 @@ import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { StandbyPull, type StandbyPullOptions } from '../../src/replica/leader/standby-pull.ts';
-import type { TenantRegistry } from '../../src/replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
 import { FakeS3 } from '../support/fake-s3.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { MemoryClog } from '../support/memory-clog.ts';

@@ -5,7 +5,7 @@ import type { CopyResult, Verification } from '../../src/api/verify-types.ts';
 import { must } from '../../src/base/assert.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
-import { tenantPaths } from '../../src/replica/tenant-paths.ts';
+import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { heldRangesMax } from '../../src/replica/verify/limits.ts';
 import { checksumsPath } from '../../src/tenant/database-path.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes } from '../support/tenant-nodes.ts';

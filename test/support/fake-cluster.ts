@@ -34,7 +34,7 @@ import type { ConfigChange } from '../../src/palf/inputs.ts';
 import type { Clock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
-import type { LocalReplica, LocalReplicas, ReplicaSpec } from '../../src/replica/local-replicas.ts';
+import type { LocalReplica, LocalReplicas, ReplicaSpec } from '../../src/replica/lifecycle/local-replicas.ts';
 import { LeaderCalls } from '../../src/rpc/leader-calls.ts';
 import type { NodeCalls, RequestHandler } from '../../src/rpc/node-calls.ts';
 import { SecretBox } from '../../src/rpc/secret-box.ts';

@@ -4,7 +4,7 @@
  */
 import type { Connection } from 'mysql2/promise';
 import { expect, onTestFinished } from 'vitest';
-import type { RouteTable } from '../../src/api/route-types.ts';
+import type { RouteTable } from '../../src/api/proxy/route-types.ts';
 import { addressText } from '../../src/base/address.ts';
 import type { ProxySettings } from '../../src/proxy/settings.ts';
 import { relayTo } from './client-rig.ts';

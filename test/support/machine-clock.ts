@@ -1,7 +1,7 @@
 /** A machine whose system clock a test can step, and that it can suspend and reboot. */
 import { type WallMicros, wallMicros } from '../../src/base/scalars.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
-import { openServerClock } from '../../src/server/server-clock.ts';
+import { openServerClock } from '../../src/server/process/server-clock.ts';
 import { ManualClock } from './manual-clock.ts';
 
 export class MachineClock extends ManualClock {

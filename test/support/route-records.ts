@@ -1,6 +1,6 @@
 /** Records of the route table with plausible defaults. */
-import type { RouteLink } from '../../src/api/route-protocol.ts';
-import type { SiteRecord, TenantRoute } from '../../src/api/route-types.ts';
+import type { RouteLink } from '../../src/api/proxy/route-protocol.ts';
+import type { SiteRecord, TenantRoute } from '../../src/api/proxy/route-types.ts';
 
 export const site = (id: string, fields: Partial<SiteRecord> = {}): SiteRecord => ({
   id,

@@ -1,6 +1,6 @@
 /** Waits until sites work again after a start, a restart or a role change. */
 import assert from 'node:assert/strict';
-import type { ClusterInfo } from '../../src/api/cluster-types.ts';
+import type { ClusterInfo } from '../../src/api/cluster/cluster-types.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import type { Lsn, TenantId } from '../../src/base/scalars.ts';
 import type { LocalCluster } from '../../src/lab/local-cluster.ts';

@@ -21,13 +21,17 @@ import { nodeNet } from '../../src/platform/net.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import type { TenantHost, TenantSettings } from '../../src/replica/host.ts';
 import { protectionProbeOp } from '../../src/replica/leader/member-releases.ts';
-import { ClosedEndRequests, closedEndsOp, serveClosedEnds } from '../../src/replica/follower-scns.ts';
-import { guideOp, serveGuide } from '../../src/replica/leader-poll.ts';
-import { PollScheduler } from '../../src/replica/poll-scheduler.ts';
-import { serveCopy } from '../../src/replica/rebuild.ts';
-import { openReplicaLog, userLogStream } from '../../src/replica/replica-log.ts';
-import { SiteNames } from '../../src/replica/site-names.ts';
-import { tenantPaths } from '../../src/replica/tenant-paths.ts';
+import {
+  ClosedEndRequests,
+  closedEndsOp,
+  serveClosedEnds,
+} from '../../src/replica/follower/follower-scns.ts';
+import { guideOp, serveGuide } from '../../src/replica/follower/leader-poll.ts';
+import { PollScheduler } from '../../src/replica/follower/poll-scheduler.ts';
+import { serveCopy } from '../../src/replica/storage/rebuild.ts';
+import { openReplicaLog, userLogStream } from '../../src/replica/storage/replica-log.ts';
+import { SiteNames } from '../../src/replica/sites/site-names.ts';
+import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { UserTenant } from '../../src/replica/user-tenant.ts';
 import { verifyReplicaOp } from '../../src/replica/verify/messages.ts';
 import { Verifier } from '../../src/replica/verify/verifier.ts';

@@ -1,8 +1,8 @@
 /** A proxy worker in the test's process, with a route table that the test writes. */
 import { type AddressInfo, createServer } from 'node:net';
 import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
-import { proxyParameterDefaults } from '../../src/api/proxy-parameters.ts';
-import type { RouteTable } from '../../src/api/route-types.ts';
+import { proxyParameterDefaults } from '../../src/api/proxy/proxy-parameters.ts';
+import type { RouteTable } from '../../src/api/proxy/route-types.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';

@@ -3,12 +3,12 @@ import { statSync } from 'node:fs';
 import { Option } from 'commander';
 import { batchParallelDefault } from '../../api/tenant-batch.ts';
 import { ObError } from '../../base/errors.ts';
-import type { AdoptOptions } from '../adoption.ts';
-import { parallelOf, type SelectionOptions } from '../batch.ts';
+import type { AdoptOptions } from '../batch/adoption.ts';
+import { parallelOf, type SelectionOptions } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
-import { withPlacement } from '../placement.ts';
+import { withPlacement } from '../options/placement.ts';
 
 interface FolderOptions extends AdoptOptions, SelectionOptions {
   readonly prefix?: string;
@@ -51,9 +51,9 @@ export function addAdopt(program: CliCommand): void {
         throw usageError(
           `${folder} is not a folder; for one file, use obstandby tenant create --from-sqlite`,
         );
-      (await import('../../server/platform-check.ts')).requireSupportedPlatform();
-      const { filesBelow } = await import('../../server/sqlite-folder.ts');
-      const { adoptAll } = await import('../adoption.ts');
+      (await import('../../server/process/platform-check.ts')).requireSupportedPlatform();
+      const { filesBelow } = await import('../../server/sqlite/sqlite-folder.ts');
+      const { adoptAll } = await import('../batch/adoption.ts');
       const files = filesBelow(folder, options.prefix ?? '', options.exclude ?? []);
       if (files.length === 0)
         throw new ObError('OBS_ADOPT_SOURCE', { path: folder, why: 'it has no database' });

@@ -13,7 +13,7 @@ import {
   processEnvironment,
   validText,
   withProgramOptions,
-} from '../program-options.ts';
+} from '../options/program-options.ts';
 
 export function addArbiter(program: CliCommand): void {
   withProgramOptions(program.command('arbiter'), 'arbiter')

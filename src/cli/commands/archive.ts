@@ -8,14 +8,14 @@ import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation, verifyLocation } from '../../server/entry.ts';
 import { awakeTenant } from '../awake-tenant.ts';
-import { parallelOf, type SelectionOptions, withSelection } from '../batch.ts';
+import { parallelOf, type SelectionOptions, withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
-import { onEachTenant } from '../each-tenant.ts';
+import { onEachTenant } from '../batch/each-tenant.ts';
 import { exitCodeOf, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
-import { connectTarget } from '../target.ts';
-import { durationMs } from '../times.ts';
+import { connectTarget } from '../options/target.ts';
+import { durationMs } from '../options/times.ts';
 
 export function addArchive(program: CliCommand): void {
   const archive = program
@@ -164,7 +164,7 @@ async function inspectLocation(
   pattern: string | undefined,
   options: SelectionOptions,
 ): Promise<number> {
-  const { inspectAll } = await import('../whole-archive.ts');
+  const { inspectAll } = await import('../batch/whole-archive.ts');
   return inspectAll(output, uri, { pattern: pattern ?? '*', parallel: parallelOf(options) }, kind);
 }
 

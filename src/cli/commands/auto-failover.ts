@@ -6,15 +6,15 @@ import {
   type AutoFailoverOperations,
   autoFailoverThresholdMs,
   isAutoFailoverReady,
-} from '../../api/auto-failover-types.ts';
+} from '../../api/site/auto-failover-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
-import { autoFailoverText, othersMeanings } from '../auto-failover-text.ts';
+import { autoFailoverText, othersMeanings } from '../text/auto-failover-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { secretVariable } from '../target.ts';
-import { durationMs } from '../times.ts';
+import { secretVariable } from '../options/target.ts';
+import { durationMs } from '../options/times.ts';
 
 interface EnableOptions extends CommonOptions {
   readonly observer?: string;

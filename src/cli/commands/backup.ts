@@ -1,8 +1,8 @@
 /** `obstandby backup`: base backups. */
-import { withSelection } from '../batch.ts';
+import { withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
-import { onEachTenant } from '../each-tenant.ts';
+import { onEachTenant } from '../batch/each-tenant.ts';
 
 export function addBackup(program: CliCommand): void {
   withSelection(withTarget(program.command('backup')))

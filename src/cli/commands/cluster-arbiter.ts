@@ -1,5 +1,5 @@
 /** `obstandby cluster arbiter add|replace|remove|status`: manages the arbitration service of a cluster. */
-import type { ArbitrationInfo, ServerEventInfo } from '../../api/cluster-types.ts';
+import type { ArbitrationInfo, ServerEventInfo } from '../../api/cluster/cluster-types.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';

@@ -1,5 +1,5 @@
 /** `obstandby cluster balance`: spreads replicas and leaders over the servers. */
-import { type BalanceOutcome, balanceParallelDefault } from '../../api/balance-operations.ts';
+import { type BalanceOutcome, balanceParallelDefault } from '../../api/cluster/balance-operations.ts';
 import { countText } from '../../base/quantities.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';

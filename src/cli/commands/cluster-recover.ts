@@ -6,11 +6,11 @@ import { isObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { readConfig } from '../../server/entry.ts';
 import type { SurvivingTenant } from '../../server/survivor/survivor.ts';
-import { reportOutcomes, runWithProgress } from '../batch.ts';
+import { reportOutcomes, runWithProgress } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
-import { configDefaultText, configPath, processEnvironment } from '../program-options.ts';
+import { configDefaultText, configPath, processEnvironment } from '../options/program-options.ts';
 
 interface RecoverOptions {
   readonly config?: string;

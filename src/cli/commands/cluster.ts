@@ -1,15 +1,15 @@
 /** `obstandby cluster …`: bootstrap, status, server membership and cluster parameters. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { splitAddresses } from '../../base/address.ts';
-import type { ParameterName } from '../../api/parameters.ts';
+import type { ParameterName } from '../../api/cluster/parameters.ts';
 import { type ApiClient, isClusterActive } from '../../client/api-client.ts';
 import { clusterSecret, nextSteps } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { clusterText, serversText } from '../cluster-text.ts';
+import { clusterText, serversText } from '../text/cluster-text.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { connectTarget } from '../target.ts';
-import { durationMs } from '../times.ts';
+import { connectTarget } from '../options/target.ts';
+import { durationMs } from '../options/times.ts';
 import { addArbiterOf } from './cluster-arbiter.ts';
 import { addBalance } from './cluster-balance.ts';
 import { addRecover } from './cluster-recover.ts';

@@ -1,11 +1,11 @@
 /** `obstandby doctor`: checks whether this machine is fit to run a server, and says what to fix. */
 import { readConfig } from '../../server/config/server-config.ts';
-import { withOwnAddress } from '../../server/own-address.ts';
+import { withOwnAddress } from '../../server/network/own-address.ts';
 import type { Diagnosis } from '../../server/doctor/checks.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { configDefaultText, configPath, processEnvironment } from '../program-options.ts';
-import { connectTarget } from '../target.ts';
+import { configDefaultText, configPath, processEnvironment } from '../options/program-options.ts';
+import { connectTarget } from '../options/target.ts';
 
 const exitGraceMs = 1_000;
 

@@ -1,6 +1,6 @@
 /** `obstandby events`: shows the cluster's event history and audit records. */
 import { Option } from 'commander';
-import { type ClusterEvent, eventModules } from '../../api/event-types.ts';
+import { type ClusterEvent, eventModules } from '../../api/cluster/event-types.ts';
 import { eventText } from '../../client/event-text.ts';
 import { timeText } from '../../client/time-text.ts';
 import type { CliCommand } from '../cli-command.ts';

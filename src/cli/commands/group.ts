@@ -1,17 +1,17 @@
 /** `obstandby group …`: tenant groups, whose members have one role and are recovered to one SCN. */
-import type { GroupInfo, GroupOutcome } from '../../api/group-types.ts';
+import type { GroupInfo, GroupOutcome } from '../../api/site/group-types.ts';
 import type { OperationInput } from '../../api/operations.ts';
 import { batchParallelDefault } from '../../api/tenant-batch.ts';
 import { must } from '../../base/assert.ts';
 import { groupCertificateText, groupCutText } from '../../client/certificate-text.ts';
 import { failedSteps } from '../../client/failed-steps.ts';
-import type { ManyTenants } from '../batch.ts';
+import type { ManyTenants } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type ServerCommand, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText, table } from '../output.ts';
-import { restoreWarnings } from '../restore-warnings.ts';
-import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
+import { restoreWarnings } from '../text/restore-warnings.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 import { drillMany, reinstateMany } from './rejoin.ts';
 import { type FailoverFlags, guardsOf, withFailoverOptions } from './role.ts';
 

@@ -9,7 +9,7 @@ import { publicLocation } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
-import { defaultFiles } from '../program-options.ts';
+import { defaultFiles } from '../options/program-options.ts';
 
 interface InitOptions {
   readonly name?: string;

@@ -3,7 +3,7 @@ import { timeText } from '../../client/time-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { table } from '../output.ts';
-import { durationMs } from '../times.ts';
+import { durationMs } from '../options/times.ts';
 
 const kinds = [
   ['site', '<name>', 'name of the new site', 'a standby site of all tenants', 'oslo'],

@@ -1,7 +1,7 @@
 /** `obstandby jobs list|schedule|run|pause|resume|history`: background jobs. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Argument, Option } from 'commander';
-import { jobSteps } from '../../api/job-attention.ts';
+import { jobSteps } from '../../api/status/job-attention.ts';
 import {
   type JobInfo,
   type JobKind,
@@ -9,7 +9,7 @@ import {
   type JobRun,
   type JobSchedule,
   jobKinds,
-} from '../../api/job-types.ts';
+} from '../../api/cluster/job-types.ts';
 import { secondsText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { scheduleText } from '../../client/schedule-text.ts';
@@ -18,7 +18,7 @@ import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
-import { durationMs } from '../times.ts';
+import { durationMs } from '../options/times.ts';
 
 const runPollMs = 200;
 

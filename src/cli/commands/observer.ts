@@ -8,7 +8,7 @@ import {
   processEnvironment,
   validText,
   withProgramOptions,
-} from '../program-options.ts';
+} from '../options/program-options.ts';
 
 export function addObserver(program: CliCommand): void {
   withProgramOptions(program.command('observer'), 'observer')

@@ -1,16 +1,20 @@
 /** `obstandby protection`: shows or sets a tenant's protection mode, or with `--all` the policy of a pairing. */
 import { Argument } from 'commander';
-import { type ProtectionInfo, type ProtectionOrder, protectionModes } from '../../api/protection-types.ts';
-import type { PolicyOutcome } from '../../api/site-types.ts';
+import {
+  type ProtectionInfo,
+  type ProtectionOrder,
+  protectionModes,
+} from '../../api/site/protection-types.ts';
+import type { PolicyOutcome } from '../../api/site/site-types.ts';
 import { protectionText } from '../../client/protection-text.ts';
 import { siteIdOf } from '../../client/site-names.ts';
 import { timeText } from '../../client/time-text.ts';
 import { awakeTenant } from '../awake-tenant.ts';
-import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
+import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
-import { durationMs } from '../times.ts';
+import { durationMs } from '../options/times.ts';
 
 interface ProtectionOptions extends CommonOptions, SelectionOptions {
   readonly provisionalReads?: boolean;

@@ -1,8 +1,8 @@
 /** The `obstandby proxy` commands that manage fleets of proxies through a site's API. */
 import { Argument } from 'commander';
-import type { CheckLogin } from '../../api/fleet-protocol.ts';
-import type { FleetChange } from '../../api/fleet-types.ts';
-import { type ProxyParameterName, proxyParameterNames } from '../../api/proxy-parameters.ts';
+import type { CheckLogin } from '../../api/proxy/fleet-protocol.ts';
+import type { FleetChange } from '../../api/proxy/fleet-types.ts';
+import { type ProxyParameterName, proxyParameterNames } from '../../api/proxy/proxy-parameters.ts';
 import {
   parameterTables,
   performanceTables,
@@ -20,7 +20,7 @@ import {
 } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
-import { durationMs } from '../times.ts';
+import { durationMs } from '../options/times.ts';
 
 /** Of each table; `--json` has all. */
 const rowsMax = 20;

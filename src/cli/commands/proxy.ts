@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { InvalidArgumentError } from 'commander';
-import { fleetJoinPath, joinResponseSchema } from '../../api/fleet-protocol.ts';
+import { fleetJoinPath, joinResponseSchema } from '../../api/proxy/fleet-protocol.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { askConfigServer } from '../../client/route-request.ts';
 import { describeSite } from '../../client/site-description.ts';
@@ -27,8 +27,8 @@ import {
   processEnvironment,
   validText,
   withProgramOptions,
-} from '../program-options.ts';
-import { connectTarget } from '../target.ts';
+} from '../options/program-options.ts';
+import { connectTarget } from '../options/target.ts';
 import { addProxyFleet } from './proxy-fleet.ts';
 
 const defaultPort = 2883;

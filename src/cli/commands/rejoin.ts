@@ -1,5 +1,5 @@
 /** `obstandby reinstate` and `obstandby drill`, for one tenant or for all that the command applies to. */
-import type { DrillOutcome, ReinstateOutcome } from '../../api/rejoin-types.ts';
+import type { DrillOutcome, ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import { whyNotFollowing } from '../../api/tenant-batch.ts';
 import { bytesText } from '../../base/quantities.ts';
 import {
@@ -8,11 +8,11 @@ import {
   type SelectionOptions,
   selectionOf,
   withSelection,
-} from '../batch.ts';
+} from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { type SourceGiven, sourceText } from '../source-text.ts';
+import { type SourceGiven, sourceText } from '../options/source-text.ts';
 
 type Options = CommonOptions & SelectionOptions;
 

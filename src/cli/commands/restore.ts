@@ -1,6 +1,6 @@
 /** `obstandby restore`: restores one tenant, or a whole site, from an archive. */
-import type { TenantPlacement } from '../../api/cluster-types.ts';
-import type { BatchReport } from '../../api/site-types.ts';
+import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
+import type { BatchReport } from '../../api/site/site-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import {
   type ManyTenants,
@@ -8,13 +8,13 @@ import {
   type SelectionOptions,
   selectionOf,
   showProgress,
-} from '../batch.ts';
+} from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { placementOf, withPlacement } from '../placement.ts';
-import { restoreWarnings } from '../restore-warnings.ts';
-import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
+import { placementOf, withPlacement } from '../options/placement.ts';
+import { restoreWarnings } from '../text/restore-warnings.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 
 interface RestoreOptions extends TenantPlacement, UntilOptions, SelectionOptions {
   readonly from: string;

@@ -2,9 +2,9 @@
  * `obstandby switchover|failover|resume|rollback`: role changes. Each step is shown as it runs, and an interrupted
  * change can be resumed.
  */
-import type { GroupOutcome } from '../../api/group-types.ts';
+import type { GroupOutcome } from '../../api/site/group-types.ts';
 import type { OperationInput, OperationName, OperationResult } from '../../api/operations.ts';
-import type { BatchReport } from '../../api/site-types.ts';
+import type { BatchReport } from '../../api/site/site-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { StepReport } from '../../api/tenant-types.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
@@ -21,7 +21,7 @@ import {
   selectionOf,
   showProgress,
   withSelection,
-} from '../batch.ts';
+} from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import {
   type CommandContext,
@@ -32,7 +32,7 @@ import {
 } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { stepText } from '../output.ts';
-import { durationMs } from '../times.ts';
+import { durationMs } from '../options/times.ts';
 
 /**
  * Runs a role change. A failure partway through is reported as OBS_CLI_ROLE_CHANGE_STOPPED, whatever its cause,

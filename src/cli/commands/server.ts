@@ -12,7 +12,7 @@ import {
   processEnvironment,
   validText,
   withProgramOptions,
-} from '../program-options.ts';
+} from '../options/program-options.ts';
 
 export function addServer(program: CliCommand): void {
   withProgramOptions(program.command('server'), 'server')

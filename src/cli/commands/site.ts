@@ -6,7 +6,7 @@ import { publicLocation } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
-import { connectTarget } from '../target.ts';
+import { connectTarget } from '../options/target.ts';
 
 interface FollowOptions extends CommonOptions {
   readonly from?: string;

@@ -6,13 +6,13 @@ import { ObError } from '../../base/errors.ts';
 import { firstToken, splitScript } from '../../base/sqlite-script.ts';
 import { openMysqlSocket } from '../../client/mysql-socket.ts';
 import { awakeTenant } from '../awake-tenant.ts';
-import { type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
+import { type SelectionOptions, selectionOf, withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
-import { runOnTenants } from '../sql-batch.ts';
-import { connectTarget, trustAuthorities } from '../target.ts';
+import { runOnTenants } from '../batch/sql-batch.ts';
+import { connectTarget, trustAuthorities } from '../options/target.ts';
 
 interface SqlOptions extends CommonOptions, SelectionOptions {
   readonly migration?: string;

@@ -1,12 +1,12 @@
 /** `obstandby standby create|source|recover|forget`: manages standby tenants. */
-import type { TenantPlacement } from '../../api/cluster-types.ts';
+import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { siteIdOf } from '../../client/site-names.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, type ServerCommand, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
-import { placementOf, withPlacement } from '../placement.ts';
-import { type SourceGiven, sourceText } from '../source-text.ts';
-import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
+import { placementOf, withPlacement } from '../options/placement.ts';
+import { type SourceGiven, sourceText } from '../options/source-text.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 
 interface SourceOptions extends CommonOptions, SourceGiven, TenantPlacement {
   readonly ifNotExists?: boolean;

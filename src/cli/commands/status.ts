@@ -1,12 +1,17 @@
 /** `obstandby status`: shows each tenant's role, standbys and lag, what it survives, and the required actions. */
 
-import type { ClusterInfo } from '../../api/cluster-types.ts';
-import { assessSite, type Finding, needsAction, newFinding } from '../../api/findings.ts';
-import { problemText } from '../../api/problem.ts';
-import { isUnprotected, unprotectedText } from '../../api/site-attention.ts';
-import type { SiteInfo } from '../../api/site-types.ts';
-import { type JobReport, siteSurvival, survivalIn } from '../../api/survival.ts';
-import { questions, questionText, type SiteSurvival, type Survival } from '../../api/survival-types.ts';
+import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
+import { assessSite, type Finding, needsAction, newFinding } from '../../api/status/findings.ts';
+import { problemText } from '../../api/status/problem.ts';
+import { isUnprotected, unprotectedText } from '../../api/status/site-attention.ts';
+import type { SiteInfo } from '../../api/site/site-types.ts';
+import { type JobReport, siteSurvival, survivalIn } from '../../api/status/survival.ts';
+import {
+  questions,
+  questionText,
+  type SiteSurvival,
+  type Survival,
+} from '../../api/status/survival-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { bytesText } from '../../base/quantities.ts';
@@ -15,20 +20,20 @@ import { protectionText } from '../../client/protection-text.ts';
 import { answerText, figureTexts } from '../../client/survival-text.ts';
 import { timeText } from '../../client/time-text.ts';
 import { clusterProblems } from '../../server/entry.ts';
-import { abridge, abridgeNames, listAllOption } from '../abridge.ts';
-import { archiveCostLines, archiveCostText } from '../archive-cost-text.ts';
-import { autoFailoverAlarm, autoFailoverLines } from '../auto-failover-lines.ts';
+import { abridge, abridgeNames, listAllOption } from '../text/abridge.ts';
+import { archiveCostLines, archiveCostText } from '../text/archive-cost-text.ts';
+import { autoFailoverAlarm, autoFailoverLines } from '../text/auto-failover-lines.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { columnstoreLines, serversText } from '../cluster-text.ts';
+import { columnstoreLines, serversText } from '../text/cluster-text.ts';
 import { type CommonOptions, nullOnObError, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { lagText, stageText } from '../lag-text.ts';
+import { lagText, stageText } from '../text/lag-text.ts';
 import { type Output, table } from '../output.ts';
 import { settledTenants } from '../settled-tenants.ts';
-import { survivalCell, survivalColumn, survivalLines } from '../survival-lines.ts';
-import { watchStatus } from '../status-watch.ts';
-import { connectTarget } from '../target.ts';
-import { durationMs } from '../times.ts';
+import { survivalCell, survivalColumn, survivalLines } from '../text/survival-lines.ts';
+import { watchStatus } from '../text/status-watch.ts';
+import { connectTarget } from '../options/target.ts';
+import { durationMs } from '../options/times.ts';
 
 type JudgedTenant = TenantInfo & { readonly survival: Survival };
 

@@ -2,12 +2,12 @@
 import { momentText } from '../../base/moment.ts';
 import { bytesText } from '../../base/quantities.ts';
 import { parseSize } from '../../base/size.ts';
-import { withSelection } from '../batch.ts';
+import { withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
-import { onEachTenant } from '../each-tenant.ts';
+import { onEachTenant } from '../batch/each-tenant.ts';
 import { usageError } from '../exit-codes.ts';
-import { type UntilOptions, untilReport, untilScnOf } from '../times.ts';
+import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 
 export function addTenantData(tenant: CliCommand): void {
   withSelection(withTarget(tenant.command('rewind')))

@@ -3,13 +3,13 @@ import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { batchParallelDefault } from '../../api/tenant-batch.ts';
 import { ObError } from '../../base/errors.ts';
-import type { AdoptOptions } from '../adoption.ts';
-import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch.ts';
+import type { AdoptOptions } from '../batch/adoption.ts';
+import { forEachTenant, type SelectionOptions, selectionOf, withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, type CommonOptions, withTarget } from '../command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { connectTarget } from '../target.ts';
-import { type UntilOptions, untilScnOf } from '../times.ts';
+import { connectTarget } from '../options/target.ts';
+import { type UntilOptions, untilScnOf } from '../options/times.ts';
 
 interface ExportOptions extends CommonOptions, UntilOptions, SelectionOptions {
   readonly to: string;
@@ -24,8 +24,8 @@ export async function adoptFiles(
 ): Promise<number> {
   const { api, output } = context;
   const { adopt } = await import('../transfer.ts');
-  const { adoptAll, tenantSettings } = await import('../adoption.ts');
-  const { filesIn, tenantNameOf } = await import('../../server/sqlite-folder.ts');
+  const { adoptAll, tenantSettings } = await import('../batch/adoption.ts');
+  const { filesIn, tenantNameOf } = await import('../../server/sqlite/sqlite-folder.ts');
   if (statSync(source, { throwIfNoEntry: false })?.isDirectory() === true) {
     const files = filesIn(source, given === undefined ? '' : `${given}_`);
     if (files.length === 0)
@@ -64,7 +64,7 @@ export function addExport(tenant: CliCommand): void {
       const untilScn = untilScnOf(options);
       if (selection.kind === 'many') {
         if (options.from !== undefined) {
-          const { exportAll } = await import('../whole-archive.ts');
+          const { exportAll } = await import('../batch/whole-archive.ts');
           return exportAll(output, options.from, selection, untilScn ?? null, options.to);
         }
         const api = connectTarget(options);

@@ -1,5 +1,5 @@
 /** `obstandby tenant drop|undrop|erase`, and the list of dropped tenants. */
-import type { DroppedTenant, ErasedTenant } from '../../api/catalogue-types.ts';
+import type { DroppedTenant, ErasedTenant } from '../../api/site/catalogue-types.ts';
 import { timeText } from '../../client/time-text.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';

@@ -1,17 +1,17 @@
 /** `obstandby tenant create|alter|jobs|transfer-leader|list|open|checkpoint`: manages tenants. */
 import { Option } from 'commander';
-import type { TenantPlacement } from '../../api/cluster-types.ts';
+import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { must } from '../../base/assert.ts';
 import { tenantCollations } from '../../base/collations.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
-import { withSelection } from '../batch.ts';
+import { withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, nullOnObError, passwordFrom, withTarget } from '../command.ts';
-import { onEachTenant } from '../each-tenant.ts';
+import { onEachTenant } from '../batch/each-tenant.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
-import { placementOf, withPlacement } from '../placement.ts';
+import { placementOf, withPlacement } from '../options/placement.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 import { addRemoval, listDropped } from './tenant-removal.ts';

@@ -1,13 +1,13 @@
 /** `obstandby token create|list|revoke`: manages the named API tokens of a cluster, and the tokens of its tenants. */
 import { Option } from 'commander';
-import { type TokenScope, tokenScopes } from '../../api/token-types.ts';
+import { type TokenScope, tokenScopes } from '../../api/cluster/token-types.ts';
 import { timeText } from '../../client/time-text.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
-import { addTenantOptions, forTenants, type TenantOptions } from '../tenant-tokens.ts';
-import { durationMs } from '../times.ts';
+import { addTenantOptions, forTenants, type TenantOptions } from '../batch/tenant-tokens.ts';
+import { durationMs } from '../options/times.ts';
 
 interface CreateOptions extends TenantOptions {
   readonly scope: TokenScope;

@@ -1,11 +1,11 @@
 /** `obstandby verify`: compares the pages of all replicas and standbys of a tenant. */
 import { verifyRateDefault, verifyRateMin } from '../../base/limits.ts';
-import { withSelection } from '../batch.ts';
+import { withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
-import { onEachTenant } from '../each-tenant.ts';
+import { onEachTenant } from '../batch/each-tenant.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { verificationSteps, verificationText } from '../verify-text.ts';
+import { verificationSteps, verificationText } from '../text/verify-text.ts';
 
 const mebibyte = 1_048_576;
 

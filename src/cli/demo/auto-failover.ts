@@ -1,5 +1,5 @@
 /** Enables automatic failover between the demo's sites, for a synchronous tenant. */
-import { isAutoFailoverReady } from '../../api/auto-failover-types.ts';
+import { isAutoFailoverReady } from '../../api/site/auto-failover-types.ts';
 import type { LocalCluster } from '../../lab/local-cluster.ts';
 import type { LocalObserver } from '../../lab/local-observer.ts';
 import { waitFor } from '../../lab/wait.ts';

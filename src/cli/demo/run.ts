@@ -7,7 +7,7 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { autoFailoverThresholdMs } from '../../api/auto-failover-types.ts';
+import { autoFailoverThresholdMs } from '../../api/site/auto-failover-types.ts';
 import type { LossCertificate } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { certificateText } from '../../client/certificate-text.ts';

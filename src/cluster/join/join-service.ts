@@ -3,7 +3,7 @@
  * when an operator requests it. The prepared state is stored in `join.json` in the data directory.
  */
 import { z } from 'zod';
-import type { BootstrapReport } from '../../api/cluster-types.ts';
+import type { BootstrapReport } from '../../api/cluster/cluster-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { netAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';

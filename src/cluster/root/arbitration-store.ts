@@ -2,8 +2,8 @@
  * The root service's rows for the arbitration service: the arbiter, the tasks that enable and disable it for tenants, the
  * parameters, and the server event history. Read and written on the leader of the sys tenant.
  */
-import type { ArbitrationRecords } from '../../api/cluster-types.ts';
-import type { ArbitrationState, ParameterName } from '../../api/parameters.ts';
+import type { ArbitrationRecords } from '../../api/cluster/cluster-types.ts';
+import type { ArbitrationState, ParameterName } from '../../api/cluster/parameters.ts';
 import { must } from '../../base/assert.ts';
 import { arbitrationTasksMax, serverEventsMax, serverEventsReportMax } from '../../base/limits.ts';
 import {

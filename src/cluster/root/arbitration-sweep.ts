@@ -7,7 +7,7 @@
  * none. Must leave a stream alone while a task changes its replicas. Must never let the servers forget an arbiter whose vote a
  * stream may still count.
  */
-import type { ArbitrationState } from '../../api/parameters.ts';
+import type { ArbitrationState } from '../../api/cluster/parameters.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootOrderMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';

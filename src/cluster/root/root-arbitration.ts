@@ -5,8 +5,8 @@
  * Must never let a tenant rely on an arbiter that was not adopted, or release an arbiter whose vote a log stream may still
  * count.
  */
-import type { ArbitrationRecords } from '../../api/cluster-types.ts';
-import type { ArbitrationState, ParameterName } from '../../api/parameters.ts';
+import type { ArbitrationRecords } from '../../api/cluster/cluster-types.ts';
+import type { ArbitrationState, ParameterName } from '../../api/cluster/parameters.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { netAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';

@@ -8,7 +8,7 @@ import type {
   BalanceOutcome,
   BalanceSchedule,
   ServerShare,
-} from '../../api/balance-operations.ts';
+} from '../../api/cluster/balance-operations.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';

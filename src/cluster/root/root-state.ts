@@ -2,7 +2,7 @@
  * The root service leader's view of the cluster: its rows, reloaded tenant by tenant after each change, and which servers are alive. Builds the
  * topology that is sent to all servers, and the server list used for placement. Makes no decisions.
  */
-import type { ArbitrationState } from '../../api/parameters.ts';
+import type { ArbitrationState } from '../../api/cluster/parameters.ts';
 import { coalesced } from '../../base/coalesced.ts';
 import { parseDuration } from '../../base/duration.ts';
 import { ObError } from '../../base/errors.ts';

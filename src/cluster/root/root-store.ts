@@ -4,7 +4,7 @@
  * concurrently use compare-and-set.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { ArbitrationState } from '../../api/parameters.ts';
+import type { ArbitrationState } from '../../api/cluster/parameters.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import {

@@ -9,7 +9,7 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, rootOrderMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
-import type { ReplicaSpec } from '../../replica/local-replicas.ts';
+import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';

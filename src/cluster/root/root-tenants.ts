@@ -5,14 +5,14 @@
  * Must never let a tenant exist before all its settings are in the rows: the next leader relies on the rows, and repeating the
  * command would be rejected.
  */
-import type { ReinstateOutcome } from '../../api/rejoin-types.ts';
+import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs, tenantOpenMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
-import type { ReplicaSpec } from '../../replica/local-replicas.ts';
-import { type CopyRequest, copyResultSchema, type TenantPlace } from '../../replica/provisioner.ts';
+import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
+import { type CopyRequest, copyResultSchema, type TenantPlace } from '../../replica/creation/provisioner.ts';
 import type { ReinstateResponse, RewindResponse } from '../../replica/rejoin/reinstater.ts';
 import { holdsWrites, newPrimaryRow, type TenantRole } from '../../role/row.ts';
 import { isOtherServer } from '../../rpc/leader-calls.ts';

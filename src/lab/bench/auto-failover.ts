@@ -1,6 +1,6 @@
 /** Full load on a site with automatic failover, which must cause none, and then the time from the site's death until writes resume. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isAutoFailoverReady } from '../../api/auto-failover-types.ts';
+import { isAutoFailoverReady } from '../../api/site/auto-failover-types.ts';
 import { must } from '../../base/assert.ts';
 import { Ledger } from '../ledger.ts';
 import { LocalCluster } from '../local-cluster.ts';

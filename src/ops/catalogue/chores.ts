@@ -1,5 +1,5 @@
 /** The work that the catalogue's records leave for this site. It is planned again whenever they change. */
-import type { SiteFinding } from '../../api/site-types.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import { keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
 import { ObError } from '../../base/errors.ts';
 import { earliestWall } from '../../platform/clock.ts';

@@ -1,5 +1,5 @@
 /** Drops a primary so that it can be brought back, and brings it back. */
-import type { DropOptions, UndropRequest } from '../../api/catalogue-types.ts';
+import type { DropOptions, UndropRequest } from '../../api/site/catalogue-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { claimOf } from '../../archive/erase.ts';

@@ -4,7 +4,7 @@
  * Must never record a drop of anything but the primary, or remove a copy of a newer epoch than the drop's.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { TenantPlacement } from '../../api/cluster-types.ts';
+import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { CatalogueRecord, TenantRecord } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';

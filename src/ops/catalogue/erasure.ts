@@ -4,7 +4,7 @@
  *
  * Must never delete an archive or a primary of a newer epoch than the decision's: another site has opened that tenant.
  */
-import type { ErasedPlace, ErasedTenant, EraseRequest } from '../../api/catalogue-types.ts';
+import type { ErasedPlace, ErasedTenant, EraseRequest } from '../../api/site/catalogue-types.ts';
 import { writeRecords } from '../../archive/catalogue/objects.ts';
 import { keyOf, supersedes } from '../../archive/catalogue/records.ts';
 import { claimOf, eraseObjects, incarnationsOf } from '../../archive/erase.ts';

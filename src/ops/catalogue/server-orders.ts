@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../../replica/user-tenant.ts';
 import { within } from './attempts.ts';
 import { dropDrainMs, dropFlushMs, dropHoldMs } from './limits.ts';

@@ -4,8 +4,8 @@ import {
   type DropOptions,
   type MissingTenant,
   missingOutcome,
-} from '../../api/catalogue-types.ts';
-import type { RoleChangeOutcome, SiteFinding, SiteRoleChange } from '../../api/site-types.ts';
+} from '../../api/site/catalogue-types.ts';
+import type { RoleChangeOutcome, SiteFinding, SiteRoleChange } from '../../api/site/site-types.ts';
 import { type ActionResult, matchesGlob, runBatch } from '../../api/tenant-batch.ts';
 import type { Catalogue, TenantRecord } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';

@@ -14,7 +14,7 @@ import {
 } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import { destinationsOf } from '../../replica/host-store.ts';
+import { destinationsOf } from '../../replica/sites/host-store.ts';
 import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { Pairing } from '../site/site-store.ts';

@@ -13,7 +13,7 @@ import {
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { ColdReports, TenantHost } from '../../replica/host.ts';
 import { withLease } from '../../replica/tenant-info.ts';
-import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { speakerOf } from './placement.ts';
 
 export interface LocalColdTenantsOptions {

@@ -1,7 +1,7 @@
 /** Drives `role/protection/cold.ts` with what the beat knows of one paired site. */
 import type { Clock } from '../../platform/clock.ts';
 import { ageMs, type Moment } from '../../replica/moment.ts';
-import type { PromiseTerms } from '../../role/observer/server-lease.ts';
+import type { PromiseTerms } from '../../role/observer/lease-share.ts';
 import {
   armedWhileCold,
   type ColdProtection,

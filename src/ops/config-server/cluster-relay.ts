@@ -3,7 +3,7 @@
  * table, with or without a root service. A server of an older version rejects the requests and is asked again.
  */
 import { z } from 'zod';
-import { watchRequestSchema, watchResponseSchema } from '../../api/route-protocol.ts';
+import { watchRequestSchema, watchResponseSchema } from '../../api/proxy/route-protocol.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';

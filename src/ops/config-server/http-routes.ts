@@ -7,14 +7,14 @@ import {
   fleetSyncPath,
   joinRequestSchema,
   syncRequestSchema,
-} from '../../api/fleet-protocol.ts';
+} from '../../api/proxy/fleet-protocol.ts';
 import {
   proxyReportPath,
   proxyReportSchema,
   ticketWatchPath,
   watchPath,
   watchRequestSchema,
-} from '../../api/route-protocol.ts';
+} from '../../api/proxy/route-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import type { HttpAccess } from '../http-access.ts';
 import type { ConfigServer } from './config-server.ts';

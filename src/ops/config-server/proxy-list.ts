@@ -1,6 +1,6 @@
 /** The proxies that report to this server, for the dashboard. Each proxy reports to every config server, so nothing is relayed. */
-import type { ProxySummary } from '../../api/overview-types.ts';
-import type { ProxyReport } from '../../api/route-protocol.ts';
+import type { ProxySummary } from '../../api/status/overview-types.ts';
+import type { ProxyReport } from '../../api/proxy/route-protocol.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { proxiesMax, proxyForgetMs, proxySilenceMs } from './limits.ts';
 

@@ -3,7 +3,7 @@
  * the records. The route is sampled, because several components decide whether a leader accepts writes: often just after a change
  * of leader or role, once a second while the tenant is written or a replica lags, and otherwise in a slow rotation.
  */
-import type { TenantRoute } from '../../api/route-types.ts';
+import type { TenantRoute } from '../../api/proxy/route-types.ts';
 import { ChangeCursor } from '../../base/change-cursor.ts';
 import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import type { TenantEntry, Topology } from '../../cluster/topology.ts';

@@ -1,5 +1,5 @@
 /** Builds the config server's records from the topology and from what a leader knows. Pure. */
-import type { SiteRecord, TenantRoute } from '../../api/route-types.ts';
+import type { SiteRecord, TenantRoute } from '../../api/proxy/route-types.ts';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../../cluster/topology.ts';

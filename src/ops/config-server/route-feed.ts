@@ -1,6 +1,6 @@
 /** The routes that this server knows, and the watch requests that wait for them to change. */
-import { SiteRoutes } from '../../api/route-core.ts';
-import type { WatchRequest, WatchResponse } from '../../api/route-protocol.ts';
+import { SiteRoutes } from '../../api/proxy/route-core.ts';
+import type { WatchRequest, WatchResponse } from '../../api/proxy/route-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import { Pacer } from '../../base/pacer.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';

@@ -12,8 +12,8 @@ import {
   linksPerTenantMax,
   type RouteLink,
   type WatchRequest,
-} from '../../api/route-protocol.ts';
-import type { SiteRecord, TenantRoute } from '../../api/route-types.ts';
+} from '../../api/proxy/route-protocol.ts';
+import type { SiteRecord, TenantRoute } from '../../api/proxy/route-types.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';

@@ -9,7 +9,7 @@ import {
   type LagSeries,
   type Lags,
   lagSeries,
-} from '../../api/overview-types.ts';
+} from '../../api/status/overview-types.ts';
 import { sampleMsWithoutViewers } from '../limits.ts';
 
 interface Ring {

@@ -2,7 +2,7 @@
  * Measures the load of this server at a fixed interval, from the counters behind its metrics, and collects that of the others on
  * request. A sample touches only the tenants that ran a statement since the previous one.
  */
-import type { ServerLoad, SiteLoad } from '../../api/overview-types.ts';
+import type { ServerLoad, SiteLoad } from '../../api/status/overview-types.ts';
 import { isObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';

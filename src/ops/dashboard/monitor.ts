@@ -4,9 +4,9 @@
  * viewers see their data go stale.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { lagsOf } from '../../api/lags.ts';
+import { lagsOf } from '../../api/status/lags.ts';
 import type { ServerOperations } from '../../api/operations.ts';
-import type { HistoryRange, Overview, SiteLoad, TenantDetail } from '../../api/overview-types.ts';
+import type { HistoryRange, Overview, SiteLoad, TenantDetail } from '../../api/status/overview-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';

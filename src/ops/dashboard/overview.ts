@@ -1,7 +1,7 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
-import type { ClusterInfo, ReplicaInfo } from '../../api/cluster-types.ts';
-import { assessSite, type Finding, healthOf } from '../../api/findings.ts';
-import { atRiskWarningSeconds, lagsOf } from '../../api/lags.ts';
+import type { ClusterInfo, ReplicaInfo } from '../../api/cluster/cluster-types.ts';
+import { assessSite, type Finding, healthOf } from '../../api/status/findings.ts';
+import { atRiskWarningSeconds, lagsOf } from '../../api/status/lags.ts';
 import type {
   Health,
   Overview,
@@ -10,18 +10,18 @@ import type {
   TenantDetail,
   TenantSelection,
   TenantSummary,
-} from '../../api/overview-types.ts';
-import { problemText } from '../../api/problem.ts';
-import type { RouteLink } from '../../api/route-protocol.ts';
-import type { SiteInfo } from '../../api/site-types.ts';
-import { type JobReport, siteSurvival, survivalIn } from '../../api/survival.ts';
+} from '../../api/status/overview-types.ts';
+import { problemText } from '../../api/status/problem.ts';
+import type { RouteLink } from '../../api/proxy/route-protocol.ts';
+import type { SiteInfo } from '../../api/site/site-types.ts';
+import { type JobReport, siteSurvival, survivalIn } from '../../api/status/survival.ts';
 import {
   questions,
   questionText,
   type SiteSurvival,
   type Verdict,
   verdicts,
-} from '../../api/survival-types.ts';
+} from '../../api/status/survival-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import { clusterProblems } from '../cluster-steps.ts';

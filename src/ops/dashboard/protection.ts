@@ -1,8 +1,8 @@
 /** Summarizes one tenant for the overview. Pure. */
-import { type Finding, healthOf } from '../../api/findings.ts';
-import { lagsOf } from '../../api/lags.ts';
-import type { TenantSummary } from '../../api/overview-types.ts';
-import { isUnprotected } from '../../api/site-attention.ts';
+import { type Finding, healthOf } from '../../api/status/findings.ts';
+import { lagsOf } from '../../api/status/lags.ts';
+import type { TenantSummary } from '../../api/status/overview-types.ts';
+import { isUnprotected } from '../../api/status/site-attention.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 
 export interface TenantContext {

@@ -4,7 +4,7 @@
  * Must never record a secret. A source or destination is reduced to its address, and a failure to its code, because the message may
  * quote the input.
  */
-import type { Caller } from '../../api/event-types.ts';
+import type { Caller } from '../../api/cluster/event-types.ts';
 import { operations, type ServerOperations } from '../../api/operations.ts';
 import { isObError } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';

@@ -2,8 +2,8 @@
  * Records this server's events and reads the cluster's. `record` writes a log line and queues the event; a background task stores
  * the queue in the sys tenant and retries until it can. Recording must never wait or fail: a failover runs when things are broken.
  */
-import type { ServerEventInfo } from '../../api/cluster-types.ts';
-import type { ClusterEvent, EventFilter, EventModule } from '../../api/event-types.ts';
+import type { ServerEventInfo } from '../../api/cluster/cluster-types.ts';
+import type { ClusterEvent, EventFilter, EventModule } from '../../api/cluster/event-types.ts';
 import { isFatal, isObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';

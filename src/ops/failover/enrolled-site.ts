@@ -4,7 +4,7 @@
  *
  * Must never act on a result of the core before `#settled` has passed it.
  */
-import type { SiteFinding } from '../../api/site-types.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import type { TenantOutcome } from '../../api/tenant-batch.ts';
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -27,7 +27,7 @@ import {
   type RevokeRequest,
   type Waiver,
 } from '../../role/observer/protocol.ts';
-import type { ServerGrant } from '../../role/observer/server-lease.ts';
+import type { ServerGrant } from '../../role/observer/lease-share.ts';
 import { type Grantor, needsLease, type Revocation, SiteCore } from '../../role/observer/site-core.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NewEvent } from '../events/event-log.ts';

@@ -11,7 +11,7 @@ import {
   type EnableAutoFailover,
   takeoverSchema,
   type Takeover,
-} from '../../api/auto-failover-types.ts';
+} from '../../api/site/auto-failover-types.ts';
 import { parseAddress } from '../../base/address.ts';
 import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
@@ -24,7 +24,7 @@ import {
   type RevokeRequest,
   type Waiver,
 } from '../../role/observer/protocol.ts';
-import type { ServerGrant } from '../../role/observer/server-lease.ts';
+import type { ServerGrant } from '../../role/observer/lease-share.ts';
 import { mayEnrol, newSiteState, type Revocation } from '../../role/observer/site-core.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';

@@ -1,7 +1,11 @@
 /** Prometheus metrics of automatic failover. Every server reports its lease, and the leader of the sys tenant the rest. */
 import { Gauge, type Registry } from 'prom-client';
-import { autoFailoverState, autoFailoverStates, stayingCount } from '../../api/auto-failover-summary.ts';
-import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
+import {
+  autoFailoverState,
+  autoFailoverStates,
+  stayingCount,
+} from '../../api/status/auto-failover-summary.ts';
+import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 
 export interface FailoverMetricSources {
   /** Undefined unless it is enabled and this server leads the sys tenant. */

@@ -3,7 +3,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
-import type { SiteSightings } from '../../replica/site-sightings.ts';
+import type { SiteSightings } from '../../replica/sites/site-sightings.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { GroupControl } from '../group/group-control.ts';
 import type { ColdRoles } from '../site/cold-roles.ts';

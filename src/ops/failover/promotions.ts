@@ -1,5 +1,5 @@
 /** The work on tenants that follows a revocation: promoting them here, and reinstating them at the site that was replaced. */
-import type { GroupOutcome } from '../../api/group-types.ts';
+import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { reviveError, unlessFailed } from '../../base/errors.ts';
 import {

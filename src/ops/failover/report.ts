@@ -1,6 +1,6 @@
 /** Says whether an automatic failover could happen now, and if not, why. Pure. */
-import type { AutoFailoverInfo, Takeover } from '../../api/auto-failover-types.ts';
-import type { SiteFinding } from '../../api/site-types.ts';
+import type { AutoFailoverInfo, Takeover } from '../../api/site/auto-failover-types.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { FailoverPlan } from '../../role/observer/eligibility.ts';
 import type { Answer, Enrolment, Instant } from '../../role/observer/protocol.ts';

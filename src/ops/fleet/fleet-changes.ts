@@ -2,15 +2,15 @@
  * The operations that change a fleet. Each checks its request and returns a plan; `planOnly` differs from a real call only in
  * that the plan is not run.
  */
-import type { FleetInput } from '../../api/fleet-operations.ts';
+import type { FleetInput } from '../../api/proxy/fleet-operations.ts';
 import {
   type CheckLogin,
   type ClusterAccess,
   type ConnectableCluster,
   fleetClustersMax,
   type ProxyStatus,
-} from '../../api/fleet-protocol.ts';
-import type { FleetChange } from '../../api/fleet-types.ts';
+} from '../../api/proxy/fleet-protocol.ts';
+import type { FleetChange } from '../../api/proxy/fleet-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';

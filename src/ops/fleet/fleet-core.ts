@@ -5,15 +5,15 @@
  * until a refresh. Drift is a difference between what a proxy reports and what its fleet has.
  */
 import { z } from 'zod';
-import type { ConnectableCluster, ProxyStatus } from '../../api/fleet-protocol.ts';
-import type { FleetParameters, ParameterChange, ProxyInfo } from '../../api/fleet-types.ts';
+import type { ConnectableCluster, ProxyStatus } from '../../api/proxy/fleet-protocol.ts';
+import type { FleetParameters, ParameterChange, ProxyInfo } from '../../api/proxy/fleet-types.ts';
 import {
   type ProxyParameterName,
   type ProxyParameters,
   proxyParameterDefaults,
   proxyParameterNames,
   proxyParametersSchema,
-} from '../../api/proxy-parameters.ts';
+} from '../../api/proxy/proxy-parameters.ts';
 import { ObError } from '../../base/errors.ts';
 import { parameterHistoryMax, proxiesMax } from './limits.ts';
 

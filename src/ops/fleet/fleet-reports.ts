@@ -1,8 +1,8 @@
 /** The operations that only read a fleet. Performance and requests are fetched from the proxies, which keep them. */
 import { z } from 'zod';
-import type { FleetInput } from '../../api/fleet-operations.ts';
-import type { ProxyCommand } from '../../api/fleet-protocol.ts';
-import type { FleetList, FleetPerformance, FleetRequests, LoadSummary } from '../../api/fleet-types.ts';
+import type { FleetInput } from '../../api/proxy/fleet-operations.ts';
+import type { ProxyCommand } from '../../api/proxy/fleet-protocol.ts';
+import type { FleetList, FleetPerformance, FleetRequests, LoadSummary } from '../../api/proxy/fleet-types.ts';
 import {
   addLoad,
   type LoadPoint,
@@ -11,7 +11,7 @@ import {
   mergeTraffic,
   noLoad,
   trafficSchema,
-} from '../../api/proxy-traffic.ts';
+} from '../../api/proxy/proxy-traffic.ts';
 import { memberInfo, memberOf, runningInfo } from './fleet-core.ts';
 import type { FleetStore } from './fleet-store.ts';
 import { confirmMs } from './limits.ts';

@@ -3,14 +3,14 @@
  * keeps the fleets and runs the operations, one change per fleet at a time.
  */
 import { z } from 'zod';
-import type { FleetOperations } from '../../api/fleet-operations.ts';
+import type { FleetOperations } from '../../api/proxy/fleet-operations.ts';
 import {
   fleetSyncWaitMs,
   type JoinResponse,
   type SyncRequest,
   syncRequestSchema,
-} from '../../api/fleet-protocol.ts';
-import type { FleetChange } from '../../api/fleet-types.ts';
+} from '../../api/proxy/fleet-protocol.ts';
+import type { FleetChange } from '../../api/proxy/fleet-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { rootCallMs, routedFindMs } from '../../base/limits.ts';

@@ -11,7 +11,7 @@ import {
   proxyCommandsMax,
   type SyncRequest,
   type SyncResponse,
-} from '../../api/fleet-protocol.ts';
+} from '../../api/proxy/fleet-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';

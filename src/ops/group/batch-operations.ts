@@ -2,7 +2,7 @@
  * Makes a group one unit in a role change of many tenants. The first call for a member runs the group's role change, and every
  * member gets its own part of the outcome.
  */
-import type { GroupOutcome } from '../../api/group-types.ts';
+import type { GroupOutcome } from '../../api/site/group-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { FailoverOutcome, StepReport, SwitchoverOutcome, TenantInfo } from '../../api/tenant-types.ts';
 import { ObError, reviveError } from '../../base/errors.ts';

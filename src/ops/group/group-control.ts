@@ -2,7 +2,7 @@
  * The operations on tenant groups, and the driver of `role/group/role-change.ts`. Runs while this server leads the root service,
  * and ends the role changes that a failed command or an earlier leader left behind.
  */
-import type { GroupOperations, GroupOutcome, GroupRoleChange } from '../../api/group-types.ts';
+import type { GroupOperations, GroupOutcome, GroupRoleChange } from '../../api/site/group-types.ts';
 import type { InternalCalls, ServerOperations } from '../../api/operations.ts';
 import type { Progress, SilentSite } from '../../api/tenant-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';

@@ -1,5 +1,5 @@
 /** Describes a group from the role rows and the status of its members. Pure. */
-import type { GroupCertificate, GroupInfo } from '../../api/group-types.ts';
+import type { GroupCertificate, GroupInfo } from '../../api/site/group-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { scn } from '../../base/scalars.ts';

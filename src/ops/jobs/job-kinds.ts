@@ -1,11 +1,11 @@
 /** Implements each kind of job: it calls one operation, and turns the result or the error into the report of a run. */
-import type { JobKind } from '../../api/job-types.ts';
+import type { JobKind } from '../../api/cluster/job-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { verifyRateDefault } from '../../base/limits.ts';
-import { awakeStatus } from '../../api/awake-status.ts';
+import { awakeStatus } from '../../api/status/awake-status.ts';
 import { idleReason, isInSync } from './idle-tenants.ts';
 import { runTextLengthMax } from './limits.ts';
 import type { Assignment, RunReport } from './schedule-core.ts';

@@ -1,6 +1,6 @@
 /** Prometheus metrics of background jobs. The server that runs the scheduler reports them. */
 import { Counter, Gauge, type Registry } from 'prom-client';
-import { jobKinds, jobOutcomes } from '../../api/job-types.ts';
+import { jobKinds, jobOutcomes } from '../../api/cluster/job-types.ts';
 import type { JobService } from './job-service.ts';
 
 export function addJobMetrics(registry: Registry, jobs: JobService): void {

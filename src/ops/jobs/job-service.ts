@@ -5,7 +5,7 @@
  * Nothing else in the server waits for this service.
  */
 import { z } from 'zod';
-import { type JobRun, jobOutcomes } from '../../api/job-types.ts';
+import { type JobRun, jobOutcomes } from '../../api/cluster/job-types.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { type NodeId, nodeId, sysTenantId } from '../../base/scalars.ts';

@@ -1,5 +1,5 @@
 /** The scheduler's rows in the sys tenant. Every method resolves when its change is committed. */
-import { type JobHistoryFilter, type JobRun, jobKinds } from '../../api/job-types.ts';
+import { type JobHistoryFilter, type JobRun, jobKinds } from '../../api/cluster/job-types.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
 import { historyRunsMax } from './limits.ts';
 import type { Changes, JobRow } from './schedule-core.ts';

@@ -2,7 +2,7 @@
  * The queue port: carries run ids from the scheduler to a worker. Schedules, runs and history are rows in the sys tenant with
  * every back end, and the scheduler offers an unfinished run again and again. So a queue may lose a run or deliver it twice.
  */
-import type { JobList } from '../../api/job-types.ts';
+import type { JobList } from '../../api/cluster/job-types.ts';
 import type { ObError } from '../../base/errors.ts';
 
 /** Executes one run on this server. Never rejects. */

@@ -17,7 +17,7 @@ import {
   type JobRun,
   type JobSchedule,
   jobKinds,
-} from '../../api/job-types.ts';
+} from '../../api/cluster/job-types.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { ObError } from '../../base/errors.ts';
 import { type WallMicros, wallMicros } from '../../base/scalars.ts';

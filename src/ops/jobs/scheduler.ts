@@ -11,7 +11,7 @@ import {
   type JobSchedule,
   type JobSelection,
   jobKinds,
-} from '../../api/job-types.ts';
+} from '../../api/cluster/job-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';

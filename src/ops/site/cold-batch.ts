@@ -2,13 +2,13 @@
  * The outcomes of a site's role change for its cold standbys. For a failover, one standby of each primary site and
  * archive is woken and promoted with every guard. Its probes, and the lease that it revokes, stand for the others.
  */
-import type { RoleChangeOutcome, SiteRoleChange } from '../../api/site-types.ts';
+import type { RoleChangeOutcome, SiteRoleChange } from '../../api/site/site-types.ts';
 import type { ActionResult } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
-import { skips } from '../../role/overrides.ts';
+import { skips } from '../../role/failover/overrides.ts';
 import type { RoleRow } from '../../role/row.ts';
 import type { ColdRoles, ColdStandby } from './cold-roles.ts';
 

@@ -1,7 +1,7 @@
 /** The text of an invitation: where the inviting site is, the pin of its TLS key, and a secret. A checksum catches typing errors. */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
-import { invitationKinds } from '../../api/invitation-types.ts';
+import { invitationKinds } from '../../api/site/invitation-types.ts';
 import { ObError } from '../../base/errors.ts';
 
 const prefix = 'obinv_';

@@ -6,7 +6,11 @@
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import type { InvitationInfo, InvitationOperations, InvitationRequest } from '../../api/invitation-types.ts';
+import type {
+  InvitationInfo,
+  InvitationOperations,
+  InvitationRequest,
+} from '../../api/site/invitation-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { isLocalHost, parseAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';

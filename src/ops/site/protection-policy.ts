@@ -1,8 +1,8 @@
 /** Keeps the primaries of this site at the protection policies of its pairings. Their leaders raise the modes. */
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
-import { protectionInput } from '../../api/protection-types.ts';
-import type { PolicyOutcome, PolicyRequest, SiteFinding } from '../../api/site-types.ts';
+import { protectionInput } from '../../api/site/protection-types.ts';
+import type { PolicyOutcome, PolicyRequest, SiteFinding } from '../../api/site/site-types.ts';
 import { runBatch } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { ObError, unlessFailed } from '../../base/errors.ts';

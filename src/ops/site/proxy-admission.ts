@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
-import { type PairedSites, type SiteAccess, siteAccessSchema } from '../../api/proxy-access.ts';
+import { type PairedSites, type SiteAccess, siteAccessSchema } from '../../api/proxy/proxy-access.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { ApiTokens } from '../api-tokens.ts';
 import { isPinned, userOf } from './credential.ts';

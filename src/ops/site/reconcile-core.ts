@@ -3,8 +3,8 @@
  *
  * Must never drop a tenant or replace one, and never copy a tenant whose name exists here.
  */
-import { type Obstacle, type UnreadyTenant, unreadyAmong } from '../../api/readiness.ts';
-import type { SiteFinding } from '../../api/site-types.ts';
+import { type Obstacle, type UnreadyTenant, unreadyAmong } from '../../api/status/readiness.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { userOf } from './credential.ts';

@@ -1,7 +1,7 @@
 /** Drives `reconcile-core.ts` on the root service's leader: observes both sites at intervals, and runs the tasks. */
 import type { ServerOperations } from '../../api/operations.ts';
-import type { UnreadyTenant } from '../../api/readiness.ts';
-import type { SiteFinding } from '../../api/site-types.ts';
+import type { UnreadyTenant } from '../../api/status/readiness.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';

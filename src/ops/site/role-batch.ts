@@ -5,13 +5,13 @@
  * Must never resume the command for a tenant whose epoch has changed since: that would be an unrequested role change.
  */
 import type { ServerOperations } from '../../api/operations.ts';
-import type { BatchReport, RoleChangeOutcome, SiteInfo, SiteRoleChange } from '../../api/site-types.ts';
+import type { BatchReport, RoleChangeOutcome, SiteInfo, SiteRoleChange } from '../../api/site/site-types.ts';
 import { runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { awakeStatus } from '../../api/awake-status.ts';
+import { awakeStatus } from '../../api/status/awake-status.ts';
 import { type ChangeGroup, type RoleOperations, withGroups } from '../group/batch-operations.ts';
 import { changeColdRoles, type Order, type Outcome, type Result } from './cold-batch.ts';
 import type { ColdRoles } from './cold-roles.ts';

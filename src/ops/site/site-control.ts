@@ -1,9 +1,9 @@
 /** The operations on the whole site, and the requests of paired sites. Runs while this server leads the root service. */
 import { z } from 'zod';
-import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
+import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
-import { pinSchema } from '../../api/proxy-access.ts';
-import { obstacleKinds, obstacleOf, type UnreadyTenant, withReadiness } from '../../api/readiness.ts';
+import { pinSchema } from '../../api/proxy/proxy-access.ts';
+import { obstacleKinds, obstacleOf, type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
 import type {
   FollowRequest,
   PolicyOutcome,
@@ -14,7 +14,7 @@ import type {
   SiteRestoreOutcome,
   SiteRestoreRequest,
   SiteRoleChange,
-} from '../../api/site-types.ts';
+} from '../../api/site/site-types.ts';
 import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';

@@ -6,9 +6,9 @@
  * Must never change a history before the guard of the takeover has passed, open a copy before its origin
  * is fenced, or report a tenant as restored that lacks archived log.
  */
-import { awakeStatus } from '../../api/awake-status.ts';
+import { awakeStatus } from '../../api/status/awake-status.ts';
 import type { ServerOperations } from '../../api/operations.ts';
-import type { BatchReport, SiteRestoreOutcome, SiteRestoreRequest } from '../../api/site-types.ts';
+import type { BatchReport, SiteRestoreOutcome, SiteRestoreRequest } from '../../api/site/site-types.ts';
 import { type ActionResult, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { isWarning, type Progress, type TenantInfo } from '../../api/tenant-types.ts';
 import { type Heads, Inventory, readHeads, whyOutdated } from '../../archive/catalogue/inventory.ts';

@@ -2,8 +2,8 @@
  * The site's pairings, invitations, default archive and unfinished role change, in the sys tenant. They are encrypted, because they hold
  * credentials. Only the root service's leader opens this store, so it can answer reads from memory.
  */
-import type { InvitationInfo } from '../../api/invitation-types.ts';
-import type { SiteRoleChange } from '../../api/site-types.ts';
+import type { InvitationInfo } from '../../api/site/invitation-types.ts';
+import type { SiteRoleChange } from '../../api/site/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { archivePlace } from '../../archive/store/location.ts';
 import { splitAddresses } from '../../base/address.ts';

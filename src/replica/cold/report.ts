@@ -2,7 +2,7 @@
  * The status of a cold tenant: what its leader reported last, brought up to date with what the root service has
  * said on its behalf since. Pure. Must never advance an SCN for a record that is only pending.
  */
-import type { ProtectionInfo } from '../../api/protection-types.ts';
+import type { ProtectionInfo } from '../../api/site/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { type NodeId, roleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';

@@ -9,7 +9,7 @@ import { parseBody, tenantShape } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { GroupProgress, TenantHost } from '../host.ts';
 import { memberRequestMs } from '../limits.ts';
-import type { TenantRegistry } from '../tenant-registry.ts';
+import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 
 const progressOp = 'group.progress';
 const request = z.object({ tenantId: tenantShape, incarnation: z.string(), reviews: z.boolean().optional() });

@@ -3,7 +3,7 @@
  * closing does not wait for a pending open; a store that opens afterwards is released immediately.
  */
 import type { Destination } from '../../archive/destination-pool.ts';
-import { destinationsOf, type PoolHost } from '../host-store.ts';
+import { destinationsOf, type PoolHost } from '../sites/host-store.ts';
 import { LeaderTerm } from '../leader-term.ts';
 
 export class ArchiveMedia {

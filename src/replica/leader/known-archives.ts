@@ -20,7 +20,7 @@ import { cutChunk } from '../../standby/chunk-cut.ts';
 import type { FollowerApply } from '../../standby/follower-apply.ts';
 import { archiveReadBytes, sourceSilenceMicros } from '../../standby/limits.ts';
 import type { TenantHost } from '../host.ts';
-import { destinationsOf } from '../host-store.ts';
+import { destinationsOf } from '../sites/host-store.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import type { StandbyPull } from './standby-pull.ts';
 import { chainHeadOf, type TenantArchive } from './tenant-archive.ts';

@@ -17,10 +17,10 @@ import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sy
 import type { GroupProgress, TenantHost } from '../host.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import { ageMs, type Moment, momentOf } from '../moment.ts';
-import { userLogStream } from '../replica-log.ts';
+import { userLogStream } from '../storage/replica-log.ts';
 import type { ForkState } from '../rejoin/fork-state.ts';
-import type { SiteLease } from '../site-lease.ts';
-import { SiteSightings } from '../site-sightings.ts';
+import type { SiteLease } from '../sites/site-lease.ts';
+import { SiteSightings } from '../sites/site-sightings.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { SiteArchives } from './known-archives.ts';
 import { LoginDeadlines } from './login-deadlines.ts';

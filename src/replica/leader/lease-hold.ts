@@ -10,7 +10,7 @@ import type { LogAccess } from '../../base/log-access.ts';
 import type { Lsn } from '../../base/scalars.ts';
 import { holdsWrites, type RoleRow } from '../../role/row.ts';
 import type { ReplyHold, ReplyWaiter } from '../../tenant/main/commit-pipeline.ts';
-import type { SiteLease } from '../site-lease.ts';
+import type { SiteLease } from '../sites/site-lease.ts';
 
 export interface LeaseHoldOptions {
   readonly lease: Pick<SiteLease, 'isRequired' | 'isHeld' | 'interruptions' | 'wait'>;

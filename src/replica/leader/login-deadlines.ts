@@ -3,7 +3,7 @@
  * delaying anything, but a login on a slow link never meets it. A site that is known to be alive gets longer.
  */
 import type { Clock } from '../../platform/clock.ts';
-import type { ControlRequest } from '../../role/control-ops.ts';
+import type { ControlRequest } from '../../role/protocol/control-ops.ts';
 import { peerHandshakeTimeoutMs } from '../../standby/limits.ts';
 
 interface LoginDeadlinesOptions {

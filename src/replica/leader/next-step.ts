@@ -8,7 +8,7 @@ import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
-import { archiveToFence } from '../../role/late-fence.ts';
+import { archiveToFence } from '../../role/fencing/late-fence.ts';
 import { decidedOrder, isUnfinished, type RoleRow } from '../../role/row.ts';
 import type { SyncStatus } from '../../standby/sync-status.ts';
 import { restartStep } from './restart-step.ts';

@@ -2,7 +2,7 @@
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
-import { wroteHistory } from '../../role/fence.ts';
+import { wroteHistory } from '../../role/fencing/fence.ts';
 import { definitionOf } from '../../role/group/membership.ts';
 import type { PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';

@@ -5,9 +5,9 @@ import { scnAheadMsMax } from '../../base/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { archiveSignMsMax, archiveSignSlackMs } from '../../role/limits.ts';
 import type { ArchiveProgress, LifeWitnesses, Peers } from '../../role/ports.ts';
-import type { Evidence, Sighting } from '../../role/signs-of-life.ts';
+import type { Evidence, Sighting } from '../../role/failover/signs-of-life.ts';
 import { peerHandshakeTimeoutMs, peerSilenceMs } from '../../standby/limits.ts';
-import type { SiteSightings } from '../site-sightings.ts';
+import type { SiteSightings } from '../sites/site-sightings.ts';
 import type { SiteArchives } from './known-archives.ts';
 import type { StandbyPull } from './standby-pull.ts';
 

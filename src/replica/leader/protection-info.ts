@@ -1,5 +1,5 @@
 /** A tenant's protection mode and level, as its leader reports them. */
-import type { ProtectionInfo } from '../../api/protection-types.ts';
+import type { ProtectionInfo } from '../../api/site/protection-types.ts';
 import type { RoleDriver } from '../../role/driver.ts';
 import { isDegraded, protectionOf, settingOf } from '../../role/protection/record.ts';
 import { holdsWrites } from '../../role/row.ts';

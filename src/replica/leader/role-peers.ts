@@ -6,7 +6,11 @@
 import { isObError, ObError } from '../../base/errors.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
-import { type ControlReply, type ControlRequest, decodeControlReply } from '../../role/control-ops.ts';
+import {
+  type ControlReply,
+  type ControlRequest,
+  decodeControlReply,
+} from '../../role/protocol/control-ops.ts';
 import type { Follower, Peers } from '../../role/ports.ts';
 import type { LoginLimiter } from '../../standby/network/login-limiter.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';

@@ -8,7 +8,7 @@
 import type { SilentSite } from '../../api/tenant-types.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { isAmong, parseSiteAddress } from '../../standby/site-address.ts';
-import type { SiteSightings } from '../site-sightings.ts';
+import type { SiteSightings } from '../sites/site-sightings.ts';
 
 /** The probe was timed by the clock of another server of this site. */
 const clockSkewMicrosMax = 1_000_000;

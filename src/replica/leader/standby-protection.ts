@@ -99,7 +99,10 @@ export class StandbyProtection {
         if (!isCurrent() || !parsed.success) return;
         const reply = parsed.data;
         this.#reply = reply;
-        this.takeLease(reply.lease && { ...reply.lease, mode: reply.mode, epoch: reply.epoch, ageMs: 0 }, asked);
+        this.takeLease(
+          reply.lease && { ...reply.lease, mode: reply.mode, epoch: reply.epoch, ageMs: 0 },
+          asked,
+        );
         await this.#copy(role, connection, reply);
         taken = { leader: reply.leader, serial: reply.serial, state: reply.state };
         // With a bounded RPO the next reply would take long, and only a reply lets this standby accept the promise.

@@ -16,7 +16,7 @@ import type { Lsn, RoleEpoch, Scn } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { SourceContact } from '../../role/row.ts';
-import type { LastMessage } from '../../role/signs-of-life.ts';
+import type { LastMessage } from '../../role/failover/signs-of-life.ts';
 import { StandbyArchiveSource } from '../../standby/archive-source.ts';
 import type { ClosedEnd } from '../../standby/closed-scn.ts';
 import type { LocalApply } from '../../standby/follower-apply.ts';
@@ -35,7 +35,7 @@ import { type SourceEnd, staleSince } from '../../standby/sync-status.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
-import { destinationsOf, openHostStore } from '../host-store.ts';
+import { destinationsOf, openHostStore } from '../sites/host-store.ts';
 import { addressesOf, noRouteTo, type PeerLink } from './peer-link.ts';
 import type { TenantPull } from './role-target.ts';
 

@@ -6,7 +6,7 @@
  * starts every term as a follower, whatever its previous role; only the role manager promotes it (W6).
  */
 
-import type { ProtectionInfo } from '../../api/protection-types.ts';
+import type { ProtectionInfo } from '../../api/site/protection-types.ts';
 import { addressText } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';

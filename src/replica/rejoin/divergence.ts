@@ -1,11 +1,11 @@
 /** The first step of `reinstate`: finds the tenant's primary and compares the two logs. Changes nothing at this site. */
-import type { ReinstatePlan } from '../../api/rejoin-types.ts';
+import type { ReinstatePlan } from '../../api/site/rejoin-types.ts';
 import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { admitPollMs } from '../../base/limits.ts';
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
 import { sleep } from '../../platform/clock.ts';
-import { decodeControlReply, type SiteDescription } from '../../role/control-ops.ts';
+import { decodeControlReply, type SiteDescription } from '../../role/protocol/control-ops.ts';
 import { holdsWrites, isUnfinished, type RoleRow } from '../../role/row.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';

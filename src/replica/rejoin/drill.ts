@@ -5,7 +5,7 @@
  * Must never change the standby, or stop the server: a disk error only fails the drill.
  */
 import { laterScn } from '../../standby/closed-scn.ts';
-import type { DrillOutcome } from '../../api/rejoin-types.ts';
+import type { DrillOutcome } from '../../api/site/rejoin-types.ts';
 import { abortable } from '../../base/abortable.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { routedVerbMs } from '../../base/limits.ts';
@@ -13,9 +13,9 @@ import { encodeCheckpointFile } from '../../codec/checkpoint-record.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import type { TenantHost } from '../host.ts';
 import { drillCheckMs, drillResultLengthMax, rejoinReserveBytes } from '../limits.ts';
-import { openUserLog } from '../replica-log.ts';
-import { type ScratchTenant, ScratchWork } from '../scratch-work.ts';
-import { tenantPaths } from '../tenant-paths.ts';
+import { openUserLog } from '../storage/replica-log.ts';
+import { type ScratchTenant, ScratchWork } from '../creation/scratch-work.ts';
+import { tenantPaths } from '../storage/tenant-paths.ts';
 import { copyCommitted } from '../transfer/database-copy.ts';
 import type { UserTenant } from '../user-tenant.ts';
 

@@ -17,7 +17,7 @@ import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import { KnownPages, pageHashes } from '../../standby/network/snapshot-delta.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
-import { tenantPaths } from '../tenant-paths.ts';
+import { tenantPaths } from '../storage/tenant-paths.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { copyAt } from '../transfer/database-copy.ts';
 import { forkBytesMax, forkCheckMs, forkChunkBytes, forkKeepMs, forkReserveBytes } from './limits.ts';

@@ -6,7 +6,7 @@
  * ordinary new standby, so a rewind cannot create a primary.
  */
 import { z } from 'zod';
-import type { ReinstateOutcome, ReinstatePlan } from '../../api/rejoin-types.ts';
+import type { ReinstateOutcome, ReinstatePlan } from '../../api/site/rejoin-types.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
@@ -17,11 +17,11 @@ import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { mustKeepConfirming } from '../leader/awaited-standby.ts';
 import { rejoinReserveBytes } from '../limits.ts';
-import { copyOrderSchema } from '../provisioner.ts';
-import { ScratchWork } from '../scratch-work.ts';
-import { createFromNetwork } from '../standby-creation.ts';
-import { tenantPaths } from '../tenant-paths.ts';
-import type { TenantRegistry } from '../tenant-registry.ts';
+import { copyOrderSchema } from '../creation/provisioner.ts';
+import { ScratchWork } from '../creation/scratch-work.ts';
+import { createFromNetwork } from '../creation/standby-creation.ts';
+import { tenantPaths } from '../storage/tenant-paths.ts';
+import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { type Divergence, findDivergence, reportLoss } from './divergence.ts';
 import { type SaveContext, saveDatabase, saveReport } from './saved-state.ts';

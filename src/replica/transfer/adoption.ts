@@ -14,9 +14,9 @@ import { sleep } from '../../platform/clock.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { transferChunkBytes } from '../limits.ts';
-import { openUserLog } from '../replica-log.ts';
-import type { CopyCourse } from '../standby-creation.ts';
-import { tenantPaths } from '../tenant-paths.ts';
+import { openUserLog } from '../storage/replica-log.ts';
+import type { CopyCourse } from '../creation/standby-creation.ts';
+import { tenantPaths } from '../storage/tenant-paths.ts';
 
 interface Geometry {
   readonly pageBytes: number;

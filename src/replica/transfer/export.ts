@@ -7,7 +7,7 @@ import type { Scn } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
 import { codeOf } from '../../platform/disk.ts';
 import type { TenantHost } from '../host.ts';
-import { openHostStore } from '../host-store.ts';
+import { openHostStore } from '../sites/host-store.ts';
 import { exportCatchUpMs } from '../limits.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { copyApplied, copyArchive } from './database-copy.ts';

@@ -8,7 +8,7 @@ import { type Scn, scn } from '../../base/scalars.ts';
 import { codeOf } from '../../platform/disk.ts';
 import type { TenantHost } from '../host.ts';
 import { exportReserveBytes } from '../limits.ts';
-import type { ScratchWork } from '../scratch-work.ts';
+import type { ScratchWork } from '../creation/scratch-work.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { copyPast } from './export.ts';
 

@@ -6,12 +6,12 @@
  * Must never turn it into a standby: it has the only copy of its data, and opens again without its group.
  */
 import { isObError, ObError } from '../../base/errors.ts';
-import { wroteHistory } from '../fence.ts';
+import { wroteHistory } from '../fencing/fence.ts';
 import { leaderAwaitedMs } from '../limits.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
-import { unconfirmed } from '../restart-check.ts';
+import { unconfirmed } from '../fencing/restart-check.ts';
 import { holdsWrites, type RoleRow } from '../row.ts';
-import { pauseForElection } from '../site-request.ts';
+import { pauseForElection } from '../protocol/site-request.ts';
 import { change, load, rowChanged } from '../transition.ts';
 import { isMember, isSameGroup, joinGroup } from './membership.ts';
 

@@ -5,7 +5,7 @@
  */
 import { scnUnlimited } from '../../base/scalars.ts';
 import { isMember, missingMembers } from '../group/membership.ts';
-import { possibleHeirs } from '../heir-notice.ts';
+import { possibleHeirs } from '../switchover/heir-notice.ts';
 import { protectionOf } from '../protection/record.ts';
 import { decidedOrder, holdsWrites, isDropped, type RoleRow } from '../row.ts';
 import type { Enrolment, Waiver } from './protocol.ts';

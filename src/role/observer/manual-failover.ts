@@ -4,11 +4,11 @@
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import { revocationPollMs, revocationSlackMs } from '../limits.ts';
-import { skips } from '../overrides.ts';
-import { primarySiteOf, stillAlive } from '../primary-watch.ts';
+import { skips } from '../failover/overrides.ts';
+import { primarySiteOf, stillAlive } from '../failover/primary-watch.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import type { RoleOperation, RoleRow } from '../row.ts';
-import { judgeLife } from '../signs-of-life.ts';
+import { judgeLife } from '../failover/signs-of-life.ts';
 import { roleSteps } from '../steps.ts';
 import type { PeerLease } from './protocol.ts';
 

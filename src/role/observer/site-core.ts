@@ -20,7 +20,7 @@ import {
   type Renewal,
   type Waiver,
 } from './protocol.ts';
-import type { ServerGrant } from './server-lease.ts';
+import type { ServerGrant } from './lease-share.ts';
 import { Waivers } from './waivers.ts';
 
 export type Grantor = 'observer' | 'peer';

@@ -6,7 +6,7 @@
  */
 import type { LogPosition } from '../../base/log-access.ts';
 import type { WallMicros } from '../../base/scalars.ts';
-import type { PromiseTerms } from '../observer/server-lease.ts';
+import type { PromiseTerms } from '../observer/lease-share.ts';
 import type { RoleRow } from '../row.ts';
 import {
   copyOfReply,
@@ -50,20 +50,31 @@ export function armedWhileCold(row: RoleRow, standby: StandbyId, terms: PromiseT
   const lease = record.lease ?? (isSynchronous(goal.mode) ? { standby, ms: record.timeoutMs } : null);
   const maxLagMs = Math.min(goal.maxLagMs ?? 0, record.promise?.maxLagMs ?? Number.POSITIVE_INFINITY);
   const enrolment = terms !== 'unknown' && terms?.peer === standby.site ? terms.enrolment : null;
-  const promises = enrolment !== null && (record.promise?.enrolment !== enrolment || record.promise.maxLagMs !== maxLagMs);
+  const promises =
+    enrolment !== null && (record.promise?.enrolment !== enrolment || record.promise.maxLagMs !== maxLagMs);
   if (goal.mode === record.mode && lease === record.lease && !promises) return null;
   const promised = promises && { promise: { enrolment, standby, maxLagMs, ...stamp } };
   return { ...row, protection: { ...record, ...goal, ...stamp, pending: undefined, lease, ...promised } };
 }
 
 /** The lease that a beat renews. The primary cannot wake before the beat, and then honours it from the beat on (P1). */
-export function leaseWhileCold(row: RoleRow, { mode, lease }: ColdProtection, end: LogPosition): Omit<HeldLease, 'ageMs'> | null {
+export function leaseWhileCold(
+  row: RoleRow,
+  { mode, lease }: ColdProtection,
+  end: LogPosition,
+): Omit<HeldLease, 'ageMs'> | null {
   const isHeld = lease !== null && isSynchronous(mode) && isSameStandby(lease.standby, row);
   return isHeld ? { mode, epoch: row.epoch, ms: lease.ms, floorLsn: end.lsn } : null;
 }
 
 /** A standby's row with its primary's setting and promise. Null if it has them, or has begun to take over. */
-export function copiedWhileCold(row: RoleRow, primary: StandbyId, told: ColdProtection, end: LogPosition, now: WallMicros): RoleRow | null {
+export function copiedWhileCold(
+  row: RoleRow,
+  primary: StandbyId,
+  told: ColdProtection,
+  end: LogPosition,
+  now: WallMicros,
+): RoleRow | null {
   if (row.role !== 'STANDBY' || (row.order ?? row.handover) !== undefined) return null;
   const setting = settingOf({ ...told, standby: primary });
   const offered = told.promise && { ...told.promise, floorLsn: end.lsn };

@@ -9,7 +9,7 @@
  */
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import { armingLagMs, beatSlackMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
-import type { PromiseTerms } from '../observer/server-lease.ts';
+import type { PromiseTerms } from '../observer/lease-share.ts';
 import type { RoleRow } from '../row.ts';
 import {
   endDegrade,

@@ -20,7 +20,7 @@ import { nodeClock } from '../../platform/clock.ts';
 import { codeOf, needsFlushAfterWrite, nodeDisk } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { ResourceGauge } from '../../platform/resource-gauge.ts';
-import { readCertificates } from '../certificates.ts';
+import { readCertificates } from '../security/certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
 import {

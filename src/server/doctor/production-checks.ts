@@ -1,16 +1,16 @@
 /** Gathers what `production.ts` grades. */
 import { stat } from 'node:fs/promises';
-import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
-import type { ClusterInfo } from '../../api/cluster-types.ts';
-import type { JobList } from '../../api/job-types.ts';
-import type { UnreadyTenant } from '../../api/readiness.ts';
-import { siteSurvival, survivalIn } from '../../api/survival.ts';
-import { questions, questionText } from '../../api/survival-types.ts';
+import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
+import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
+import type { JobList } from '../../api/cluster/job-types.ts';
+import type { UnreadyTenant } from '../../api/status/readiness.ts';
+import { siteSurvival, survivalIn } from '../../api/status/survival.ts';
+import { questions, questionText } from '../../api/status/survival-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { parseStoreLocation } from '../../archive/store/location.ts';
 import { readClusterSecret } from '../../cluster/cluster-secret.ts';
 import { tlsSecretPrefix } from '../../rpc/cluster-tls.ts';
-import { type Certificates, readCertificates } from '../certificates.ts';
+import { type Certificates, readCertificates } from '../security/certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { type Check, namesText, ok, skipped, type Verdict, warning } from './grades.ts';
 import {

@@ -1,9 +1,9 @@
 /** Grades the production checklist of docs/operate/deployment.md for `obstandby doctor --production`. Pure. */
-import { isSiteStopped, summarizeAutoFailover } from '../../api/auto-failover-summary.ts';
-import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
-import type { ClusterInfo } from '../../api/cluster-types.ts';
-import type { JobKind, JobList } from '../../api/job-types.ts';
-import type { SiteAnswer } from '../../api/survival-types.ts';
+import { isSiteStopped, summarizeAutoFailover } from '../../api/status/auto-failover-summary.ts';
+import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
+import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
+import type { JobKind, JobList } from '../../api/cluster/job-types.ts';
+import type { SiteAnswer } from '../../api/status/survival-types.ts';
 import { isLocalHost, isWildcardHost } from '../../base/address.ts';
 import { countText } from '../../base/quantities.ts';
 import type { ServerConfig } from '../config/schema.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
-import { listening } from '../listening.ts';
+import { listening } from '../network/listening.ts';
 import type { WitnessConfig } from '../witness/config.ts';
 import { close, listen, type MetricFamily } from '../witness/http.ts';
 import { packageVersion, type RunningWitness, readOrCreateSecret, startWitness } from '../witness/process.ts';

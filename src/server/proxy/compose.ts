@@ -3,22 +3,26 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
 import { z } from 'zod';
-import { type ProxyReport, proxyReportPath, reportEntriesMax } from '../../api/route-protocol.ts';
+import { type ProxyReport, proxyReportPath, reportEntriesMax } from '../../api/proxy/route-protocol.ts';
 import { addressText, isLocalHost, type NetAddress, netAddress } from '../../base/address.ts';
 import { askConfigServer } from '../../client/route-request.ts';
 import { nodeClock as clock, sleep } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
-import { trustOnly } from '../authorities.ts';
-import { watchCertificates } from '../certificate-watch.ts';
-import { type ListenerCertificate, type Renewable, readListenerCertificate } from '../certificates.ts';
+import { trustOnly } from '../security/authorities.ts';
+import { watchCertificates } from '../security/certificate-watch.ts';
+import {
+  type ListenerCertificate,
+  type Renewable,
+  readListenerCertificate,
+} from '../security/certificates.ts';
 import { invalidConfig, readSource } from '../config/file.ts';
-import { type LibsqlPort, openLibsqlPort } from '../libsql-port.ts';
-import { listening } from '../listening.ts';
+import { type LibsqlPort, openLibsqlPort } from '../network/libsql-port.ts';
+import { listening } from '../network/listening.ts';
 import type { ProxyConfig } from './config.ts';
 import { createProxyHttp } from './monitoring.ts';
 import { ProxyRuntime } from './runtime.ts';
 import { FleetSync, type ManagedProxy } from './sync.ts';
-import { SystemdNotifier } from '../systemd.ts';
+import { SystemdNotifier } from '../process/systemd.ts';
 
 /** Connections that wait for a worker. Further ones are closed. */
 const waitingMax = 16_384;

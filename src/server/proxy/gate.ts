@@ -1,7 +1,7 @@
 /** The check that new workers must pass before they replace the old ones. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
-import type { CheckLogin } from '../../api/fleet-protocol.ts';
+import type { CheckLogin } from '../../api/proxy/fleet-protocol.ts';
 import { checkMs } from '../../proxy/limits.ts';
 import type { Trial } from '../../proxy/supervisor.ts';
 

@@ -4,15 +4,20 @@
  */
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
-import { clusterAccessSchema } from '../../api/fleet-protocol.ts';
-import { type PairedSites, pairedSitesPath, pairedSitesSchema, pinSchema } from '../../api/proxy-access.ts';
+import { clusterAccessSchema } from '../../api/proxy/fleet-protocol.ts';
+import {
+  type PairedSites,
+  pairedSitesPath,
+  pairedSitesSchema,
+  pinSchema,
+} from '../../api/proxy/proxy-access.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { pinnedUrl, pinOfUrl } from '../../client/pinned-url.ts';
 import { askConfigServer } from '../../client/route-request.ts';
 import { codeOf, nodeDisk } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { setPinSuccessors } from '../../platform/pinned-tls.ts';
-import { openFromFleet } from '../fleet-keys.ts';
+import { openFromFleet } from '../security/fleet-keys.ts';
 import type { ProxyConfig, ProxySite } from './config.ts';
 
 const requestMs = 15_000;

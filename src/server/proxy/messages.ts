@@ -1,6 +1,6 @@
 /** What the proxy's supervisor and its workers send each other. */
-import type { ProxyParameters } from '../../api/proxy-parameters.ts';
-import type { RouteTable, SiteRecord, TenantRoute } from '../../api/route-types.ts';
+import type { ProxyParameters } from '../../api/proxy/proxy-parameters.ts';
+import type { RouteTable, SiteRecord, TenantRoute } from '../../api/proxy/route-types.ts';
 import { must } from '../../base/assert.ts';
 import type { Recording } from '../../proxy/traffic-recorder.ts';
 import type { ProxyStats, ProxyWorker } from '../../proxy/worker.ts';

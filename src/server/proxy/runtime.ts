@@ -15,9 +15,9 @@ import {
   clusterAccessSchema,
   type ProxyCommand,
   type ProxyStatus,
-} from '../../api/fleet-protocol.ts';
-import { type ProxyParameters, proxyParametersSchema } from '../../api/proxy-parameters.ts';
-import type { RouteTable } from '../../api/route-types.ts';
+} from '../../api/proxy/fleet-protocol.ts';
+import { type ProxyParameters, proxyParametersSchema } from '../../api/proxy/proxy-parameters.ts';
+import type { RouteTable } from '../../api/proxy/route-types.ts';
 import { must } from '../../base/assert.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { RouteWatcher } from '../../client/route-watcher.ts';
@@ -29,7 +29,7 @@ import { Periodic } from '../../platform/periodic.ts';
 import { newCounters } from '../../proxy/settings.ts';
 import { Supervisor } from '../../proxy/supervisor.ts';
 import { TrafficHistory } from '../../proxy/traffic-history.ts';
-import { openFromFleet } from '../fleet-keys.ts';
+import { openFromFleet } from '../security/fleet-keys.ts';
 import type { ProxyConfig } from './config.ts';
 import { passGate } from './gate.ts';
 import { LearnedSites } from './learned-sites.ts';

@@ -9,14 +9,14 @@ import {
   type SyncRequest,
   type SyncResponse,
   syncResponseSchema,
-} from '../../api/fleet-protocol.ts';
+} from '../../api/proxy/fleet-protocol.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import type { ObError } from '../../base/errors.ts';
 import { askConfigServer } from '../../client/route-request.ts';
 import { isNamedToken } from '../../ops/api-tokens.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import { sealForFleet } from '../fleet-keys.ts';
+import { sealForFleet } from '../security/fleet-keys.ts';
 
 const responseMs = 3_000;
 const retryMsMin = 50;

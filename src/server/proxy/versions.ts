@@ -3,9 +3,9 @@ import type { ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { proxyVersionsMax } from '../../api/fleet-protocol.ts';
+import { proxyVersionsMax } from '../../api/proxy/fleet-protocol.ts';
 import { startProcess } from '../../platform/process.ts';
-import { authorityVariables } from '../authorities.ts';
+import { authorityVariables } from '../security/authorities.ts';
 
 /** Below a version's directory: the result of `npm install --prefix`, an unpacked package, or a checkout. */
 const entryPoints = [

@@ -1,7 +1,7 @@
 /** Composition root of a proxy worker: runs the data path on the routes and connections that the supervisor sends. */
 import type { Socket } from 'node:net';
-import { proxyParametersSchema } from '../../api/proxy-parameters.ts';
-import type { RouteSource, RouteTable } from '../../api/route-types.ts';
+import { proxyParametersSchema } from '../../api/proxy/proxy-parameters.ts';
+import type { RouteSource, RouteTable } from '../../api/proxy/route-types.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
 import { shareLookups } from '../../platform/name-lookups.ts';
@@ -13,9 +13,9 @@ import type { ProxySettings } from '../../proxy/settings.ts';
 import type { FromWorker, ToWorker } from '../../proxy/supervisor.ts';
 import { tickMs } from '../../proxy/supervisor-core.ts';
 import { type ProxyWorker, startProxyWorker } from '../../proxy/worker.ts';
-import { extraAuthorities, trustOnly } from '../authorities.ts';
-import { readListenerCertificate } from '../certificates.ts';
-import { openLinkKey } from '../link-keys.ts';
+import { extraAuthorities, trustOnly } from '../security/authorities.ts';
+import { readListenerCertificate } from '../security/certificates.ts';
+import { openLinkKey } from '../security/link-keys.ts';
 import type { ProxyConfig } from './config.ts';
 import { applyDelta, type SiteKey, type WorkerReport, type WorkerUpdate } from './messages.ts';
 
@@ -107,7 +107,7 @@ function startWorker(
   const { tls, tlsCaFile } = config.servers;
   const authorities = tls && tlsCaFile !== null ? trustOnly(tlsCaFile) : extraAuthorities();
   if (certificate !== null || tls)
-    void import('../certificate-watch.ts').then(({ watchCertificates }) =>
+    void import('../security/certificate-watch.ts').then(({ watchCertificates }) =>
       watchCertificates([certificate], logger, nodeClock, authorities),
     );
   const worker = startProxyWorker({

@@ -10,7 +10,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { nodeShape, parseBody } from '../../rpc/node-body.ts';
 import type { NodeAddress, NodeLinks } from '../../rpc/node-links.ts';
-import type { DataDirectory } from '../data-directory.ts';
+import type { DataDirectory } from '../directory/data-directory.ts';
 
 const op = 'cluster.formerNodes';
 

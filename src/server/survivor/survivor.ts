@@ -20,14 +20,14 @@ import { nodeDisk } from '../../platform/disk.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import { type Net, nodeNet } from '../../platform/net.ts';
 import { nodeRandom, type Random } from '../../platform/random.ts';
-import { type StoppedHost, StoppedReplica } from '../../replica/stopped-replica.ts';
+import { type StoppedHost, StoppedReplica } from '../../replica/storage/stopped-replica.ts';
 import { clusterNet } from '../../rpc/cluster-tls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
-import { readCertificates } from '../certificates.ts';
-import { clusterIdentity } from '../cluster-identity.ts';
+import { readCertificates } from '../security/certificates.ts';
+import { clusterIdentity } from '../directory/cluster-identity.ts';
 import type { ServerConfig } from '../config/schema.ts';
-import { type DataDirectory, openDataDirectory } from '../data-directory.ts';
+import { type DataDirectory, openDataDirectory } from '../directory/data-directory.ts';
 
 interface Ports extends Omit<StoppedHost, 'dataDirectory'> {
   readonly net: Net;

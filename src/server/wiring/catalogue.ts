@@ -18,7 +18,7 @@ import { SiteCatalogue } from '../../ops/catalogue/site-catalogue.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { SiteStore } from '../../ops/site/site-store.ts';
 import type { CatalogueCalls } from '../../replica/host.ts';
-import { openHostStore } from '../../replica/host-store.ts';
+import { openHostStore } from '../../replica/sites/host-store.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';

@@ -3,7 +3,7 @@
  * must run it, and the root service, which runs while this server leads the sys tenant.
  */
 import { z } from 'zod';
-import type { AutoFailoverOperations } from '../../api/auto-failover-types.ts';
+import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { ArbitrationSettings } from '../../cluster/arbitration.ts';
@@ -29,13 +29,13 @@ import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
-import type { LocalReplicas } from '../../replica/local-replicas.ts';
+import type { LocalReplicas } from '../../replica/lifecycle/local-replicas.ts';
 import {
   copyOrderSchema,
   copyRequestSchema,
   finishOrderSchema,
   type Provisioner,
-} from '../../replica/provisioner.ts';
+} from '../../replica/creation/provisioner.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody, tenantShape } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';

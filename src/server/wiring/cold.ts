@@ -13,7 +13,7 @@ import { Cooler, type ReplicaRequest, type StandbyRequest } from '../../replica/
 import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';

@@ -15,8 +15,8 @@ import type { PeerDirectory } from '../../standby/network/peer-tenant.ts';
 import { joinAddresses, parseSiteAddress } from '../../standby/site-address.ts';
 import type { TenantComponents } from './tenants.ts';
 import type { ServerConfig } from '../config/schema.ts';
-import type { DataDirectory } from '../data-directory.ts';
-import { openLinkKey, sealLinkKey } from '../link-keys.ts';
+import type { DataDirectory } from '../directory/data-directory.ts';
+import { openLinkKey, sealLinkKey } from '../security/link-keys.ts';
 
 /** The control request with which sites exchange their links. */
 const registerOp = 'register-routes';

@@ -1,6 +1,6 @@
 /** Connects automatic failover to the root service, to the servers of this site, to the paired site and to the observer. */
 import { z } from 'zod';
-import type { AutoFailoverInfo } from '../../api/auto-failover-types.ts';
+import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
@@ -13,8 +13,8 @@ import type { ObserverLink, ObserverRoute } from '../../ops/failover/observer-li
 import type { FailoverPorts, PeerLink } from '../../ops/failover/ports.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import { type SiteLease, siteLeaseOps } from '../../replica/site-lease.ts';
-import { sightingsOp } from '../../replica/site-sightings.ts';
+import { type SiteLease, siteLeaseOps } from '../../replica/sites/site-lease.ts';
+import { sightingsOp } from '../../replica/sites/site-sightings.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
 import { revokeRequestSchema, waiverSchema } from '../../role/observer/protocol.ts';
 import { parseBody } from '../../rpc/node-body.ts';

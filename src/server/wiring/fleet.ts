@@ -1,6 +1,6 @@
 /** Gives the fleet service its keys, and its way to reach another cluster's API. */
 import { FleetService, type FleetServiceOptions } from '../../ops/fleet/fleet-service.ts';
-import { openFromFleet, sealForFleet } from '../fleet-keys.ts';
+import { openFromFleet, sealForFleet } from '../security/fleet-keys.ts';
 
 export const createFleetService = (
   options: Omit<FleetServiceOptions, 'seal' | 'open' | 'findCluster'>,

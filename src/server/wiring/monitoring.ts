@@ -2,7 +2,7 @@
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Registry } from 'prom-client';
-import { withReadiness } from '../../api/readiness.ts';
+import { withReadiness } from '../../api/status/readiness.ts';
 import { addColumnstoreMetrics } from '../../ops/columnstore-metrics.ts';
 import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
 import { LoadMeter } from '../../ops/dashboard/load.ts';

@@ -4,7 +4,7 @@ import type { EventLog } from '../../ops/events/event-log.ts';
 import type { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { Reinstater, reinstateOrderSchema, rewindOrderSchema } from '../../replica/rejoin/reinstater.ts';
-import type { TenantRegistry } from '../../replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { decryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';

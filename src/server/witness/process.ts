@@ -12,11 +12,11 @@ import type { ArbiterJournalStatus, JournalOwner } from '../../logstream/arbiter
 import { nodeClock } from '../../platform/clock.ts';
 import { codeOf, nodeDisk } from '../../platform/disk.ts';
 import { type Logger, nodeLogger, type ProcessLogger } from '../../platform/logger.ts';
-import { type DirectoryLock, takeLock } from '../directory-lock.ts';
-import { fatalExit } from '../fatal-exit.ts';
-import { listening } from '../listening.ts';
-import { entriesOf, makePrivate } from '../private-directory.ts';
-import { SystemdNotifier } from '../systemd.ts';
+import { type DirectoryLock, takeLock } from '../directory/directory-lock.ts';
+import { fatalExit } from '../process/fatal-exit.ts';
+import { listening } from '../network/listening.ts';
+import { entriesOf, makePrivate } from '../directory/private-directory.ts';
+import { SystemdNotifier } from '../process/systemd.ts';
 import type { WitnessConfig } from './config.ts';
 import { close, listen, type MetricFamily, monitoringServer } from './http.ts';
 

@@ -4,7 +4,7 @@
  * repeated.
  */
 
-import type { ArbiterOutcome, TenantPlacement } from '../../api/cluster-types.ts';
+import type { ArbiterOutcome, TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { LossCertificate, StepReport } from '../../api/tenant-types.ts';
 import { isWarning } from '../../api/tenant-types.ts';

@@ -3,8 +3,8 @@
  * cannot name a tenant. Sources and destinations may contain passwords and must never be printed.
  */
 
-import type { ParameterName } from '../../api/parameters.ts';
-import type { ProtectionOrder } from '../../api/protection-types.ts';
+import type { ParameterName } from '../../api/cluster/parameters.ts';
+import type { ProtectionOrder } from '../../api/site/protection-types.ts';
 import type { Scn } from '../../base/scalars.ts';
 
 export type RecoveryBound =

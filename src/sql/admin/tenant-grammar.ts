@@ -2,7 +2,7 @@
  * Parser for CREATE TENANT, CREATE STANDBY TENANT, ALTER TENANT and DROP TENANT. Statements of OceanBase's resource model
  * are rejected by name.
  */
-import type { TenantPlacement } from '../../api/cluster-types.ts';
+import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { TokenCursor } from '../dialect/lex/token-cursor.ts';
 import { optionalEquals } from './clauses.ts';

@@ -2,7 +2,7 @@
  * Tenant tokens. A token is a row of the tenant's user table, so it is replicated, and valid wherever the tenant is. It may read and
  * change data and the schema, or only read.
  */
-import type { TenantTokenInfo } from '../../api/token-types.ts';
+import type { TenantTokenInfo } from '../../api/cluster/token-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { tokenUserPrefix } from '../../base/tenant-token.ts';
 import { expiryOf, withoutExpiry } from '../../base/token-expiry.ts';

@@ -2,7 +2,7 @@
  * Views of the arbitration service: the arbiter, its status as seen by each server, its stored state, tasks in progress and
  * degraded replicas.
  */
-import type { ArbitrationInfo, ServerInfo } from '../../api/cluster-types.ts';
+import type { ArbitrationInfo, ServerInfo } from '../../api/cluster/cluster-types.ts';
 import { type NodeId, wallMicros } from '../../base/scalars.ts';
 import { arbiterText, configText, memberList, serverOf } from './cluster-views.ts';
 import { timeCell } from './scn-cells.ts';

@@ -2,7 +2,7 @@
  * Views of the cluster: servers, zones, replicas, leaders and tasks. A server is identified by the address that
  * administration statements use for it.
  */
-import type { ReplicaInfo, ServerInfo, TenantJob } from '../../api/cluster-types.ts';
+import type { ReplicaInfo, ServerInfo, TenantJob } from '../../api/cluster/cluster-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { scnCell, timeCell } from './scn-cells.ts';

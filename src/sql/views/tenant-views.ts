@@ -1,5 +1,5 @@
 /** Views of tenants, their log streams and their sessions. */
-import { protectionName } from '../../api/protection-types.ts';
+import { protectionName } from '../../api/site/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import { type Scn, scn } from '../../base/scalars.ts';

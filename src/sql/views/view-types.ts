@@ -1,5 +1,10 @@
 /** The types that describe an oceanbase.* view and the input from which its rows are built. */
-import type { ArbitrationInfo, ClusterInfo, ServerEventInfo, TenantJob } from '../../api/cluster-types.ts';
+import type {
+  ArbitrationInfo,
+  ClusterInfo,
+  ServerEventInfo,
+  TenantJob,
+} from '../../api/cluster/cluster-types.ts';
 import type { LossCertificate, TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import type { SessionRow } from '../plan.ts';

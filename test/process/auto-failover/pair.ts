@@ -1,5 +1,5 @@
 /** Waits for the states of two sites with automatic failover. A site is anything with `call`. */
-import { isAutoFailoverReady } from '../../../src/api/auto-failover-types.ts';
+import { isAutoFailoverReady } from '../../../src/api/site/auto-failover-types.ts';
 import { until } from '../../support/wait.ts';
 
 export const stateOf = async site => (await site.call('site-status', {})).autoFailover;

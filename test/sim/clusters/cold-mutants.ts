@@ -1,6 +1,6 @@
 /** Mistakes in cooling, waking and speaking for cold tenants. */
 import { ColdWatermark } from '../../../src/ops/cold/watermark.ts';
-import { DormantReplicas } from '../../../src/replica/dormant-replicas.ts';
+import { DormantReplicas } from '../../../src/replica/lifecycle/dormant-replicas.ts';
 import { ColdTable } from '../../../src/sys/cold-table.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import type { Mutant } from '../mutation.ts';

@@ -1,7 +1,7 @@
 /** Two paired sites with an archive, whose tenants cool within seconds. */
 import { join } from 'node:path';
 import type { OperationName } from '../../../src/api/operations.ts';
-import { attention } from '../../../src/api/tenant-attention.ts';
+import { attention } from '../../../src/api/status/tenant-attention.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { unlessFailed } from '../../../src/base/errors.ts';

@@ -5,7 +5,7 @@
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError, unlessFailed } from '../../../src/base/errors.ts';
-import { openHostStore } from '../../../src/replica/host-store.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { executeAt } from './clients.ts';
 import { ColdSites, coolAfterMs, ofTenants, servingAt } from './cold-sites.ts';

@@ -3,7 +3,7 @@ import { isObError, ObError } from '../../../src/base/errors.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { MetaFile } from '../../../src/logstream/meta-file.ts';
 import { Admission } from '../../../src/replica/admission.ts';
-import { userLogStream } from '../../../src/replica/replica-log.ts';
+import { userLogStream } from '../../../src/replica/storage/replica-log.ts';
 import { isArchiveFailure } from '../../../src/role/archive-failure.ts';
 import { RoleCore } from '../../../src/role/core.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';

@@ -1,5 +1,5 @@
 /** Cold tenants under a protection policy. A seed chooses one script, the sizes of the sites, and the moments of its faults. */
-import type { SiteInfo } from '../../../src/api/site-types.ts';
+import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
 import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import { SimRandom } from '../../support/sim/random.ts';

@@ -1,6 +1,6 @@
 /** Role changes of a whole site. A seed chooses one script, the sizes of the sites, and the moments of its faults. */
 import { isDeepStrictEqual } from 'node:util';
-import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site-types.ts';
+import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';

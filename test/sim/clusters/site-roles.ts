@@ -1,7 +1,7 @@
 /** Two paired sites with several tenants and one archive, for scripts about role changes of a whole site. */
 import { join } from 'node:path';
 import type { OperationName } from '../../../src/api/operations.ts';
-import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site-types.ts';
+import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';

@@ -6,8 +6,8 @@ import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../../src/base/assert.ts';
 import { roleEpoch } from '../../../src/base/scalars.ts';
 import { watermarkLostMs } from '../../../src/replica/cold/limits.ts';
-import { openHostStore } from '../../../src/replica/host-store.ts';
-import { userLogStream } from '../../../src/replica/replica-log.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
+import { userLogStream } from '../../../src/replica/storage/replica-log.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 

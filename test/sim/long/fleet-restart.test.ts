@@ -1,6 +1,6 @@
 /** Restarts of sites with many tenants, on the real components under virtual time. */
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { attention } from '../../../src/api/tenant-attention.ts';
+import { attention } from '../../../src/api/status/tenant-attention.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { logStart } from '../../../src/logstream/log-stream-options.ts';

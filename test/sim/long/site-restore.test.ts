@@ -6,7 +6,7 @@ import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { readHeads } from '../../../src/archive/catalogue/inventory.ts';
 import { must } from '../../../src/base/assert.ts';
 import { mustBeAbandoned } from '../../../src/ops/site/archive-takeover.ts';
-import { openHostStore } from '../../../src/replica/host-store.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { StandbyArchiveSource } from '../../../src/standby/archive-source.ts';
 import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';

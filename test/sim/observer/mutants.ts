@@ -1,7 +1,7 @@
 /** Mistakes that an implementation of automatic failover invites. */
-import { SiteLease } from '../../../src/replica/site-lease.ts';
+import { SiteLease } from '../../../src/replica/sites/site-lease.ts';
 import { ObserverCore } from '../../../src/role/observer/observer-core.ts';
-import { ServerLease } from '../../../src/role/observer/server-lease.ts';
+import { ServerLease } from '../../../src/role/observer/lease-share.ts';
 import { SiteCore } from '../../../src/role/observer/site-core.ts';
 import { wholeEpoch } from '../../../src/role/observer/waivers.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';

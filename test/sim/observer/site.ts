@@ -10,7 +10,7 @@ import type { FailoverStore, StoredFailover } from '../../../src/ops/failover/fa
 import { controlCallMs, rowsValidMs } from '../../../src/ops/failover/limits.ts';
 import type { FailoverPorts } from '../../../src/ops/failover/ports.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
-import { SiteLease, siteLeaseOps } from '../../../src/replica/site-lease.ts';
+import { SiteLease, siteLeaseOps } from '../../../src/replica/sites/site-lease.ts';
 import type { Answer, Renewal, RevokeRequest, Waiver } from '../../../src/role/observer/protocol.ts';
 import type { Revocation } from '../../../src/role/observer/site-core.ts';
 import type { RoleRow } from '../../../src/role/row.ts';

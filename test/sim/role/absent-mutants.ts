@@ -1,6 +1,6 @@
 /** Mistakes that would leave a second primary after a role change from which one party was absent. */
 import { RoleCore } from '../../../src/role/core.ts';
-import { SiblingNotices } from '../../../src/role/sibling-notice.ts';
+import { SiblingNotices } from '../../../src/role/fencing/sibling-notice.ts';
 import type { Mutant } from '../mutation.ts';
 import { skip, wrap } from '../patch.ts';
 import { ModelChain } from './chain.ts';

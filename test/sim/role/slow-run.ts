@@ -3,7 +3,7 @@
  * has just died. Checks W13: a witness that hears the primary stops a plain failover, and a dead site is not waited for.
  */
 import { must } from '../../../src/base/assert.ts';
-import type { Witness } from '../../../src/role/signs-of-life.ts';
+import type { Witness } from '../../../src/role/failover/signs-of-life.ts';
 import { peerSilenceMs } from '../../../src/standby/limits.ts';
 import { checkAll, InvariantBroken } from './invariants/all.ts';
 import type { OverrideRun } from './override-run.ts';

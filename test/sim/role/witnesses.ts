@@ -5,7 +5,7 @@
 import { scn } from '../../../src/base/scalars.ts';
 import { siteSignPeriodMs } from '../../../src/role/limits.ts';
 import type { ArchiveProgress, ChainHead } from '../../../src/role/ports.ts';
-import type { Evidence, Sighting, Witness } from '../../../src/role/signs-of-life.ts';
+import type { Evidence, Sighting, Witness } from '../../../src/role/failover/signs-of-life.ts';
 import { peerSilenceMs } from '../../../src/standby/limits.ts';
 import type { ModelSite } from './site.ts';
 

@@ -11,7 +11,7 @@ import {
   type ControlReply,
   decodeControlReply,
   decodeControlRequest,
-} from '../../../src/role/control-ops.ts';
+} from '../../../src/role/protocol/control-ops.ts';
 import type { Outcome, RoleOutput } from '../../../src/role/core.ts';
 import type { ChainHead, EpochClaim } from '../../../src/role/ports.ts';
 import type { EpochSign, RoleEffect } from '../../../src/role/procedure.ts';

@@ -16,7 +16,7 @@ import {
 import { verifyArchive } from '../../../src/archive/verify.ts';
 import { must } from '../../../src/base/assert.ts';
 import { type Lsn, roleEpoch, scn } from '../../../src/base/scalars.ts';
-import { archiveCostText } from '../../../src/cli/archive-cost-text.ts';
+import { archiveCostText } from '../../../src/cli/text/archive-cost-text.ts';
 import { ArchiveWorld, differences, tenant } from '../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
 import { noFaults } from '../../support/sim/object-store.ts';

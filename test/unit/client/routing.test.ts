@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { RouteTable } from '../../../src/api/route-types.ts';
+import type { RouteTable } from '../../../src/api/proxy/route-types.ts';
 import {
   chooseReader,
   decideRouting,

@@ -7,7 +7,7 @@ import { noArbitration } from '../../../src/cluster/arbitration.ts';
 import { ArbitrationWatch } from '../../../src/cluster/arbitration-watch.ts';
 import type { ArbitrationNews } from '../../../src/palf/inputs.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
-import type { LocalReplica, LocalReplicas } from '../../../src/replica/local-replicas.ts';
+import type { LocalReplica, LocalReplicas } from '../../../src/replica/lifecycle/local-replicas.ts';
 import type { NodeCalls, RequestHandler } from '../../../src/rpc/node-calls.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 

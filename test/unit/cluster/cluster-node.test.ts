@@ -7,7 +7,7 @@ import type { RootService } from '../../../src/cluster/root/root-service.ts';
 import type { Topology } from '../../../src/cluster/topology.ts';
 import { blockIdOf, blockStart } from '../../../src/codec/block-header.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
-import type { LocalReplicas } from '../../../src/replica/local-replicas.ts';
+import type { LocalReplicas } from '../../../src/replica/lifecycle/local-replicas.ts';
 import type { NodeCalls } from '../../../src/rpc/node-calls.ts';
 import { commit, LogPlace, redo } from '../../support/log-place.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

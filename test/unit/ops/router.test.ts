@@ -7,7 +7,7 @@ import type { ClusterNode } from '../../../src/cluster/cluster-node.ts';
 import type { RootOperations } from '../../../src/api/operations.ts';
 import { type LocalOperations, Router } from '../../../src/ops/router.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
-import type { LocalReplicas } from '../../../src/replica/local-replicas.ts';
+import type { LocalReplicas } from '../../../src/replica/lifecycle/local-replicas.ts';
 import { LeaderCalls } from '../../../src/rpc/leader-calls.ts';
 import type { NodeCalls, RequestHandler } from '../../../src/rpc/node-calls.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';

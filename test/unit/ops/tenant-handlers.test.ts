@@ -3,7 +3,7 @@ import { roleEpoch, wallMicros } from '../../../src/base/scalars.ts';
 import { standbyReturnMs } from '../../../src/cluster/limits.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import type { TenantHost } from '../../../src/replica/host.ts';
-import type { TenantRegistry } from '../../../src/replica/tenant-registry.ts';
+import type { TenantRegistry } from '../../../src/replica/lifecycle/tenant-registry.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { newOperation, newPrimaryRow, newStandbyRow, type RoleRow } from '../../../src/role/row.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { lookupError, lookupMsMax, NameCache } from '../../../src/platform/name-cache.ts';
-import { keepNames } from '../../../src/server/known-names.ts';
+import { keepNames } from '../../../src/server/network/known-names.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const at = (last: number): LookupAddress[] => [{ address: `127.0.0.${last}`, family: 4 }];

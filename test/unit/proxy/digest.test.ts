@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { proxyParameterDefaults } from '../../../src/api/proxy-parameters.ts';
+import { proxyParameterDefaults } from '../../../src/api/proxy/proxy-parameters.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { digestOf, malformedDigestOf } from '../../../src/proxy/digest.ts';
 import { TrafficHistory } from '../../../src/proxy/traffic-history.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { type Connection, nodeNet } from '../../../src/platform/net.ts';
-import { readCertificates } from '../../../src/server/certificates.ts';
+import { readCertificates } from '../../../src/server/security/certificates.ts';
 import { parseConfig } from '../../../src/server/config/server-config.ts';
 import { makeCertificate } from '../../support/certificate.ts';
 import { afterwards, introduce, say, startNode, stopNodes } from '../../support/nodes.ts';

@@ -7,7 +7,7 @@ import { ObError } from '../../../src/base/errors.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
-import { openHostStore } from '../../../src/replica/host-store.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { Instruments } from '../../../src/server/instruments.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

@@ -3,7 +3,7 @@ import { afterEach, expect, test } from 'vitest';
 import { roleEpoch } from '../../../src/base/scalars.ts';
 import { derivePinnedKey } from '../../../src/platform/pinned-key.ts';
 import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
-import { SiteNames } from '../../../src/replica/site-names.ts';
+import { SiteNames } from '../../../src/replica/sites/site-names.ts';
 import { SourceServers } from '../../../src/standby/network/source-servers.ts';
 import {
   atEnd,

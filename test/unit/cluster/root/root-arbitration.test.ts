@@ -5,7 +5,7 @@ import { nodeId, type TenantId, wallMicros } from '../../../../src/base/scalars.
 import { checkedParameter } from '../../../../src/cluster/arbitration.ts';
 import { decideArbitration } from '../../../../src/cluster/root/arbitration-sweep.ts';
 import type { RootArbitration } from '../../../../src/cluster/root/root-arbitration.ts';
-import type { TenantPlace } from '../../../../src/replica/provisioner.ts';
+import type { TenantPlace } from '../../../../src/replica/creation/provisioner.ts';
 import { type FakeArbiter, FakeCluster } from '../../../support/fake-cluster.ts';
 
 let cluster: FakeCluster;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isAutoFailoverReady } from '../../../../src/api/auto-failover-types.ts';
+import { isAutoFailoverReady } from '../../../../src/api/site/auto-failover-types.ts';
 import { infoOf, refusalOf, takeoverOf } from '../../../../src/ops/failover/report.ts';
 import {
   down,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { JobKind } from '../../../../src/api/job-types.ts';
+import type { JobKind } from '../../../../src/api/cluster/job-types.ts';
 import type { TenantInfo } from '../../../../src/api/tenant-types.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
 import { idleReason, isBackupCurrent } from '../../../../src/ops/jobs/idle-tenants.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { JobKind } from '../../../../src/api/job-types.ts';
+import type { JobKind } from '../../../../src/api/cluster/job-types.ts';
 import { ObError } from '../../../../src/base/errors.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
 import { executeJob, type JobOperations } from '../../../../src/ops/jobs/job-kinds.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { JobKind, JobRun, JobSchedule } from '../../../../src/api/job-types.ts';
+import type { JobKind, JobRun, JobSchedule } from '../../../../src/api/cluster/job-types.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
 import { cachedCalendars } from '../../../../src/platform/calendar.ts';

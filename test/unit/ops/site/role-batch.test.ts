@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { siteInputs } from '../../../../src/api/site-types.ts';
+import { siteInputs } from '../../../../src/api/site/site-types.ts';
 import { runBatch } from '../../../../src/api/tenant-batch.ts';
 import { ObError } from '../../../../src/base/errors.ts';
 import { RoleBatch } from '../../../../src/ops/site/role-batch.ts';

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { peerAdapter } from '../../../../src/replica/leader/peer-adapter.ts';
-import { SiteNames } from '../../../../src/replica/site-names.ts';
+import { SiteNames } from '../../../../src/replica/sites/site-names.ts';
 
 test('the role manager hears of the login of a standby that has not moved', async () => {
   const leader = {

@@ -1,9 +1,9 @@
 /** The watch of an archive, with the real witnesses of tenants that share a server. */
 import { expect, test } from 'vitest';
 import { PrimaryWitnesses } from '../../../../src/replica/leader/primary-witnesses.ts';
-import { SiteSightings } from '../../../../src/replica/site-sightings.ts';
-import { watchArchives } from '../../../../src/role/primary-watch.ts';
-import type { LastMessage } from '../../../../src/role/signs-of-life.ts';
+import { SiteSightings } from '../../../../src/replica/sites/site-sightings.ts';
+import { watchArchives } from '../../../../src/role/failover/primary-watch.ts';
+import type { LastMessage } from '../../../../src/role/failover/signs-of-life.ts';
 
 const tomorrow = 86_400_000_000;
 const alive = { code: 'OBS_ROLE_PRIMARY_ALIVE' };

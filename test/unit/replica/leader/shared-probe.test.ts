@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { RolePeers } from '../../../../src/replica/leader/role-peers.ts';
 import { SharedProbe } from '../../../../src/replica/leader/shared-probe.ts';
-import { SiteSightings } from '../../../../src/replica/site-sightings.ts';
+import { SiteSightings } from '../../../../src/replica/sites/site-sightings.ts';
 
 test.for([
   { code: 'OBS_PEER_TIMEOUT', probes: [1, 1, 1], logins: 1 },

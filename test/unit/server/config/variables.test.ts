@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
-import { connectTarget } from '../../../../src/cli/target.ts';
+import { connectTarget } from '../../../../src/cli/options/target.ts';
 import { arbiterKeys, readArbiterConfig } from '../../../../src/server/arbiter/config.ts';
 import { observerKeys } from '../../../../src/server/observer/config.ts';
 import { configKeys } from '../../../../src/server/config/schema.ts';

@@ -8,7 +8,7 @@ import type {
   ClusterInfo,
   ServerEventInfo,
   TenantJob,
-} from '../../../../src/api/cluster-types.ts';
+} from '../../../../src/api/cluster/cluster-types.ts';
 import type { ServerOperations } from '../../../../src/api/operations.ts';
 import type { TenantInfo } from '../../../../src/api/tenant-types.ts';
 import type { Cell } from '../../../../src/base/cell.ts';

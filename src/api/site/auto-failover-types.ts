@@ -1,0 +1,110 @@
+/** Inputs and results of the operations that manage automatic failover between two paired sites. */
+import { z } from 'zod';
+import { operation } from '../operation-row.ts';
+import type { SiteFinding } from './site-types.ts';
+
+export const autoFailoverThresholdMs = { min: 2_000, default: 30_000, max: 3_600_000 } as const;
+const autoFailoverIntervalDefaultMs = 600_000;
+
+const enableInput = z.strictObject({
+  /** The paired site; null if there is only one. */
+  site: z.string().min(1).max(128).nullable().default(null),
+  /** host:port, as both sites reach it. Without it and `secret`, the observer that this site invited is used. */
+  observer: z.string().min(1).max(300).optional(),
+  /** The content of the observer's `observer.secret`. */
+  secret: z.string().min(1).max(256).optional(),
+  others: z.enum(['block', 'leave', 'promote']),
+  thresholdMs: z
+    .int()
+    .min(autoFailoverThresholdMs.min)
+    .max(autoFailoverThresholdMs.max)
+    .default(autoFailoverThresholdMs.default),
+  intervalMs: z.int().min(0).default(autoFailoverIntervalDefaultMs),
+  reinstates: z.boolean().default(false),
+  observeOnly: z.boolean().default(false),
+  planOnly: z.boolean().default(false),
+});
+const disableInput = z.strictObject({
+  /** Ends it at this site without the consent of the observer or the other site. */
+  force: z.boolean().default(false),
+  planOnly: z.boolean().default(false),
+});
+
+export type EnableAutoFailover = z.output<typeof enableInput>;
+export type DisableAutoFailover = z.output<typeof disableInput>;
+
+/** What would happen to the primaries of one site if it were lost now. */
+export const takeoverSchema = z.object({
+  /** the sites' names */
+  from: z.string(),
+  to: z.string(),
+  /** Standbys at `to` that would be promoted: without loss, within their bound, and without a bound. */
+  synchronous: z.int(),
+  bounded: z.int(),
+  unbounded: z.int(),
+  /** Standbys that would not be promoted, by reason, with the first few names. */
+  staying: z.array(z.object({ why: z.string(), count: z.int(), tenants: z.array(z.string()) })),
+  /** Why no failover could happen now. Empty if one could. */
+  obstacles: z.array(z.object({ subject: z.string(), problem: z.string(), nextStep: z.string() })).readonly(),
+  /** `to` does not reach the observer, so a manual failover there would be refused too. */
+  lacksObserver: z.literal(true).optional(),
+});
+export type Takeover = z.output<typeof takeoverSchema>;
+
+export interface AutoFailoverInfo
+  extends Pick<
+    EnableAutoFailover,
+    'observer' | 'others' | 'thresholdMs' | 'intervalMs' | 'reinstates' | 'observeOnly'
+  > {
+  /** the other site's name */
+  readonly site: string;
+  /** `starting`: a server has yet to learn of it. `ending`: it is being disabled. */
+  readonly phase: 'starting' | 'on' | 'ending';
+  /** Without its lease, this site's primaries acknowledge nothing, unless in observe-only mode. */
+  readonly holdsLease: boolean;
+  /** Whether the last renewal of the lease was answered there. */
+  readonly reachesObserver: boolean;
+  readonly reachesSite: boolean;
+  /** The site that an automatic failover has replaced, until it is back and fenced. */
+  readonly replaced: 'this' | 'other' | null;
+  /** microseconds since 1970 */
+  readonly failedOverAt: number | null;
+  /** One for each site that has primaries with a standby at the other, as far as the sites reach each other. */
+  readonly takeovers: readonly Takeover[];
+  /** What needs attention apart from the obstacles of `takeovers`. */
+  readonly findings: readonly SiteFinding[];
+  /** The copies of tenants that are closed or have stopped applying, if any. The last finding is about them. */
+  readonly uncovered?: number;
+}
+
+/** An automatic failover could happen now, whichever site with primaries were lost. Observe-only mode would record it. */
+export const isAutoFailoverReady = ({ takeovers, findings }: AutoFailoverInfo): boolean =>
+  findings.length === 0 && takeovers.length > 0 && takeovers.every(({ obstacles }) => obstacles.length === 0);
+
+export interface AutoFailoverOperations {
+  /** Replaces earlier settings. With `planOnly` it makes every check, and returns what the settings would mean. */
+  enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo>;
+  /** `wasEnabled` is false if there was nothing to do. `isPeerDone`: the other site has ended it too, or would. */
+  disableAutoFailover(
+    request: DisableAutoFailover,
+  ): Promise<{ readonly wasEnabled: boolean; readonly site: string | null; readonly isPeerDone: boolean }>;
+}
+
+export const autoFailoverOperations = {
+  'auto-failover-enable': operation({
+    summary: 'Enable automatic failover between this site and a paired one, or change its settings.',
+    input: enableInput,
+    changes: true,
+    method: 'enableAutoFailover',
+    parameters: request => [request],
+    route: { runsAt: 'root', arity: 1, repeatable: true },
+  }),
+  'auto-failover-disable': operation({
+    summary: 'Disable automatic failover at both sites.',
+    input: disableInput,
+    changes: true,
+    method: 'disableAutoFailover',
+    parameters: request => [request],
+    route: { runsAt: 'root', arity: 1, repeatable: true },
+  }),
+};

@@ -1,0 +1,138 @@
+/** Inputs and results of the operations on a whole site: pairing, the default archive, and role changes of many tenants. */
+import { z } from 'zod';
+import type { ProtectionPolicy } from '../../role/protection/policy.ts';
+import { localityLengthMax } from '../../base/limits.ts';
+import type { FailoverOverride } from '../../role/row.ts';
+import type { AutoFailoverInfo } from './auto-failover-types.ts';
+import type { InvitationOperations } from './invitation-types.ts';
+import { protectionInput } from './protection-types.ts';
+import type { UnreadyTenant } from '../status/readiness.ts';
+import { batchParallelDefault, batchParallelMax, type TenantOutcome } from '../tenant-batch.ts';
+import type { LossCertificate, Progress, StepReport } from '../tenant-types.ts';
+
+export const failoverOverrides = z
+  .array(z.enum(['primary', 'archive', 'unapplied'] satisfies FailoverOverride[]))
+  .max(3)
+  .readonly();
+
+const pattern = z.string().min(1).max(128).default('*');
+const uri = z.string().min(1).max(2048);
+const pairingName = z.string().min(1).max(128);
+
+export const siteInputs = {
+  roleChange: z.strictObject({
+    kind: z.enum(['switchover', 'failover', 'resume', 'rollback']),
+    pattern,
+    planOnly: z.boolean().default(false),
+    parallel: z.int().min(1).max(batchParallelMax).default(batchParallelDefault),
+    maxLagMs: z.int().min(0).nullable().default(null),
+    force: z.boolean().default(false),
+    overrides: failoverOverrides.default([]),
+  }),
+  follow: z.strictObject({
+    from: uri.nullable().default(null),
+    /** A site credential with `from`, or an invitation without. */
+    secret: z.string().max(4096).nullable().default(null),
+    pattern,
+    archive: uri.nullable().default(null),
+  }),
+  restore: z.strictObject({
+    from: uri,
+    pattern,
+    except: z.array(z.string().max(128)).max(1_000).default([]),
+    untilScn: z.int().min(1).nullable().default(null),
+    parallel: z.int().min(1).max(batchParallelMax).default(batchParallelDefault),
+    locality: z.string().min(1).max(localityLengthMax).optional(),
+    primaryZone: z.string().min(1).max(localityLengthMax).optional(),
+    takeOver: z.boolean().default(false),
+    primaryDown: z.boolean().default(false),
+    includeUncertain: z.boolean().default(false),
+  }),
+  pairing: z.strictObject({ site: pairingName }),
+  policy: z.strictObject({ site: pairingName.optional(), ...protectionInput }),
+  defaultArchive: z.strictObject({ dest: uri.nullable() }),
+};
+
+export type SiteRoleChange = z.output<typeof siteInputs.roleChange>;
+export type FollowRequest = z.output<typeof siteInputs.follow>;
+export type PolicyRequest = z.output<typeof siteInputs.policy>;
+
+export interface PolicyOutcome {
+  readonly site: string;
+  readonly protection: ProtectionPolicy;
+  /** The primaries of this site that keep a mode of their own. */
+  readonly exceptions: readonly string[];
+}
+
+export type SiteRestoreRequest = z.output<typeof siteInputs.restore>;
+
+export interface SiteRestoreOutcome {
+  readonly tenants: readonly TenantOutcome[];
+  readonly warnings: readonly string[];
+}
+
+export interface RoleChangeOutcome extends TenantOutcome {
+  readonly certificate?: LossCertificate | null;
+}
+
+/** The progress report of a role change of many tenants. `step` is the tenant that has just ended. */
+export interface BatchReport extends StepReport {
+  readonly ended: number;
+  readonly total: number;
+}
+
+interface PairingInfo {
+  /** the other site's name, or the archive */
+  readonly site: string;
+  /** its peer addresses; null for an archive alone, and until a credential has been used */
+  readonly from: string | null;
+  readonly pattern: string;
+  readonly archive: string | null;
+  /** After an invitation, the pin of the TLS key that this site requires of the other. */
+  readonly pin?: string;
+  readonly protection?: ProtectionPolicy;
+}
+
+export interface SiteFinding {
+  /** a tenant, or a paired site */
+  readonly subject: string;
+  readonly problem: string;
+  readonly nextStep: string;
+}
+
+export interface SiteInfo {
+  /** The pin of this site's TLS key. Absent before release 0.4.0. */
+  readonly pin?: string;
+  readonly pairings: readonly PairingInfo[];
+  readonly defaultArchive: string | null;
+  /** tenants that are waiting for their standby or archive to be set up here */
+  readonly pending: readonly string[];
+  /** The last report of each copy to this site that is in progress. Absent if there is none. */
+  readonly copies?: readonly (StepReport & { readonly tenant: string })[];
+  readonly findings: readonly SiteFinding[];
+  /** As of the last comparison with the paired sites. Absent before release 0.4.0. */
+  readonly unready?: readonly UnreadyTenant[];
+  /** a role change of many tenants that was interrupted */
+  readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
+  /** Absent unless automatic failover is enabled. */
+  readonly autoFailover?: AutoFailoverInfo;
+}
+
+export interface SiteOperations extends InvitationOperations {
+  site(): Promise<SiteInfo>;
+  /** Returns the same credential for the same `site` until it is revoked. `from` is this site's peer addresses. */
+  issueCredential(options: {
+    site: string;
+  }): Promise<{ readonly secret: string; readonly from: string | null }>;
+  /** Resolves when the pairing is stored; the standbys are then created in the background. */
+  follow(request: FollowRequest): Promise<{ readonly site: string; readonly tenants: readonly string[] }>;
+  /** Ends a pairing at this site and revokes its credential here. No tenant is dropped. */
+  unpair(options: { site: string }): Promise<void>;
+  restoreSite(request: SiteRestoreRequest, progress?: Progress): Promise<SiteRestoreOutcome>;
+  rotateKey(): Promise<{ readonly pin: string }>;
+  /** Resolves when the policy is stored; the tenants' modes then change in the background. */
+  setProtectionPolicy(request: PolicyRequest): Promise<PolicyOutcome>;
+  setDefaultArchive(options: { dest: string | null }): Promise<void>;
+  /** A tenant's failure is reported in its outcome, not thrown. */
+  changeRoles(request: SiteRoleChange, progress?: Progress): Promise<readonly RoleChangeOutcome[]>;
+}

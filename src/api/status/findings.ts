@@ -1,0 +1,179 @@
+/**
+ * Everything that is wrong at a site, in one list. `status`, its exit code, `status --watch` and the dashboard
+ * only present this list, so they cannot disagree. Pure.
+ */
+import { countText, secondsText } from '../../base/quantities.ts';
+import {
+  type AutoFailoverSummary,
+  failoverProblems,
+  isSiteStopped,
+  leaseAlarm,
+  summarizeAutoFailover,
+} from './auto-failover-summary.ts';
+import { jobProblem, queueProblems } from './job-attention.ts';
+import { atRiskWarningSeconds, lagsOf } from './lags.ts';
+import type { Health } from './overview-types.ts';
+import { ofSubject, type Problem } from './problem.ts';
+import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
+import type { SiteInfo } from '../site/site-types.ts';
+import { commandsIn, type StepCommand } from './step-commands.ts';
+import type { JobReport } from './survival.ts';
+import { attention } from './tenant-attention.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+
+/** `advice` concerns protection that an operator may have chosen to do without, so it changes no exit code. */
+const severities = ['critical', 'warning', 'advice'] as const;
+
+export interface Finding extends Problem {
+  readonly severity: (typeof severities)[number];
+  /** An `alarm` concerns the whole site, and explains the findings of its tenants. */
+  readonly area: 'alarm' | 'failover' | 'cluster' | 'job' | 'site' | 'tenant';
+  readonly tenant: string | null;
+  /** In the order of `nextStep`, which says which of them are alternatives, and when each is safe. */
+  readonly commands: readonly StepCommand[];
+}
+
+export interface SiteFacts {
+  readonly tenants: readonly TenantInfo[];
+  readonly clusterProblems: readonly Problem[];
+  readonly jobs: JobReport;
+  /** Null if the root service has not responded. */
+  readonly site: SiteInfo | null;
+  /** The tenants for which a proxy sees two writable sites. */
+  readonly twoPrimaries: readonly string[];
+  readonly siteNames: Readonly<Record<string, string>>;
+}
+
+export const newFinding = (
+  severity: Finding['severity'],
+  area: Finding['area'],
+  { problem, nextStep }: Problem,
+  tenant: string | null = null,
+): Finding => ({ severity, area, tenant, problem, nextStep, commands: commandsIn(nextStep ?? '', tenant) });
+
+/** The findings come most urgent first. */
+export function assessSite(facts: SiteFacts): {
+  readonly findings: readonly Finding[];
+  readonly autoFailover: AutoFailoverSummary | undefined;
+} {
+  const { tenants, clusterProblems, jobs, site } = facts;
+  const remote = site?.unready?.filter(each => each.remote !== undefined) ?? [];
+  // These tenants were read later than those that the root service has judged.
+  const failover =
+    site?.autoFailover && withReadiness(site.autoFailover, [...unreadyAmong(tenants), ...remote]);
+  const autoFailover = failover && summarizeAutoFailover(failover);
+  const standbys = Map.groupBy(remote, ({ tenant }) => tenant);
+  const isStopped = isSiteStopped(autoFailover?.state);
+  const findings = [
+    ...alarms(facts, autoFailover),
+    ...(failover ? failoverProblems(failover) : []).map(each => newFinding('warning', 'failover', each)),
+    ...clusterProblems.map(each => newFinding('warning', 'cluster', each)),
+    ...(jobs ? queueProblems(jobs) : []).map(each => newFinding('warning', 'job', each)),
+    ...(jobs?.jobs ?? []).flatMap(job => {
+      const problem = jobProblem(job);
+      return problem === null ? [] : newFinding('warning', 'job', problem, job.tenant);
+    }),
+    ...(site ? siteProblems(site) : []).map(each => newFinding('warning', 'site', each)),
+    ...tenants.flatMap(info => tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
+  ];
+  const rank = ({ severity }: Finding): number => severities.indexOf(severity);
+  return { findings: findings.sort((one, other) => rank(one) - rank(other)), autoFailover };
+}
+
+export const needsAction = ({ severity }: Finding): boolean => severity !== 'advice';
+
+export function healthOf(findings: readonly Finding[]): Health {
+  if (findings.length === 0) return 'ok';
+  return findings.some(({ severity }) => severity === 'critical') ? 'critical' : 'warning';
+}
+
+function alarms(facts: SiteFacts, autoFailover: AutoFailoverSummary | undefined): Finding[] {
+  const lease = leaseAlarm(autoFailover, facts.tenants);
+  const alarm = (problem: string, nextStep: string, tenant?: string): Finding =>
+    newFinding('critical', 'alarm', { problem, nextStep }, tenant);
+  return [
+    ...(lease === null ? [] : [alarm(lease.headline.replace(/\.$/, ''), lease.step)]),
+    ...[...new Set(facts.twoPrimaries)].map(name =>
+      alarm(
+        `A proxy sees two sites that claim to be primary for ${name}`,
+        `Run obstandby status ${name} at both sites.`,
+        name,
+      ),
+    ),
+    // After a takeover, the findings of automatic failover say more about the lost site.
+    ...(autoFailover?.state === 'failed-over' ? [] : lostSources(facts)).map(([name, { length }]) =>
+      alarm(
+        `This site cannot reach ${name}, which it follows for ${length} tenants`,
+        'If that site is lost, see what a failover would lose: obstandby failover --all --plan',
+      ),
+    ),
+  ];
+}
+
+/** The sites that several standbys follow and none reaches. */
+function lostSources({ tenants, siteNames }: SiteFacts): [string, readonly unknown[]][] {
+  const standbys = tenants.flatMap(({ standby }) => (standby?.source?.startsWith('SERVICE=') ? standby : []));
+  return [...Map.groupBy(standbys, ({ sourceSite }) => siteNames[sourceSite ?? ''] ?? 'source')].filter(
+    ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),
+  );
+}
+
+function siteProblems({ interrupted, findings }: SiteInfo): Problem[] {
+  const unfinished = interrupted && {
+    problem: `A ${interrupted.kind} of ${countText(interrupted.tenants, 'tenant')} is unfinished`,
+    nextStep: 'Finish it: obstandby resume --all; or cancel the rest: obstandby rollback --all',
+  };
+  return [...(unfinished ? [unfinished] : []), ...findings.map(ofSubject)];
+}
+
+/** Returns the tenant's worst problem. `remote` has the obstacles of its copies at paired sites. */
+function tenantFinding(
+  info: TenantInfo,
+  remote: readonly UnreadyTenant[],
+  isStopped: boolean,
+): Finding | null {
+  const { name, role, followers, archive, standby } = info;
+  const found = (severity: Finding['severity'], problem: string, step: string | null = null): Finding => {
+    const nextStep = isStopped && role === 'PRIMARY' ? null : (info.nextStep ?? step);
+    return newFinding(severity, 'tenant', { problem, nextStep }, name);
+  };
+  const problem = attention(info);
+  if (problem !== '') return found(info.dormant === undefined ? 'critical' : 'warning', problem);
+  if (info.aheadSeconds !== undefined) {
+    const bound =
+      info.protection?.mode === 'bounded-rpo' ? ', so its bound on data loss is not in force' : '';
+    return found('warning', `its SCNs are ${secondsText(info.aheadSeconds)} ahead of the clock${bound}`);
+  }
+  if (standby?.obstacle !== undefined)
+    return found(
+      'warning',
+      `it could not take over: ${standby.obstacle.problem}`,
+      `Correct that, and check again after 10 s with obstandby status ${name}.`,
+    );
+  const unready = remote.find(({ kind }) => kind === 'stopped' || kind === 'refused');
+  if (role === 'PRIMARY' && unready !== undefined)
+    return found('warning', `its standby could not take over: ${unready.problem}`, seeTenant(unready));
+  if (role === 'PRIMARY' && info.protection?.pending !== undefined)
+    return found(
+      'advice',
+      `${info.protection.pending.mode} is not in force until its standby has caught up`,
+      `Run obstandby status ${name} at the standby's site to see what it needs.`,
+    );
+  if (role === 'PRIMARY' && followers.length === 0 && archive?.state !== 'DOING')
+    return found(
+      'advice',
+      'no standby is connected and nothing is archived',
+      `Start its standby, or run obstandby standby create ${name} at another site. Or archive it: obstandby archive dest ${name} URI, then obstandby archive start ${name}.`,
+    );
+  if (followers.some(({ connected }) => !connected))
+    return found(
+      'advice',
+      'a standby is not connected',
+      `Run obstandby status ${name} at the standby's site to see why.`,
+    );
+  const { atRisk } = lagsOf(info);
+  if (atRisk === null) return found('advice', 'the lag is unknown');
+  if (atRisk.seconds > atRiskWarningSeconds)
+    return found('advice', `the closest copy is ${secondsText(atRisk.seconds)} behind`);
+  return info.nextStep === null ? null : found('advice', 'it waits for an operator');
+}

@@ -1,0 +1,40 @@
+/** The lags of a tenant, from its status. Pure. Must never report an unknown lag as zero. */
+import type { Lag, Lags } from './overview-types.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+
+/** More data at risk than this is shown as a warning. */
+export const atRiskWarningSeconds = 30;
+
+/** A standby reports its own lag. A primary reports that of its closest standby, from the acknowledgements. */
+export function lagsOf(info: TenantInfo): Lags {
+  const { log, syncScn, standby, archive, followers, role, roleEpoch } = info;
+  const behind = (lsn: number | undefined, scn: number | undefined): Lag | null => {
+    // A server of an older release does not report every position.
+    if (lsn === undefined || scn === undefined || scn === 0) return null;
+    const bytes = Math.max(0, log.endLsn - lsn);
+    return { bytes, seconds: bytes === 0 ? 0 : Math.max(0, log.endScn - scn, syncScn - scn) / 1e6 };
+  };
+  if (standby !== null) {
+    const [transport = null, flush = null, apply = null] = [
+      standby.lag.transport,
+      standby.lag.flush,
+      standby.lag.apply,
+    ].map(({ seconds, bytes }) => (seconds === null || bytes === null ? null : { seconds, bytes }));
+    return { atRisk: failoverLag(info, { flush, apply }), transport, flush, apply, archive: null };
+  }
+  if (role !== 'PRIMARY' || roleEpoch === 0)
+    return { atRisk: null, transport: null, flush: null, apply: null, archive: null };
+  const flush = least(followers.map(({ ackedLsn, ackedScn }) => behind(ackedLsn, ackedScn)));
+  const apply = least(followers.map(({ appliedLsn, appliedScn }) => behind(appliedLsn, appliedScn)));
+  const archived = behind(archive?.archivedLsn ?? undefined, archive?.checkpointScn);
+  // What an interrupted archive holds may not be restorable.
+  const atRisk = least([failoverLag(info, { flush, apply }), archive?.state === 'DOING' ? archived : null]);
+  return { atRisk, transport: null, flush, apply, archive: archived };
+}
+
+/** What a failover would lose. A group is cut at its slowest member, which the others show as an apply lag that keeps growing. */
+const failoverLag = ({ group }: TenantInfo, { flush, apply }: Pick<Lags, 'flush' | 'apply'>): Lag | null =>
+  group !== undefined && apply !== null && apply.seconds > atRiskWarningSeconds ? apply : flush;
+
+const least = (lags: readonly (Lag | null)[]): Lag | null =>
+  lags.filter(lag => lag !== null).sort((one, other) => one.bytes - other.bytes)[0] ?? null;

@@ -1,0 +1,68 @@
+/** Finds the tenants that cannot do what their role promises: serve, or take over. Pure. */
+import { scnUnlimited } from '../../base/scalars.ts';
+import type { AutoFailoverInfo } from '../site/auto-failover-types.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+
+/**
+ * `closed`: it has no leader, or is a primary that takes no writes. `stopped`: a standby applies no log.
+ * `refused`: a failover needs an override. `held`: an operator holds log back, which a failover would discard.
+ */
+export const obstacleKinds = ['closed', 'stopped', 'refused', 'held'] as const;
+
+export interface Obstacle {
+  readonly kind: (typeof obstacleKinds)[number];
+  readonly problem: string;
+}
+
+export interface UnreadyTenant extends Obstacle {
+  /** Its name at this site. */
+  readonly tenant: string;
+  /** The paired site whose copy has the obstacle, and the tenant's name there. Absent for this site. */
+  readonly remote?: { readonly id: string; readonly site: string; readonly tenant: string };
+}
+
+export function obstacleOf(info: TenantInfo): Obstacle | null {
+  const { status, dormant, role, roleEpoch, failure, writesRefused, standby } = info;
+  // A missing lease and a fenced copy are reported by automatic failover itself.
+  if (status !== 'NORMAL' || dormant !== undefined || info.lacksLease || info.fenced) return null;
+  if (failure !== null) return { kind: 'closed', problem: 'it failed to open' };
+  if (roleEpoch === 0) return { kind: 'closed', problem: 'it has no leader' };
+  if (role === 'PRIMARY')
+    return writesRefused === null ? null : { kind: 'closed', problem: 'it takes no writes' };
+  if (standby?.obstacle !== undefined) return standby.obstacle;
+  if ((standby?.applyDelayMs ?? 0) > 0) return { kind: 'held', problem: 'it applies log with a delay' };
+  return info.recoveryUntilScn < scnUnlimited
+    ? { kind: 'held', problem: 'it stops at a recovery target' }
+    : null;
+}
+
+export const unreadyAmong = (tenants: readonly TenantInfo[]): UnreadyTenant[] =>
+  tenants.flatMap(info => {
+    const obstacle = obstacleOf(info);
+    return obstacle === null ? [] : { tenant: info.name, ...obstacle };
+  });
+
+export const seeTenant = ({ tenant, remote }: UnreadyTenant): string =>
+  `See why with obstandby status ${remote === undefined ? tenant : `${remote.tenant} at ${remote.site}`}.`;
+
+/**
+ * Automatic failover plans from stored roles. This adds what they do not show: a closed primary is not replaced
+ * while its site holds the lease, and a standby that has stopped is not promoted. It replaces an earlier result.
+ */
+export function withReadiness(info: AutoFailoverInfo, unready: readonly UnreadyTenant[]): AutoFailoverInfo {
+  if (info.replaced !== null || !info.holdsLease) return info;
+  const { uncovered: before, ...planned } = info;
+  const findings = before === undefined ? info.findings : info.findings.slice(0, -1);
+  const [first, ...others] = unready.filter(
+    ({ kind, remote }) =>
+      (kind === 'closed' || kind === 'stopped') && (remote?.site ?? info.site) === info.site,
+  );
+  if (first === undefined) return { ...planned, findings };
+  const more = others.length === 0 ? '' : ` and ${others.length} more`;
+  const finding = {
+    subject: 'automatic failover',
+    problem: `it cannot help ${first.tenant}${more}: at ${first.remote?.site ?? 'this site'}, ${first.problem}`,
+    nextStep: seeTenant(first),
+  };
+  return { ...planned, findings: [...findings, finding], uncovered: 1 + others.length };
+}

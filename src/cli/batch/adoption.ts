@@ -1,0 +1,123 @@
+/** Adopts many files, several at a time, and reports the outcome of each. A file that is refused does not stop the others. */
+import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
+import { type ActionResult, runBatch } from '../../api/tenant-batch.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { hasOrigin } from '../../base/origin-mark.ts';
+import { countText } from '../../base/quantities.ts';
+import type { FolderFile } from '../../server/sqlite/sqlite-folder.ts';
+import { showProgress } from './batch.ts';
+import { type CommandContext, nullOnObError, passwordFrom } from '../command.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { placementOf } from '../options/placement.ts';
+import { adopt, originOf } from '../transfer.ts';
+
+export interface AdoptOptions extends TenantPlacement {
+  readonly dialect?: 'mysql' | 'sqlite';
+  readonly passwordFile?: string;
+}
+
+export interface AdoptionRules {
+  /** What to do if a tenant has the file's name. `compare` skips it if it was adopted from this file, and refuses it otherwise. */
+  readonly ifExists: 'refuse' | 'skip' | 'compare';
+  readonly parallel: number;
+  /** Only reports the names. */
+  readonly plan?: boolean | undefined;
+}
+
+/** The settings of the new tenants. */
+export function tenantSettings(
+  { output }: CommandContext,
+  options: AdoptOptions,
+): Omit<Parameters<typeof adopt>[2], 'name'> {
+  const rootPassword = passwordFrom(options) ?? '';
+  if (rootPassword === '')
+    output.note(
+      "root gets no password, so anyone on the server's machine can log in, and nobody elsewhere. To give it one, set OBSTANDBY_PASSWORD.",
+    );
+  return { rootPassword, dialect: options.dialect ?? 'sqlite', ...placementOf(options) };
+}
+
+/** Returns the exit code. */
+export async function adoptAll(
+  context: CommandContext,
+  files: readonly FolderFile[],
+  options: AdoptOptions,
+  { ifExists, parallel, plan = false }: AdoptionRules,
+): Promise<number> {
+  const { api, output } = context;
+  const settings = tenantSettings(context, options);
+  // The server removes the remains of an interrupted adoption when their name is used again.
+  const listed = (await api.call('tenant-list', {})).filter(
+    ({ status }) => status !== 'CREATING' && status !== 'DROPPING',
+  );
+  const incarnations = new Map(listed.map(({ name, incarnation }) => [name, incarnation]));
+  const warnings: string[] = [];
+  let outage: ObError | undefined;
+
+  const adoptOne = async ({ name, file, relative, refusal }: FolderFile): Promise<ActionResult> => {
+    const incarnation = incarnations.get(name);
+    if (incarnation !== undefined) {
+      if (ifExists === 'refuse') throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
+      if (
+        ifExists === 'compare' &&
+        !hasOrigin(incarnation, await originOf(file, relative, { name, ...settings }))
+      )
+        throw refusal ?? new ObError('OBS_ADOPT_DIFFERENT', { tenant: name });
+      return { state: 'skipped', detail: `Tenant ${name} already exists` };
+    }
+    const obstacle = refusal ?? outage;
+    if (obstacle !== undefined) throw obstacle;
+    if (plan) return { state: 'planned', detail: `Tenant ${name} would be created` };
+    try {
+      const found = await adopt(api, file, { name, ...settings }, () => {}, relative);
+      warnings.push(...found.map(warning => `${file}: ${warning}`));
+    } catch (error) {
+      // Without a server, copying and checking the remaining files would only delay the report.
+      if (isObError(error, 'OBS_API_UNREACHABLE')) outage = error;
+      throw error;
+    }
+    return { state: 'done', detail: `Tenant ${name} is ready. To connect: obstandby sql ${name}` };
+  };
+
+  const outcomes = await runBatch(files, adoptOne, {
+    parallel,
+    now: () => performance.now(),
+    onOutcome: ({ tenant }, ended, total) => showProgress(output, ended, total, tenant),
+  });
+  const tenants = outcomes.map((each, index) => ({
+    ...each,
+    file: files[index]?.file,
+    ok: each.state !== 'failed',
+  }));
+  const count = (wanted: string): number => tenants.filter(({ state }) => state === wanted).length;
+  const failed = tenants.filter(each => !each.ok);
+  const lines = [
+    ...tenants
+      .filter(each => each.ok && (plan || tenants.length <= 10))
+      .map(({ file, tenant }) => `${file} → ${tenant}`),
+    // One hint for each kind of refusal.
+    ...[...Map.groupBy(failed, ({ error }) => error?.code).values()].flatMap(group => [
+      ...group.map(({ file, detail }) => `Refused ${file}: ${detail}`),
+      `  → ${group[0]?.error?.hint}`,
+    ]),
+    `${countText(tenants.length, 'database')}: ${plan ? `${count('planned')} to adopt` : `${count('done')} adopted`}, ` +
+      `${count('skipped')} already there, ${failed.length} refused.`,
+    ...(count('done') === 0 ? [] : await backupText(context)),
+  ];
+  output.result({ ok: failed.length === 0, tenants, warnings }, lines.join('\n'));
+  if (failed.length === 0) return exitCodes.done;
+  return failed.length < tenants.length ? exitCodes.incomplete : exitCodes.failed;
+}
+
+async function backupText({ api }: CommandContext): Promise<string[]> {
+  const site = await api.call('site-status', {}).catch(nullOnObError);
+  if (site === null) return [];
+  // After a role change, tenants may inherit the archive of a paired site.
+  if (site.defaultArchive === null && site.pairings.length > 0)
+    return ['This site has no default archive of its own. To see whether they get backups: obstandby status'];
+  return site.defaultArchive === null
+    ? ['They have no backups. To archive every tenant: obstandby archive default URI']
+    : [
+        `Their first backups to ${site.defaultArchive} run in the background. To watch them: obstandby status`,
+      ];
+}

@@ -1,0 +1,143 @@
+/** The command line of an action on many tenants: `TENANT|GLOB|--all`, a progress bar, one result table and the exit code. */
+import { missingOutcome } from '../../api/site/catalogue-types.ts';
+import {
+  type ActionResult,
+  batchParallelDefault,
+  batchParallelMax,
+  isGlob,
+  matchesGlob,
+  outcomeSummary,
+  runBatch,
+  selectTenants,
+  type TenantOutcome,
+} from '../../api/tenant-batch.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import { reviveError } from '../../base/errors.ts';
+import { abridge, listAllOption } from '../text/abridge.ts';
+import { awakeTenant } from '../awake-tenant.ts';
+import { type CommandContext, nullOnObError, type ServerCommand } from '../command.ts';
+import { exitCodeOf, exitCodes, usageError } from '../exit-codes.ts';
+import { type Output, table } from '../output.ts';
+
+export interface SelectionOptions {
+  readonly all?: boolean;
+  readonly parallel?: string;
+}
+
+export interface ManyTenants {
+  readonly kind: 'many';
+  readonly pattern: string;
+  /** Only these of the tenants that match. */
+  readonly names?: readonly string[];
+  readonly parallel: number;
+}
+
+export type Selection = { readonly kind: 'one'; readonly name: string } | ManyTenants;
+
+export const withSelection = (command: ServerCommand): ServerCommand =>
+  command
+    .argument('[tenant]', "a tenant, or a quoted pattern such as 'shop-*'")
+    .option('--all', 'every tenant of this site')
+    .option(...listAllOption)
+    .option('--parallel <count>', `tenants to work on at a time (default: ${batchParallelDefault})`);
+
+/** Throws OBS_CLI_USAGE. */
+export function selectionOf(tenant: string | undefined, options: SelectionOptions): Selection {
+  if ((tenant === undefined) !== (options.all === true))
+    throw usageError('specify exactly one of a tenant, a pattern and --all');
+  const parallel = parallelOf(options);
+  if (tenant !== undefined && !isGlob(tenant)) return { kind: 'one', name: tenant };
+  return { kind: 'many', pattern: tenant ?? '*', parallel };
+}
+
+/** Throws OBS_CLI_USAGE. */
+export function parallelOf({ parallel: text = String(batchParallelDefault) }: SelectionOptions): number {
+  const parallel = /^\d+$/.test(text) ? Number(text) : 0;
+  if (parallel < 1 || parallel > batchParallelMax)
+    throw usageError(`--parallel takes a number from 1 to ${batchParallelMax}`);
+  return parallel;
+}
+
+export async function forEachTenant(
+  { api, output }: CommandContext,
+  { pattern, names, parallel }: ManyTenants,
+  action: (tenant: TenantInfo) => Promise<ActionResult>,
+): Promise<number> {
+  const matching = selectTenants(await api.call('tenant-list', {}), pattern);
+  const tenants = matching.filter(({ name }) => names?.includes(name) ?? true);
+  const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> =>
+    action(await awakeTenant(api, tenant.name, tenant));
+  const outcomes = await runWithProgress(output, tenants, parallel, whenAwake);
+  // A server of an earlier release has no catalogue.
+  const missing = names === undefined ? await api.call('tenant-list-missing', {}).catch(nullOnObError) : null;
+  const leftOut = (missing ?? []).filter(({ name }) => matchesGlob(pattern, name)).map(missingOutcome);
+  return reportOutcomes(output, [...outcomes, ...leftOut]);
+}
+
+export function runWithProgress<Tenant extends { readonly name: string }>(
+  output: Output,
+  tenants: readonly Tenant[],
+  parallel: number,
+  action: (tenant: Tenant) => Promise<ActionResult>,
+): Promise<TenantOutcome[]> {
+  return runBatch(tenants, action, {
+    parallel,
+    now: () => performance.now(),
+    onOutcome: ({ tenant }, ended, total) => showProgress(output, ended, total, tenant),
+  });
+}
+
+const barWidth = 30;
+
+/** A terminal gets a bar that is redrawn. A log gets a line for every tenth of the work. */
+export function showProgress(output: Output, ended: number, total: number, tenant: string): void {
+  if (output.json) return;
+  const filled = Math.floor((ended / total) * barWidth);
+  const bar = `[${'█'.repeat(filled).padEnd(barWidth, '·')}] ${ended}/${total}`;
+  // A line that wraps cannot be redrawn.
+  const line = ended === total ? '' : `${bar} ${tenant}`.slice(0, (process.stderr.columns || 80) - 1);
+  if (process.stderr.isTTY) process.stderr.write(`\r\u001b[K${line}`);
+  else if (total > 10 && Math.floor((ended * 10) / total) > Math.floor(((ended - 1) * 10) / total))
+    output.note(bar);
+}
+
+/** Prints the table, with failures last where the operator sees them, and returns the exit code. */
+export function reportOutcomes(
+  output: Output,
+  outcomes: readonly TenantOutcome[],
+  ...warnings: string[]
+): number {
+  const failed = outcomes.filter(({ state }) => state === 'failed');
+  const sorted = [...outcomes.filter(({ state }) => state !== 'failed'), ...failed];
+  const { shown, rest } = abridge(output, sorted, ({ tenant, state, detail }) => ({
+    name: tenant,
+    text: `${state} ${detail}`,
+    isUrgent: state === 'failed' || state === 'incomplete',
+  }));
+  const rows = shown.map(({ tenant, state, ms, detail }) => [tenant, state, `${ms} ms`, detail]);
+  // One hint for each kind of failure: 200 tenants often fail for one reason.
+  const hints = [...Map.groupBy(failed, ({ error }) => error?.code).values()].map(
+    ([first, ...others]) =>
+      `${first?.tenant}${others.length === 0 ? '' : ` and ${others.length} more`}: ${first?.error?.hint}`,
+  );
+  output.result(
+    { ok: failed.length === 0, tenants: outcomes, ...(warnings.length > 0 && { warnings }) },
+    [
+      table(['TENANT', 'RESULT', 'TIME', 'DETAIL'], rows),
+      ...rest,
+      outcomeSummary(outcomes),
+      ...hints,
+      ...warnings,
+    ].join('\n'),
+  );
+  return batchExitCode(outcomes);
+}
+
+/** An unknown outcome counts most. Otherwise a partial success is incomplete, and a total failure has its errors' code. */
+function batchExitCode(outcomes: readonly TenantOutcome[]): number {
+  const codes = outcomes.flatMap(({ error }) => (error === undefined ? [] : exitCodeOf(reviveError(error))));
+  if (codes.includes(exitCodes.unknown)) return exitCodes.unknown;
+  if (outcomes.some(({ state }) => state === 'incomplete')) return exitCodes.incomplete;
+  if (codes.length === 0) return exitCodes.done;
+  return outcomes.some(({ state }) => state === 'done') ? exitCodes.incomplete : Math.max(...codes);
+}

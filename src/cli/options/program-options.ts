@@ -1,0 +1,80 @@
+/** The options of the commands that run a server, an arbiter, an observer or a proxy, and the rule by which they find their configuration. */
+import { existsSync } from 'node:fs';
+import type { Environment } from '../../server/config/file.ts';
+import { type Program, prefixes, variableOf } from '../../server/config/variables.ts';
+import type { CliCommand } from '../cli-command.ts';
+import { usageError } from '../exit-codes.ts';
+
+export interface ProgramOptions {
+  readonly config?: string | undefined;
+  readonly check?: boolean;
+  readonly sample?: boolean;
+}
+
+/** Read from the working directory if no other file is named. */
+export const defaultFiles = {
+  server: 'obstandby.yaml',
+  proxy: 'proxy.yaml',
+  arbiter: 'arbiter.yaml',
+  observer: 'observer.yaml',
+} as const;
+/** Without a file, the environment must set this key. */
+const requiredKeys = {
+  server: 'dataDirectory',
+  proxy: 'sites',
+  arbiter: 'dataDirectory',
+  observer: 'dataDirectory',
+} as const;
+
+export const configDefaultText = (program: Program): string =>
+  `default: $${prefixes[program]}CONFIG or ./${defaultFiles[program]}`;
+
+export const withProgramOptions = (command: CliCommand, program: Program): CliCommand =>
+  command
+    .option('-c, --config <file>', `configuration file (${configDefaultText(program)})`)
+    .option('--check', 'validate the configuration and exit')
+    .option('--sample', 'print a sample configuration with every key');
+
+/** Null if the environment is the whole configuration, and undefined if there is none. */
+export function findConfig({ config }: ProgramOptions, program: Program): string | null | undefined {
+  const named = config ?? (process.env[`${prefixes[program]}CONFIG`] || undefined);
+  if (named !== undefined) return named;
+  if (existsSync(defaultFiles[program])) return defaultFiles[program];
+  const required = variableOf(program, requiredKeys[program]);
+  return process.env[required] || process.env[`${required}_FILE`] ? null : undefined;
+}
+
+/** Null if the environment is the whole configuration. Throws OBS_CLI_USAGE. */
+export function configPath(options: ProgramOptions, program: Program): string | null {
+  const path = findConfig(options, program);
+  if (path !== undefined) return path;
+  const init = {
+    server: 'run obstandby init, ',
+    proxy: 'run obstandby proxy init, ',
+    arbiter: '',
+    observer: '',
+  }[program];
+  throw usageError(
+    `there is no configuration; ${init}specify a file with --config FILE, or set ${variableOf(program, requiredKeys[program])}`,
+  );
+}
+
+/** This process's variables. Unknown ones get a warning in the form of a log record, because the log goes to the same place. */
+export const processEnvironment: Environment = {
+  variables: process.env,
+  onUnknown: variables =>
+    console.error(
+      JSON.stringify({
+        level: 40,
+        time: new Date().toISOString(),
+        variables,
+        msg: 'these environment variables match no configuration key, and are ignored',
+      }),
+    ),
+};
+
+export const validText = (path: string | null): string => `${path ?? 'The configuration'} is valid`;
+
+/** The end of a server's or a proxy's ready line. */
+export const libsqlText = ({ libsqlAddress }: { readonly libsqlAddress?: string }): string =>
+  libsqlAddress === undefined ? '' : `, libSQL on ${libsqlAddress}`;

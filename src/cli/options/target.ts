@@ -1,0 +1,134 @@
+/**
+ * Selects the server that a command calls: a local one, by its configuration or data directory, or any server by URL.
+ * The token comes from a file or the environment, never from an argument, because other users can read arguments.
+ * A server's certificate is always verified.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
+import { z } from 'zod';
+import { isObError, ObError } from '../../base/errors.ts';
+import { decodeTextFile } from '../../base/text-file.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { readAuthorities } from '../../server/security/authorities.ts';
+import { noEnvironment } from '../../server/config/file.ts';
+import { readConfig } from '../../server/config/server-config.ts';
+import { readValue } from '../../server/config/variables.ts';
+import { usageError } from '../exit-codes.ts';
+import { findConfig } from './program-options.ts';
+
+export interface TargetOptions {
+  readonly config?: string | undefined;
+  readonly data?: string | undefined;
+  readonly server?: string | undefined;
+  readonly tokenFile?: string | undefined;
+  readonly caFile?: string | undefined;
+}
+
+/** A server of release 0.1.0 announces only its address. */
+const runningServer = z.object({
+  httpAddress: z.string(),
+  httpUrl: z.string().optional(),
+  httpCaFile: z.string().optional(),
+});
+
+/** `hasOtherTls`: the command also makes a TLS connection of its own. Throws OBS_CLI_NO_SERVER, OBS_CLI_NOT_RUNNING, OBS_CLI_USAGE, OBS_CONFIG_*. */
+export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiClient {
+  const caFile = caFileOf(options);
+  const givenToken = options.tokenFile === undefined ? undefined : readToken(options.tokenFile);
+  const { url, token, httpCaFile } =
+    options.server === undefined
+      ? localServer(options, givenToken)
+      : remoteServer(options.server, givenToken ?? secretVariable('OBSTANDBY_TOKEN'), caFile !== undefined);
+  if (!/^[ -~]+$/.test(token.trim())) throw usageError('a token must be one line of ASCII text');
+  if (hasOtherTls || /^https:/i.test(url)) trustAuthorities(options, httpCaFile);
+  else if (options.caFile !== undefined) throw usageError(`--ca-file was given, but ${url} does not use TLS`);
+  return new ApiClient({ url, token: token.trim() });
+}
+
+interface Target {
+  readonly url: string;
+  readonly token: string;
+  readonly httpCaFile?: string | undefined;
+}
+
+function remoteServer(server: string, token: string | undefined, hasCa: boolean): Target {
+  if (token === undefined) throw new ObError('OBS_CLI_NO_SERVER');
+  const url = server.includes('://') ? server : `${hasCa ? 'https' : 'http'}://${server}`;
+  return { url: url.replace(/\/$/, ''), token };
+}
+
+function localServer(options: TargetOptions, token: string | undefined): Target {
+  const dataDirectory = options.data ?? dataDirectoryOf(options);
+  try {
+    const { httpAddress, httpUrl, httpCaFile } = runningServer.parse(
+      JSON.parse(readFileSync(join(dataDirectory, 'server.json'), 'utf8')),
+    );
+    return {
+      url: httpUrl ?? `http://${httpAddress}`,
+      token: token ?? readFileSync(join(dataDirectory, 'http.token'), 'utf8'),
+      httpCaFile,
+    };
+  } catch (error) {
+    throw new ObError('OBS_CLI_NOT_RUNNING', { path: dataDirectory }, error);
+  }
+}
+
+function dataDirectoryOf({ config }: TargetOptions): string {
+  const path = findConfig({ config }, 'server');
+  if (path === undefined) throw new ObError('OBS_CLI_NO_SERVER');
+  const { dataDirectory } = readConfig(path);
+  // The variable may be left over from work with another server, which must not get this command.
+  const own = config === undefined ? null : ownDataDirectory(config);
+  if (own !== null && own !== dataDirectory && existsSync(join(own, 'server.json')))
+    throw usageError(
+      `${config} and OBSTANDBY_DATA_DIRECTORY name different servers; choose one with --data DIR`,
+    );
+  return dataDirectory;
+}
+
+/** Null if the file is incomplete without the environment. */
+function ownDataDirectory(path: string): string | null {
+  try {
+    return readConfig(path, noEnvironment).dataDirectory;
+  } catch (error) {
+    if (isObError(error, 'OBS_CONFIG_INVALID')) return null;
+    throw error;
+  }
+}
+
+/** The variable, or else the contents of the file that its `_FILE` form names. Throws OBS_CLI_USAGE. */
+export function secretVariable(name: string): string | undefined {
+  const { [name]: value, [`${name}_FILE`]: path = '' } = process.env;
+  if (path === '') return value;
+  if (value) throw usageError(`${name}, ${name}_FILE: set only one of them`);
+  try {
+    return readValue(path);
+  } catch (error) {
+    throw usageError(`${name}_FILE: ${(error as Error).message}`);
+  }
+}
+
+/** The message leaves out the path, in case it is the token itself. */
+function readToken(path: string): string {
+  try {
+    return decodeTextFile(readFileSync(path));
+  } catch (error) {
+    throw usageError(`cannot read the file of --token-file: ${(error as NodeJS.ErrnoException).code}`);
+  }
+}
+
+export const caFileOf = (options: TargetOptions): string | undefined =>
+  options.caFile ?? process.env['OBSTANDBY_CA_FILE'];
+
+/** The user's CA file replaces the default certificates; a local server's file is added to them. */
+export function trustAuthorities(options: TargetOptions, serverCaFile?: string): void {
+  const given = caFileOf(options);
+  const path = given ?? serverCaFile;
+  if (path === undefined) return;
+  try {
+    setDefaultCACertificates([...(given === undefined ? getCACertificates() : []), ...readAuthorities(path)]);
+  } catch (error) {
+    throw usageError(`cannot read PEM certificates from ${path}`, error);
+  }
+}

@@ -1,0 +1,108 @@
+/** The state of automatic failover, or a plan to enable it, as text. */
+import {
+  type AutoFailoverInfo,
+  isAutoFailoverReady,
+  type Takeover,
+} from '../../api/site/auto-failover-types.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
+import { countText, secondsText } from '../../base/quantities.ts';
+import { timeText } from '../../client/time-text.ts';
+
+export const othersMeanings: Readonly<Record<AutoFailoverInfo['others'], string>> = {
+  block: 'if any standby cannot be promoted, no tenant fails over',
+  leave: 'a tenant that cannot be promoted is unavailable until its site returns or you fail it over',
+  promote:
+    'tenants in maximum performance fail over too, and lose their last commits; any other that cannot be promoted stays',
+};
+
+const findingLines = ({ problem, nextStep }: SiteFinding): string[] => [
+  `  ! ${problem}`,
+  `    → ${nextStep}`,
+];
+
+function takeoverLines({
+  from,
+  to,
+  synchronous,
+  bounded,
+  unbounded,
+  staying,
+  obstacles,
+}: Takeover): string[] {
+  const moving = [
+    [synchronous, 'with no acknowledged commit lost'],
+    [bounded, 'with a loss of at most the RPO bound'],
+    [unbounded, 'with the last commits lost, without a bound'],
+  ] as const;
+  const isPossible = obstacles.length === 0;
+  return [
+    isPossible
+      ? `If ${from} is lost, ${to} takes over:`
+      : `If ${from} is lost now, ${to} does NOT take over:`,
+    ...obstacles.flatMap(findingLines),
+    ...moving
+      .filter(([count]) => count > 0)
+      .map(
+        ([count, loss]) =>
+          `  ${countText(count, 'tenant')} ${isPossible ? 'would' : 'could otherwise'} fail over ${loss}`,
+      ),
+    ...staying.map(({ why, count, tenants }) => {
+      const more = count > tenants.length ? ` and ${count - tenants.length} more` : '';
+      return `  ${countText(count, 'tenant')} would stay (${tenants.join(', ')}${more}): ${why}`;
+    }),
+  ];
+}
+
+function headline(info: AutoFailoverInfo): string {
+  if (info.phase === 'ending') return 'being disabled';
+  if (info.observeOnly) return 'enabled in observe-only mode, so NO tenant fails over';
+  return `enabled, ${isAutoFailoverReady(info) ? 'and ready' : 'but NOT ready'}`;
+}
+
+function stateLines({
+  holdsLease,
+  reachesObserver,
+  reachesSite,
+  site,
+  failedOverAt,
+}: AutoFailoverInfo): string[] {
+  const reach = (isReached: boolean): string => (isReached ? 'responds' : 'does NOT respond');
+  return [
+    `  Lease:      ${holdsLease ? 'held' : 'NOT held'}; the observer ${reach(reachesObserver)}, ${site} ${reach(reachesSite)}`,
+    ...(failedOverAt === null ? [] : [`  Last one:   ${timeText(failedOverAt)}`]),
+  ];
+}
+
+const costText = ({ observeOnly, thresholdMs }: AutoFailoverInfo): string =>
+  observeOnly
+    ? 'Observe-only: no tenant fails over and no primary stops. The events record what would have happened.'
+    : `The cost: a site that loses both the observer and the other site stops within ${secondsText(thresholdMs / 1_000)}.\n` +
+      'All its primaries then acknowledge nothing, including tenants without a standby.';
+
+/** `plan`: nothing is enabled yet. `enabled`: the result of the command. Both state the cost. */
+export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled' | 'status'): string {
+  const { site, observer, thresholdMs, intervalMs, others, reinstates, takeovers, findings } = info;
+  const head = [
+    view === 'plan'
+      ? `Plan: enable automatic failover with ${site}. Nothing was changed.`
+      : `Automatic failover with ${site} is ${headline(info)}.`,
+    ...findings.flatMap(findingLines),
+    `  Observer:   ${observer}`,
+    `  Threshold:  ${secondsText(thresholdMs / 1_000)} of silence; at least ${secondsText(intervalMs / 1_000)} between two failovers`,
+    `  Others:     ${others}: ${othersMeanings[others]}`,
+    `  Afterwards: the old primary is fenced when it returns, and ${reinstates ? 'becomes a standby by itself' : 'waits for obstandby reinstate if it lost commits'}`,
+    ...(view === 'plan' ? [] : stateLines(info)),
+  ];
+  const nothing = view === 'plan' && takeovers.length === 0;
+  return [
+    head,
+    ...(info.observeOnly && takeovers.length > 0
+      ? [['Without --observe-only, the following would apply.']]
+      : []),
+    ...takeovers.map(takeoverLines),
+    ...(nothing ? [['No tenant has a standby at the other site, so none would fail over.']] : []),
+    ...(view === 'status' ? [] : [[costText(info)]]),
+  ]
+    .map(lines => lines.join('\n'))
+    .join('\n\n');
+}

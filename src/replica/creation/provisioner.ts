@@ -1,0 +1,64 @@
+/** The interface through which the root service creates or opens a tenant on a server, beyond managing its replica. */
+import { z } from 'zod';
+import type { Progress } from '../../api/tenant-types.ts';
+import { type TenantId, wallMicros } from '../../base/scalars.ts';
+import { tenantShape } from '../../rpc/node-body.ts';
+import type { StoredTenant } from '../../sys/sys-store.ts';
+
+/** The placement that an operator requested. Null means the cluster's default, or no change. */
+export interface TenantPlace {
+  readonly locality: string | null;
+  readonly primaryZone: string | null;
+  /** Whether the tenant uses the arbitration service. */
+  readonly arbitration: boolean | null;
+}
+
+/** The source of a copy, as the operator gave it. It may contain a password. */
+export const copyRequestSchema = z.discriminatedUnion('kind', [
+  /** A LOG_RESTORE_SOURCE, which is copied and then followed. */
+  z.object({ kind: z.literal('standby'), source: z.string() }),
+  /** An upload, which becomes a primary on the server that has it. */
+  z.object({ kind: z.literal('adopt'), id: z.string(), node: z.string(), rootPassword: z.string() }),
+  /** An archive, which is copied up to an SCN or to its end, and not followed. */
+  z.object({ kind: z.literal('restore'), from: z.string(), untilScn: z.int().nullable() }),
+]);
+export type CopyRequest = Readonly<z.output<typeof copyRequestSchema>>;
+
+export const copyResultSchema = z.object({ incarnation: z.string(), pageBytes: z.int() });
+
+export const copyOrderSchema = z.object({
+  record: z.object({
+    id: tenantShape,
+    name: z.string(),
+    incarnation: z.string(),
+    createTime: z
+      .int()
+      .min(0)
+      .transform(value => wallMicros(value)),
+    pageBytes: z.int(),
+    status: z.enum(['CREATING', 'NORMAL', 'DROPPING']),
+  }),
+  replicaId: z.int(),
+  /** An encrypted `CopyRequest`. */
+  sealed: z.string(),
+});
+
+export const finishOrderSchema = z.object({
+  tenantId: tenantShape,
+  autoVacuum: z.boolean().default(false),
+  collation: z.string().max(64).optional(),
+  /** An encrypted `{rootPassword}`. */
+  sealed: z.string(),
+});
+
+export interface Provisioner {
+  /** Resolves when the tenant, which this server leads, accepts writes and has its users. The call is idempotent. */
+  finish(tenant: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void>;
+  /** Makes the one replica of a tenant from a copy, with its rows in the sys tenant. */
+  copy(
+    record: StoredTenant,
+    replicaId: number,
+    request: CopyRequest,
+    progress: Progress,
+  ): Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>>;
+}

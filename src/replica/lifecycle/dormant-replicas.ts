@@ -1,0 +1,173 @@
+/**
+ * The replicas that a server with many of them has not opened since it started. Each opens on its first request, or on a message from
+ * another member. The rest follow in the background (`open-queue.ts`). The tenants that were in use go first, because their log may
+ * not have reached their standbys and archives. A tenant with a protection mode or an unfinished role change opens as soon as the sys
+ * tenant has named it.
+ *
+ * A cold replica waits here too, but has no turn in the background.
+ *
+ * A dormant replica must never vote, acknowledge log, or be reported as missing.
+ */
+import { join } from 'node:path';
+import { pipelined } from '../../archive/store/pipeline.ts';
+import { isObError, isSurvivable } from '../../base/errors.ts';
+import { type NodeId, type TenantId, tenantId } from '../../base/scalars.ts';
+import { blockIdOfFileName } from '../../codec/block-header.ts';
+import { decodePalfMessage } from '../../codec/palf-message-codec.ts';
+import { sleep } from '../../platform/clock.ts';
+import type { TenantHost } from '../host.ts';
+import { type Dormancy, type HostedReplica, newDormancy } from './hosted-replica.ts';
+import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from '../limits.ts';
+import { askerOf, type Demand, OpenQueue } from './open-queue.ts';
+import type { ReplicaFile } from '../storage/replica-file.ts';
+import { type ReplicaBirth, userLogStream } from '../storage/replica-log.ts';
+import { tenantPaths } from '../storage/tenant-paths.ts';
+
+const unreadableMs = Number.MAX_SAFE_INTEGER;
+
+export interface DormantOptions {
+  readonly host: TenantHost;
+  readonly replicas: ReadonlyMap<TenantId, HostedReplica>;
+  /** Opens the log, or records why that failed. */
+  readonly open: (file: ReplicaFile & ReplicaBirth) => Promise<void>;
+}
+
+export class DormantReplicas {
+  readonly #options: DormantOptions;
+  readonly #queue: OpenQueue;
+  #isClosed = false;
+
+  constructor(options: DormantOptions) {
+    const { clock, onFatal } = options.host;
+    this.#options = options;
+    this.#queue = new OpenQueue(clock, id => this.#open(id).catch(onFatal));
+  }
+
+  /** Takes the replicas that a starting server has found, and begins to open those that were not cold. */
+  start(files: readonly ReplicaFile[]): void {
+    const { host, replicas } = this.#options;
+    for (const replica of files.flatMap(({ tenant }) => replicas.get(tenant.id) ?? [])) {
+      const { priority, cold } = replica.file;
+      const dormancy = newDormancy(priority, host.clock.now());
+      if (cold === undefined) replica.becomeDormant(dormancy);
+      else replica.becomeCold(dormancy, cold);
+      this.watch(replica, dormancy);
+    }
+    const ids = files.flatMap(({ tenant, cold }) => (cold === undefined ? tenant.id : []));
+    if (ids.length > 0) Promise.all([this.#openInBackground(ids), this.#readRoles()]).catch(host.onFatal);
+  }
+
+  /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
+  async want({ id, dormant }: HostedReplica, demand: Demand): Promise<void> {
+    if (dormant === undefined) return;
+    if (dormant.demand !== 'client') dormant.demand = demand;
+    this.#queue.want(id, demand);
+    await dormant.opened.promise;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#queue.close();
+    for (const { dormant } of this.#options.replicas.values()) {
+      dormant?.leaveNet();
+      dormant?.opened.resolve();
+    }
+  }
+
+  /** Begins to wait for demand for a replica whose log is closed. */
+  watch({ id }: HostedReplica, dormancy: Dormancy): void {
+    if (this.#isClosed) return;
+    const { clock, cluster } = this.#options.host;
+    const key = { tenantId: id, stream: userLogStream };
+    dormancy.closedSince = clock.now();
+    if (cluster !== null)
+      dormancy.leaveNet = cluster.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes));
+    this.#queue.add(id);
+    if (dormancy.demand !== null) this.#queue.want(id, dormancy.demand);
+  }
+
+  #dormancyOf(id: TenantId): Dormancy | undefined {
+    return this.#options.replicas.get(id)?.dormant;
+  }
+
+  #receive(id: TenantId, from: NodeId, bytes: Uint8Array): void {
+    const message = decodePalfMessage(bytes);
+    const { kind } = message;
+    const proposal = 'proposal' in message ? message.proposal : 0;
+    // The last messages of the term in which it cooled are no demand.
+    if (kind !== 'canvass' && proposal <= (this.#options.replicas.get(id)?.cold?.proposalId ?? -1)) return;
+    // A pre-vote promises nothing, so it may be answered late. That saves its sender a round.
+    if (kind === 'canvass') this.#dormancyOf(id)?.messages.set(from, Uint8Array.from(bytes));
+    // A leader that only renews its lease has a majority without this replica.
+    this.#queue.want(id, kind === 'renew' ? 'owed' : 'peer');
+  }
+
+  /** Resolves when the database has opened too, or has failed to. */
+  async #open(id: TenantId): Promise<void> {
+    const replica = this.#options.replicas.get(id);
+    if (replica?.dormant === undefined) return;
+    const { dormant, file } = replica;
+    const { messages, priority, closedSince, leaveNet } = dormant;
+    try {
+      await this.#options.open({ ...file, priority, late: { closedSince, messages, onListening: leaveNet } });
+    } finally {
+      leaveNet();
+      dormant.opened.resolve();
+    }
+    if (this.#isClosed) return;
+    if (dormant.demand !== null) replica.userTenant?.want(askerOf(dormant.demand));
+    await replica.userTenant?.replica.engineAttempted();
+  }
+
+  /** The server that opens a tenant first usually wins its election, so each begins with the idle tenants that it should lead. */
+  async #openInBackground(ids: readonly TenantId[]): Promise<void> {
+    const withTime = async (id: TenantId) => ({ id, writtenMs: await this.#inspect(id) });
+    const all = [];
+    for await (const each of pipelined(ids, startFileReadsMax, withTime)) all.push(each);
+    all.sort((one, other) => other.writtenMs - one.writtenMs);
+    const lastMs = all.find(({ writtenMs }) => writtenMs < unreadableMs)?.writtenMs ?? 0;
+    const inUse = all.filter(({ writtenMs }) => writtenMs > lastMs - inUseBeforeStartMs);
+    const priorityOf = (id: TenantId): number => this.#dormancyOf(id)?.priority ?? 0;
+    const idle = all.slice(inUse.length).sort((one, other) => priorityOf(one.id) - priorityOf(other.id));
+    this.#queue.openInBackground([...inUse, ...idle].map(({ id }) => id));
+  }
+
+  /**
+   * Notes the size of the database, and returns when the last log block was written. A replica that cannot be
+   * read goes first, so that its failure is reported soon.
+   */
+  async #inspect(id: TenantId): Promise<number> {
+    const { disk, dataDirectory } = this.#options.host;
+    const { log, databaseFile } = tenantPaths(dataDirectory, id);
+    const dormancy = this.#dormancyOf(id);
+    if (dormancy) dormancy.databaseBytes = await disk.fileBytes?.(databaseFile).catch(() => undefined);
+    try {
+      const last = (await disk.list(log)).findLast(name => blockIdOfFileName(name) !== undefined);
+      return (await disk.modifiedMs?.(join(log, last ?? ''))) ?? 0;
+    } catch {
+      return unreadableMs;
+    }
+  }
+
+  async #readRoles(): Promise<void> {
+    const { store, clock } = this.#options.host;
+    for (let after = tenantId(1); !this.#isClosed; ) {
+      try {
+        const page = await store.roleSummaries(after);
+        if (page.length === 0) return;
+        for (const role of page) {
+          after = role.id;
+          const replica = this.#options.replicas.get(role.id);
+          if (replica?.dormant === undefined || replica.cold !== undefined) continue;
+          replica.dormant.role = role;
+          if (role.isProtected || role.switchoverStatus !== 'NORMAL') void this.want(replica, 'owed');
+        }
+      } catch (error) {
+        if (!isSurvivable(error)) throw error;
+        // A server of an earlier release leads the sys tenant. It has opened all its replicas, and their messages open these.
+        if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return;
+        await sleep(clock, leadRetryMs);
+      }
+    }
+  }
+}

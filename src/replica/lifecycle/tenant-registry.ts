@@ -1,0 +1,559 @@
+/**
+ * Registry of the user tenant replicas on this server. Opens them from their directories, at startup or on demand
+ * (`dormant-replicas.ts`), finds them by name or id, and creates and removes them. Changes to one tenant are serialised.
+ * `hosted-replica.ts` has the states of a replica.
+ *
+ * A tenant is identified by its id. Two replicas can share a name if a tenant was dropped and re-created while this server
+ * was down. Until the server learns of the drop, the name refers to the newer one.
+ *
+ * A replica that fails to open (damaged log, files of another tenant or a newer release) never blocks the others. It is
+ * listed with its error, its files are left unchanged, and it can be reopened or dropped. Transient failures
+ * (`closed-tenant.ts`) are retried here, one replica at a time. Must never leave open a replica that finished opening during
+ * shutdown.
+ */
+import { join } from 'node:path';
+import { pipelined } from '../../archive/store/pipeline.ts';
+import { must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { isTight } from '../../base/resource-plan.ts';
+import { sysTenantId, type TenantId, tenantId } from '../../base/scalars.ts';
+import type { Timer } from '../../platform/clock.ts';
+import { isNoRoom } from '../../platform/disk.ts';
+import type { RoleRow } from '../../role/row.ts';
+import type { StoredTenant } from '../../sys/sys-store.ts';
+import { databasePath } from '../../tenant/database-path.ts';
+import { refuseForeignHolders } from '../../tenant/pages/recovery-guard.ts';
+import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
+import { DormantReplicas } from './dormant-replicas.ts';
+import type { TenantHost } from '../host.ts';
+import { HostedReplica, newDormancy } from './hosted-replica.ts';
+import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax, startFileReadsMax } from '../limits.ts';
+import type { ReplicaSpec } from './local-replicas.ts';
+import { askerOf, type Demand } from './open-queue.ts';
+import {
+  type ColdMark,
+  eraseReplica,
+  hideLog,
+  type ReplicaFile,
+  readReplicaFile,
+  requireLog,
+  writeReplicaFile,
+} from '../storage/replica-file.ts';
+import type { ReplicaBirth } from '../storage/replica-log.ts';
+import { tenantPaths } from '../storage/tenant-paths.ts';
+import { UserTenant } from '../user-tenant.ts';
+
+/** A server that is starting ranks with a stopped one. */
+const startingPriority = 1_000;
+
+/** A replica that is being made from a copy. */
+interface Copying {
+  readonly replicaId: number;
+  readonly abort: AbortController;
+  /** Resolves when the copy has stopped. */
+  readonly ended: Promise<void>;
+}
+
+export class TenantRegistry {
+  readonly #host: TenantHost;
+  readonly #replicas = new Map<TenantId, HostedReplica>();
+  readonly #dormant: DormantReplicas;
+  /** Maps each name to the tenant that has it now. */
+  readonly #ids = new Map<string, TenantId>();
+  /** The tenants that a change is working on, or that wait to be opened. */
+  readonly #busy = new Set<TenantId>();
+  readonly #copying = new Map<TenantId, Copying>();
+  /** The running operations on replicas and their files. */
+  readonly #steps = new Set<Promise<unknown>>();
+  /** The timer of the next or current retry of closed replicas, or null if there is none to retry. */
+  #retry: Timer | null = null;
+  /** The closed replica that is being retried automatically. */
+  #retried: { readonly id: TenantId; readonly ended: Promise<void> } | null = null;
+  readonly #changeListeners: ((id: TenantId) => void)[] = [];
+  readonly #commitListeners: ((id: TenantId) => void)[] = [];
+  #isClosed = false;
+
+  constructor(host: TenantHost) {
+    this.#host = host;
+    this.#dormant = new DormantReplicas({
+      host,
+      replicas: this.#replicas,
+      open: file => this.#openFirst(file),
+    });
+  }
+
+  get userTenants(): readonly UserTenant[] {
+    return this.replicas.flatMap(({ userTenant }) => userTenant ?? []);
+  }
+
+  /** Returns the ids of all replicas, open or not. The iterator stays valid while replicas come and go. */
+  ids(): MapIterator<TenantId> {
+    return this.#replicas.keys();
+  }
+
+  /** Calls `listener` when a replica is opened, numbered or removed, and when the state of its log changes. */
+  onChange(listener: (id: TenantId) => void): void {
+    this.#changeListeners.push(listener);
+  }
+
+  /** Calls `listener` when a replica's log grows. This is on the path of every commit. */
+  onCommit(listener: (id: TenantId) => void): void {
+    this.#commitListeners.push(listener);
+  }
+
+  /** Calls the listeners of `onChange`. The reports of a cold replica change without any event here. */
+  announce(id: TenantId): void {
+    for (const listener of this.#changeListeners) listener(id);
+  }
+
+  #watch({ log, record: { id } }: UserTenant): void {
+    log.onStateChanged(() => this.announce(id));
+    log.onCommitted(() => {
+      for (const listener of this.#commitListeners) listener(id);
+    });
+  }
+
+  /** By name or id, open or not. */
+  replica(tenant: string | TenantId): HostedReplica | undefined {
+    const id = typeof tenant === 'string' ? this.#ids.get(tenant) : tenant;
+    return id === undefined ? undefined : this.#replicas.get(id);
+  }
+
+  find(name: string): UserTenant | undefined {
+    return this.replica(name)?.userTenant;
+  }
+
+  /** For an operation, so the tenant is wanted. Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
+  get(name: string): UserTenant {
+    const userTenant = this.find(name);
+    this.want(name, 'client');
+    if (userTenant !== undefined) return userTenant;
+    throw this.absence(name) ?? new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
+  }
+
+  /** The tenant is in demand: its replica is opened if it is dormant, and goes before others in every queue. */
+  want(tenant: string | TenantId, demand: Demand): void {
+    const replica = this.replica(tenant);
+    if (replica === undefined) return;
+    if (demand === 'peer') this.#host.cold?.().noteProbe(replica.id);
+    void this.#dormant.want(replica, demand);
+    replica.userTenant?.want(askerOf(demand));
+  }
+
+  /** Wants the tenant for a client, and waits for its first election (`UserTenant.whenElected`). */
+  async whenElected(name: string): Promise<void> {
+    const replica = this.replica(name);
+    if (replica === undefined) return;
+    await this.#dormant.want(replica, 'client');
+    await replica.userTenant?.whenElected();
+  }
+
+  get replicas(): readonly HostedReplica[] {
+    return [...this.#replicas.values()];
+  }
+
+  /** Tenants that did not open. */
+  get closed(): readonly ClosedTenant[] {
+    return this.replicas.flatMap(({ failed }) => failed ?? []);
+  }
+
+  findClosed(name: string): ClosedTenant | undefined {
+    return this.replica(name)?.failed;
+  }
+
+  /** Explains why a local replica's tenant is unavailable. Undefined if it is available, or has no replica here. */
+  absence(name: string): ObError | undefined {
+    const replica = this.replica(name);
+    if (replica === undefined || replica.kind === 'open' || replica.file.state === 'DROPPING')
+      return undefined;
+    if (replica.kind === 'failed') return notOpened(name, must(replica.failure, 'a failure'));
+    return new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
+  }
+
+  /**
+   * Finds every local replica. A few are opened now, and those that fail are listed as closed; many are left dormant. A replica
+   * that a crash left partly created or partly removed is erased; it was never reported to exist.
+   */
+  async openAll(): Promise<void> {
+    // Commands may arrive meanwhile. Their replicas are skipped here, and the others are marked busy.
+    const found = (await this.#filesHere()).filter(({ tenant: { id } }) => !this.#isTaken(id));
+    for (const file of found) {
+      this.#learn(file);
+      this.#busy.add(file.tenant.id);
+    }
+    if (this.#isClosed) return;
+    const files = found.filter(({ cold }) => cold === undefined);
+    const { budget } = this.#host.pool;
+    const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
+    if (files.length > eagerReplicasMax || isCrowded) return this.#dormant.start(found);
+    this.#dormant.start(found.filter(({ cold }) => cold !== undefined));
+    // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
+    const penalty =
+      this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
+    const open = async (): Promise<void> => {
+      for (let file = files.shift(); file !== undefined && !this.#isClosed; file = files.shift()) {
+        await this.#openFirst({ ...file, priority: file.priority + penalty });
+        await this.replica(file.tenant.id)?.userTenant?.replica.engineAttempted();
+      }
+    };
+    await Promise.all(Array.from({ length: openingsAtOnce.start }, open));
+  }
+
+  async #openFirst(file: ReplicaFile & ReplicaBirth): Promise<void> {
+    await this.#step(() => this.#open(file));
+    this.#busy.delete(file.tenant.id);
+  }
+
+  /** Stops admitting requests to an open replica at once, and closes it after `others`. Throws OBS_SERVER_TENANT_BUSY. */
+  async cool(id: TenantId, mark: ColdMark, others: Promise<unknown>): Promise<void> {
+    const replica = this.replica(id);
+    if (replica?.userTenant === undefined || this.#busy.has(id))
+      throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: id });
+    const { userTenant, file } = replica;
+    const closed = Promise.withResolvers<void>();
+    this.#step(async () => {
+      const dormancy = newDormancy(file.priority, this.#host.clock.now());
+      this.#busy.add(id);
+      replica.beginCooling(dormancy, mark);
+      this.announce(id);
+      await others;
+      await userTenant.close().catch(this.#host.onFatal);
+      closed.resolve();
+      try {
+        await this.#write({ ...replica.file, cold: mark });
+      } catch (error) {
+        // Without the mark, the next start wakes the tenant.
+        if (!isObError(error) && !isNoRoom(error)) this.#host.onFatal(error);
+      }
+      replica.becomeCold(dormancy, mark);
+      this.#dormant.watch(replica, dormancy);
+    }).catch(closed.reject);
+    await closed.promise;
+  }
+
+  /** Tries a closed tenant again, after its files were repaired; nothing to do for one that is open. */
+  async openAgain(name: string): Promise<void> {
+    const known = this.findClosed(name);
+    if (known === undefined) return;
+    const { id } = known.record;
+    await this.#untilRetried(id);
+    const replica = this.replica(id);
+    if (replica?.failed !== undefined) await this.#alone(replica.file, () => this.#open(replica.file));
+  }
+
+  /**
+   * Creates and opens a replica, after removing any older one of that tenant. If it fails to open, it is removed and
+   * the error is thrown, because an existing replica counts as created.
+   */
+  async create(spec: ReplicaSpec): Promise<void> {
+    const { id } = spec.tenant;
+    if (this.#replicas.has(id)) await this.drop(id);
+    await this.#alone(spec, async () => {
+      // Unidentified files in the directory must not become part of the new replica.
+      const { disk, dataDirectory } = this.#host;
+      if ((await disk.list(tenantPaths(dataDirectory, id).directory)).length > 0) await this.#erase(id);
+      const file: ReplicaFile = { ...spec, state: 'HERE', hasLog: false };
+      await this.#write(file);
+      await this.#open(file);
+      try {
+        this.#mustBeOpen(id);
+      } catch (error) {
+        await this.#erase(id);
+        throw error;
+      }
+      // Its first election must not wait behind a recovery.
+      this.replica(id)?.userTenant?.log.want();
+    });
+  }
+
+  /** Throws the reason why a new replica is closed. A disk without space for it is not fatal to the server. */
+  #mustBeOpen(id: TenantId): void {
+    const closed = this.replica(id)?.failed;
+    if (closed === undefined) return;
+    const { failure, record } = closed;
+    throw failure.kind === 'disk'
+      ? notOpened(record.name, failure, 'Check the disk and its free space, then create the tenant again.')
+      : failure;
+  }
+
+  /**
+   * Creates a replica from a copy. `make` writes its database and log, and returns their identity. The replica is
+   * removed if that fails, or if it is dropped meanwhile, in which case `make` is aborted by its signal.
+   */
+  async adopt(
+    spec: ReplicaSpec,
+    make: (signal: AbortSignal) => Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>>,
+  ): Promise<UserTenant> {
+    const { id } = spec.tenant;
+    const abort = new AbortController();
+    const { signal } = abort;
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    const making = this.#reserve(spec, async () => {
+      this.#copying.set(id, { replicaId: spec.replicaId, abort, ended });
+      await this.#step(() => this.#write({ ...spec, state: 'MAKING', hasLog: false }));
+      try {
+        // This can take hours, so a shutdown does not wait for it. The next start removes its remains.
+        const made = await make(signal);
+        signal.throwIfAborted();
+        const file: ReplicaFile = {
+          ...spec,
+          tenant: { ...spec.tenant, ...made },
+          state: 'HERE',
+          hasLog: true,
+        };
+        await this.#step(async () => {
+          await this.#write(file);
+          await this.#open(file);
+        });
+        this.#mustBeOpen(id);
+      } catch (error) {
+        // Another process may have the directory by now.
+        if (!this.#isClosed) await this.#step(() => this.#erase(id));
+        signal.throwIfAborted();
+        throw error;
+      }
+    });
+    try {
+      await making;
+    } finally {
+      if (this.#copying.get(id)?.abort === abort) this.#copying.delete(id);
+      end();
+    }
+    return must(this.replica(id)?.userTenant, 'a replica that has just opened');
+  }
+
+  /** Cancels the copy that is creating this replica, if any, and resolves when it has stopped. */
+  async endCopy(id: TenantId, replicaId: number): Promise<void> {
+    const copying = this.#copying.get(id);
+    if (copying?.replicaId !== replicaId) return;
+    copying.abort.abort(new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id }));
+    await copying.ended;
+  }
+
+  /** Closes a replica and removes its files. */
+  async drop(id: TenantId): Promise<void> {
+    const replica = this.replica(id);
+    if (replica === undefined) return;
+    await this.#dormant.want(replica, 'client');
+    await this.#untilRetried(id);
+    if (this.replica(id) !== replica) return;
+    await this.#alone(replica.file, async () => {
+      try {
+        await this.#write({ ...replica.file, state: 'DROPPING' });
+      } catch (error) {
+        if (!isNoRoom(error)) throw error;
+        await this.#close(id);
+        await hideLog(this.#host.disk, this.#host.dataDirectory, id);
+      }
+      await this.#erase(id);
+    });
+  }
+
+  /** Assigns an id to a replica that predates replica ids. */
+  async number(id: TenantId, replicaId: number): Promise<void> {
+    const file = this.replica(id)?.file;
+    if (file !== undefined) await this.#write({ ...file, replicaId });
+  }
+
+  /** Waits for running work. Later work is refused with OBS_SERVER_CLOSING. */
+  async closeAll(): Promise<void> {
+    this.#isClosed = true;
+    this.#retry?.cancel();
+    this.#dormant.close();
+    await Promise.allSettled(this.#steps);
+    await Promise.all(this.userTenants.map(each => each.close()));
+    for (const replica of this.#replicas.values()) replica.becomeStored();
+  }
+
+  // --- opening ---
+
+  /** Opens a replica, or records why it stays closed. A broken invariant is rethrown, and ends the process. */
+  async #open(file: ReplicaFile & ReplicaBirth): Promise<void> {
+    const { cluster, disk, dataDirectory, logger } = this.#host;
+    const { id, name } = file.tenant;
+    const record: StoredTenant = { ...file.tenant, status: 'NORMAL' };
+    const replica = must(this.#replicas.get(id), 'a replica to open');
+    const before = replica.failure;
+    let userTenant: UserTenant | undefined;
+    replica.beginOpening();
+    try {
+      await requireLog(disk, dataDirectory, file);
+      // The engine would fail the same way. If no other replica needs the log, this avoids opening it at every retry.
+      if (cluster === null) refuseForeignHolders(databasePath(tenantPaths(dataDirectory, id).directory));
+      userTenant = await UserTenant.open(this.#host, record, file);
+      if (!file.hasLog) await this.#write({ ...replica.file, hasLog: true });
+      if (before !== null) logger.info({ tenant: name }, 'tenant opened after an earlier failure');
+      replica.becomeOpen(userTenant);
+      this.#watch(userTenant);
+    } catch (error) {
+      if (!isObError(error) || error.kind === 'bug') throw error;
+      await userTenant?.close();
+      replica.becomeFailed({ record, row: await this.#lastRow(id), failure: error });
+      if (before?.code !== error.code)
+        logger.error(
+          { tenant: name, ...error.toJSON() },
+          'tenant failed to open; other tenants are not affected',
+        );
+      this.#retryLater();
+    }
+    this.announce(id);
+  }
+
+  #retryLater(): void {
+    if (this.#isClosed || this.#retry !== null) return;
+    const retryMs = Math.min(
+      ...this.closed.map(({ failure }) => retryMsOf(failure) ?? Number.POSITIVE_INFINITY),
+    );
+    if (retryMs === Number.POSITIVE_INFINITY) return;
+    this.#retry = this.#host.clock.after(retryMs, () => {
+      this.#retryAll().catch(this.#host.onFatal);
+    });
+  }
+
+  /** Retries one replica at a time, because many closed replicas usually share one cause. */
+  async #retryAll(): Promise<void> {
+    for (const { id, file, failure } of this.#replicas.values()) {
+      if (this.#isClosed || failure === null || this.#busy.has(id) || retryMsOf(failure) === null) continue;
+      const ended = this.#alone(file, () => this.#open(file));
+      this.#retried = { id, ended };
+      await ended;
+      this.#retried = null;
+    }
+    this.#retry = null;
+    this.#retryLater();
+  }
+
+  /** Waits for an automatic retry, which must not cause a command to be refused. */
+  async #untilRetried(id: TenantId): Promise<void> {
+    if (this.#retried?.id === id) await this.#retried.ended;
+  }
+
+  /** Reads only a standalone server's own tables, so that a failed open never waits for another server. */
+  async #lastRow(id: TenantId): Promise<RoleRow | null> {
+    if (this.#host.cluster !== null) return null;
+    return this.#host.store.role(id).catch((error: unknown) => {
+      if (isObError(error)) return null;
+      throw error;
+    });
+  }
+
+  /** Reads the replica files. Those of an older release are completed from this server's own tables. */
+  async #filesHere(): Promise<ReplicaFile[]> {
+    const { cluster, disk, dataDirectory, logger, store } = this.#host;
+    const old = new Map((cluster === null ? await store.tenants() : []).map(row => [row.id, row]));
+    const read = async (entry: string): Promise<ReplicaFile | null> => {
+      if (!/^\d+$/.test(entry) || Number(entry) === sysTenantId) return null;
+      const id = tenantId(Number(entry));
+      if (this.#isTaken(id)) return null;
+      const row = old.get(id);
+      try {
+        const file = await readReplicaFile(disk, dataDirectory, id);
+        const isLeft = file === null ? row !== undefined && row.status !== 'NORMAL' : file.state !== 'HERE';
+        if (isLeft) await this.#erase(id);
+        else if (file !== null) return file;
+        else if (row !== undefined) return await this.#complete(row);
+        else logger.error({ directory: entry }, 'ignoring a tenant directory without replica.json');
+      } catch (error) {
+        if (!isObError(error) || error.kind !== 'corrupt') throw error;
+        logger.error({ directory: entry, ...error.toJSON() }, 'replica failed to open');
+      }
+      return null;
+    };
+    const entries = await disk.list(join(dataDirectory, 'tenants'));
+    const files: ReplicaFile[] = [];
+    for await (const file of pipelined(entries, startFileReadsMax, read)) if (file !== null) files.push(file);
+    return files;
+  }
+
+  /** True if a command is working on the replica, or has already opened it. */
+  #isTaken(id: TenantId): boolean {
+    return this.#busy.has(id) || this.#replicas.has(id);
+  }
+
+  async #complete(tenant: StoredTenant): Promise<ReplicaFile> {
+    const { self, settings } = this.#host;
+    const file: ReplicaFile = {
+      replicaId: 0,
+      tenant,
+      blockBytes: settings.blockBytes,
+      priority: 0,
+      birth: { members: [self], learners: [] },
+      state: 'HERE',
+      hasLog: true,
+    };
+    await this.#write(file);
+    return file;
+  }
+
+  // --- files ---
+
+  async #write(file: ReplicaFile): Promise<void> {
+    const { disk, dataDirectory } = this.#host;
+    await writeReplicaFile(disk, dataDirectory, file);
+    if (file.state !== 'MAKING') this.#learn(file);
+  }
+
+  #learn(file: ReplicaFile): void {
+    const { id, name } = file.tenant;
+    const replica = this.replica(id) ?? new HostedReplica(file);
+    replica.file = file;
+    this.#replicas.set(id, replica);
+    this.announce(id);
+    if ((this.#ids.get(name) ?? 0) < id) this.#ids.set(name, id);
+  }
+
+  #forget(id: TenantId): void {
+    const name = this.replica(id)?.file.tenant.name;
+    this.#replicas.delete(id);
+    this.announce(id);
+    if (name === undefined || this.#ids.get(name) !== id) return;
+    this.#ids.delete(name);
+    for (const { file } of this.#replicas.values()) if (file.tenant.name === name) this.#learn(file);
+  }
+
+  async #close(id: TenantId): Promise<void> {
+    const userTenant = this.replica(id)?.userTenant;
+    this.replica(id)?.becomeStored();
+    await userTenant?.close();
+  }
+
+  async #erase(id: TenantId): Promise<void> {
+    await this.#close(id);
+    await eraseReplica(this.#host.disk, this.#host.dataDirectory, id);
+    this.#forget(id);
+  }
+
+  #alone(of: Pick<ReplicaSpec, 'tenant'>, work: () => Promise<void>): Promise<void> {
+    return this.#reserve(of, () => this.#step(work));
+  }
+
+  async #step(work: () => Promise<void>): Promise<void> {
+    if (this.#isClosed) throw new ObError('OBS_SERVER_CLOSING');
+    const step = work();
+    this.#steps.add(step);
+    try {
+      await step;
+    } finally {
+      this.#steps.delete(step);
+    }
+  }
+
+  /** Allows one change to each tenant at a time. */
+  async #reserve(
+    { tenant: { id, name } }: Pick<ReplicaSpec, 'tenant'>,
+    work: () => Promise<void>,
+  ): Promise<void> {
+    if (this.#busy.has(id)) throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
+    this.#busy.add(id);
+    try {
+      await work();
+    } finally {
+      this.#busy.delete(id);
+    }
+  }
+}
+
+const notOpened = (tenant: string, failure: ObError, next = adviceOn(tenant, failure)): ObError => {
+  const { code, message: why } = failure;
+  return new ObError('OBS_SERVER_TENANT_NOT_OPENED', { tenant, code, why, next }, failure);
+};

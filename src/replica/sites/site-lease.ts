@@ -1,0 +1,175 @@
+/**
+ * Driver of `role/observer/lease-share.ts`: while the site is enrolled for automatic failover, renews this server's lease at the
+ * root service, and queues the replies that wait for it. The queue is bounded by the sessions, each of which waits for one reply.
+ * Otherwise it runs no timer.
+ */
+import { z } from 'zod';
+import { coalesced } from '../../base/coalesced.ts';
+import { isObError, isSurvivable } from '../../base/errors.ts';
+import type { MonoMs } from '../../base/scalars.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
+import { standbyWaitSlackMs, waiversPerRenewalMax } from '../../role/limits.ts';
+import {
+  type PeerLease,
+  peerLeaseSchema,
+  type RevokeRequest,
+  type Waiver,
+} from '../../role/observer/protocol.ts';
+import {
+  type PromiseTerms,
+  type ServerGrant,
+  ServerLease,
+  serverGrantSchema,
+} from '../../role/observer/lease-share.ts';
+import type { Revocation } from '../../role/observer/site-core.ts';
+import { parseBody } from '../../rpc/node-body.ts';
+import { momentOf } from '../moment.ts';
+import { siteLeaseCallMs, siteLeaseRenewMs, siteLeaseRetryMs, waiverCallMs } from '../limits.ts';
+
+/** The requests of a server to the root service, and the one in the other direction. */
+export const siteLeaseOps = {
+  renew: 'failover.lease',
+  waive: 'failover.waive',
+  confirm: 'failover.confirm',
+  revoke: 'failover.revoke',
+  enforce: 'failover.enforce',
+} as const;
+
+export interface SiteLeaseOptions {
+  readonly clock: Clock;
+  readonly askRoot: (op: string, body: object, timeoutMs: number) => Promise<unknown>;
+  readonly onFatal: (error: unknown) => void;
+}
+
+export interface LeaseWaiter {
+  /** Returns false if it must go on waiting. */
+  retry(): boolean;
+  refuse(): void;
+}
+
+const renewReply = z.object({ grant: serverGrantSchema.nullable() });
+const revokeReply = z.object({ lease: peerLeaseSchema.nullable() });
+const confirmReply = z.object({ isConfirmed: z.boolean() });
+
+export class SiteLease {
+  readonly #options: SiteLeaseOptions;
+  readonly #core = new ServerLease();
+  readonly #listeners = new Set<() => void>();
+  #waiting: { readonly since: MonoMs; readonly waiter: LeaseWaiter }[] = [];
+  #termsKey: string | null = null;
+  #isRenewing = false;
+  #isStopped = false;
+
+  /** Resolves once the observer or the other site has stored the waiver. Throws OBS_FAILOVER_NO_CONSENT. */
+  readonly waive = coalesced(async (waivers: readonly Waiver[]) => {
+    await this.#options.askRoot(siteLeaseOps.waive, { waivers }, waiverCallMs);
+  }, waiversPerRenewalMax);
+
+  constructor(options: SiteLeaseOptions) {
+    this.#options = options;
+  }
+
+  get isRequired(): boolean {
+    return this.#core.isRequired;
+  }
+
+  get isHeld(): boolean {
+    return !this.#core.isRequired || this.#core.isHeld(momentOf(this.#options.clock));
+  }
+
+  /** Null unless a lease is both required and held. */
+  get held(): ServerGrant | null {
+    return this.isHeld ? this.#core.grant : null;
+  }
+
+  get interruptions(): number {
+    return this.#core.interruptions;
+  }
+
+  get terms(): PromiseTerms {
+    return this.#core.terms;
+  }
+
+  require(): void {
+    this.#core.require();
+    this.#start();
+  }
+
+  reset(): void {
+    this.#core.reset();
+    this.#start();
+  }
+
+  /** Calls `listener` when `terms` have changed, until the returned function is called. */
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  wait(waiter: LeaseWaiter): void {
+    if (this.#isStopped) waiter.refuse();
+    else this.#waiting.push({ since: this.#options.clock.now(), waiter });
+  }
+
+  async confirm(revocation: Revocation): Promise<boolean> {
+    const reply = await this.#options.askRoot(siteLeaseOps.confirm, revocation, siteLeaseCallMs);
+    return parseBody(confirmReply, reply).isConfirmed;
+  }
+
+  async revoke(request: RevokeRequest): Promise<PeerLease | null> {
+    try {
+      return parseBody(revokeReply, await this.#options.askRoot(siteLeaseOps.revoke, request, waiverCallMs))
+        .lease;
+    } catch (error) {
+      // A root service of an earlier release cannot revoke for a manual failover, and gives no assurance either.
+      if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return null;
+      throw error;
+    }
+  }
+
+  /** Refuses the replies that wait. Later ones pass for as long as the lease lasts. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const { waiter } of this.#waiting.splice(0)) waiter.refuse();
+  }
+
+  #start(): void {
+    if (this.#isRenewing) return;
+    this.#isRenewing = true;
+    this.#renewWhileRequired().catch(this.#options.onFatal);
+  }
+
+  async #renewWhileRequired(): Promise<void> {
+    const { clock, askRoot } = this.#options;
+    while (this.#core.isRequired && !this.#isStopped) {
+      const request = this.#core.request(momentOf(clock));
+      const thresholdMs = this.#core.grant?.thresholdMs ?? Number.POSITIVE_INFINITY;
+      try {
+        const reply = await askRoot(siteLeaseOps.renew, {}, Math.min(siteLeaseCallMs, thresholdMs / 5));
+        this.#core.answered(request, parseBody(renewReply, reply).grant, momentOf(clock));
+      } catch (error) {
+        if (!isSurvivable(error)) throw error;
+      }
+      this.#review();
+      const isCalm = this.#waiting.length === 0 && this.isHeld;
+      const pauseMs = isCalm ? siteLeaseRenewMs(this.#core.grant?.thresholdMs ?? 0) : siteLeaseRetryMs;
+      if (this.#core.isRequired) await sleep(clock, pauseMs);
+    }
+    this.#isRenewing = false;
+  }
+
+  #review(): void {
+    const { grant } = this.#core;
+    const isReplaced = grant?.isRevoked === true && !this.isHeld;
+    const oldest = this.#options.clock.now() - (grant?.thresholdMs ?? 0) - standbyWaitSlackMs;
+    for (const entry of this.#waiting.splice(0)) {
+      if (entry.waiter.retry()) continue;
+      if (isReplaced || entry.since <= oldest) entry.waiter.refuse();
+      else this.#waiting.push(entry);
+    }
+    const key = grant?.enrolment ?? null;
+    if (key === this.#termsKey) return;
+    this.#termsKey = key;
+    for (const listener of this.#listeners) listener();
+  }
+}

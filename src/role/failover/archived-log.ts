@@ -1,0 +1,173 @@
+/**
+ * Before a failover, copies the log that this standby lacks from every archive that the site knows.
+ *
+ * Must never take log from an abandoned history (D7). The checksum chain proves only that archived log continues the local
+ * log, and an abandoned branch does too; the epochs of the archive must therefore match the epochs of the local log.
+ */
+import { isObError, ObError } from '../../base/errors.ts';
+import type { LogPosition } from '../../base/log-access.ts';
+import { blocksFailover, isArchiveFailure, isEmptyArchive } from '../archive-failure.ts';
+import { type Failover, skips } from './overrides.ts';
+import type { ChainHead } from '../ports.ts';
+import { searches } from '../fencing/primary-search.ts';
+import { call, type Procedure, type RoleContext } from '../procedure.ts';
+import { type EpochStart, forkPoint, learnedOpenings, type RoleRow } from '../row.ts';
+import { change, claimLost, rowChanged } from '../transition.ts';
+
+export interface InspectedArchive {
+  readonly name: string;
+  readonly head: ChainHead;
+  readonly isPaired?: boolean;
+}
+
+export interface ArchiveSurvey {
+  /** Sorted by oldest log first, so that one archive can fill the gap before the next. */
+  readonly readable: readonly InspectedArchive[];
+  /** Journal notes on the archives that could not be read. */
+  readonly notes: readonly string[];
+}
+
+/**
+ * Reads the head of every known archive. Unless forced, throws if the configured archive is unusable or if another site has
+ * a newer epoch in any of them. The other archives are optional: they may be directories of another machine.
+ */
+export function* surveyArchives(
+  context: RoleContext,
+  order: Failover & { readonly force: boolean },
+): Procedure<ArchiveSurvey> {
+  const row = context.row();
+  const configured = yield* call('archive', 'configured');
+  const readable: InspectedArchive[] = [];
+  const notes: string[] = [];
+  for (const { name, isExpected, isPaired = false } of yield* call('archives', 'list')) {
+    const isRequired = name === configured && !skips(order, 'archive');
+    try {
+      const head = yield* inspectArchive(name, isExpected, true);
+      if (head !== null) readable.push({ name, head, isPaired: isPaired && name !== configured });
+      // Opens the archive for writing: a failover that cannot claim there is refused before it truncates anything.
+      if (isRequired) yield* call('archive', 'head', true);
+    } catch (error) {
+      if (!isArchiveFailure(error)) throw error;
+      if (isRequired) throw blocksFailover(error, row.tenant);
+      notes.push(`archive ${name} was not read: ${error.message}`);
+    }
+  }
+  const newer = readable.find(({ head }) => head.epoch > row.epoch && head.site !== row.site);
+  if (newer !== undefined && !order.force) throw claimLost(row, newer.head);
+  for (const { head } of order.force ? [] : readable)
+    if (yield* isLaterClaim(context, head)) throw claimLost(row, head);
+  return { readable: readable.sort((a, b) => (a.head.log?.begin ?? 0) - (b.head.log?.begin ?? 0)), notes };
+}
+
+/**
+ * Handovers of a cold tenant raise its epoch without a claim. A third site that has taken it over from the archive
+ * since may therefore have a lower epoch than this one (Z4).
+ */
+export function* isLaterClaim(context: RoleContext, head: ChainHead): Procedure<boolean> {
+  const { site: own, openings } = context.row();
+  if (context.settings.coldRun === undefined || head.site === own) return false;
+  if (openings.some(({ epoch, site }) => epoch === head.epoch && site === head.site)) return false;
+  const { end } = yield* call('local', 'observe');
+  return head.epoch > (openings.findLast(({ cut }) => cut.lsn < end.lsn)?.epoch ?? head.epoch);
+}
+
+/** Null for an empty archive that no primary is known to have written to. */
+export function* inspectArchive(
+  name: string,
+  isExpected: boolean,
+  needsClosedScn = false,
+): Procedure<ChainHead | null> {
+  try {
+    return yield* call('archives', 'inspect', name, needsClosedScn);
+  } catch (error) {
+    if (isExpected || !isObError(error) || !isEmptyArchive(error)) throw error;
+    return null;
+  }
+}
+
+export interface ArchivedLog {
+  /** The furthest position of this history in any archive, with its closed SCN, even if it could not be copied. */
+  readonly end: LogPosition | null;
+  /** Notes for the journal. */
+  readonly notes: readonly string[];
+}
+
+/** Requires that pulling is stopped. Unless forced, throws OBS_ROLE_ARCHIVE_AHEAD if an archive lists log that it cannot deliver. */
+export function* takeArchivedLog(
+  context: RoleContext,
+  archives: readonly InspectedArchive[],
+  force: boolean,
+): Procedure<ArchivedLog> {
+  const notes: string[] = [];
+  const failures: { readonly name: string; readonly wanted: LogPosition; readonly error: ObError }[] = [];
+  let furthest: LogPosition | null = null;
+  for (const { name, head } of archives) {
+    const wanted = trustedEnd(context.row(), head);
+    const before = yield* call('local', 'observe');
+    if (wanted === null) continue;
+    const closedScn = wanted.lsn === head.log?.end.lsn ? (head.closedScn ?? wanted.scn) : wanted.scn;
+    if (furthest === null || (wanted.lsn - furthest.lsn || closedScn - furthest.scn) > 0)
+      furthest = { ...wanted, scn: closedScn };
+    const { recoveryUntilScn } = context.row();
+    const canTake = before.accessMode === 'RAW_WRITE' && before.applyProblem === null;
+    if (wanted.lsn <= before.end.lsn || before.end.scn >= recoveryUntilScn || !canTake) continue;
+    try {
+      yield* call('archives', 'copyLog', name, wanted.scn < recoveryUntilScn ? wanted.scn : recoveryUntilScn);
+    } catch (error) {
+      if (!isObError(error) || error.code === 'OBS_ROLE_STOPPED') throw error;
+      failures.push({ name, wanted, error });
+    }
+    const { end } = yield* call('local', 'observe');
+    if (end.lsn === before.end.lsn) continue;
+    notes.push(`read LSN ${before.end.lsn} to ${end.lsn} from archive ${name}`);
+    yield* adoptEpochs(context, head, end);
+  }
+  const { end } = yield* call('local', 'observe');
+  for (const { name, wanted, error } of failures.filter(each => each.wanted.lsn > end.lsn)) {
+    // No retry can fill a gap, so it counts only against the lag limit.
+    if (!force && error.code !== 'OBS_ARCHIVE_GAP') {
+      const details = { tenant: context.row().tenant, archive: name, archived: wanted.lsn, end: end.lsn };
+      throw new ObError('OBS_ROLE_ARCHIVE_AHEAD', { ...details, why: `: ${error.message}` }, error);
+    }
+    notes.push(`log up to LSN ${wanted.lsn} in archive ${name} was not read: ${error.message}`);
+  }
+  return { end: furthest, notes };
+}
+
+/** The epoch that wrote the log just before `end`. A later claim may have written nothing. */
+const writerOf = ({ openings }: ChainHead, end: LogPosition): EpochStart | undefined =>
+  openings.findLast(({ cut }) => cut.lsn < end.lsn);
+
+/** How far the archived log belongs to this site's history, or to a newer one. Null if none of it is known to. */
+function trustedEnd(row: RoleRow, head: ChainHead): LogPosition | null {
+  if (head.log === null) return null;
+  const { end } = head.log;
+  const { epoch, site } = writerOf(head, end) ?? head;
+  if (epoch > row.epoch) {
+    if (searches(row)) return end;
+    // A site in a role change cannot adopt the newer epoch, but the rest of its own epoch is there too.
+    const own = row.openings.find(each => each.epoch === row.epoch)?.site;
+    const isSame = head.openings.some(each => each.epoch === row.epoch && each.site === own);
+    const cut = isSame ? forkPoint(head.openings, row.epoch) : null;
+    return cut !== null && cut.lsn <= end.lsn ? cut : null;
+  }
+  const opener = row.openings.find(each => each.epoch === epoch)?.site;
+  if (epoch === row.epoch) return opener === undefined || opener === site ? end : null;
+  const fork = opener === site ? forkPoint(row.openings, epoch) : null;
+  return fork === null || fork.lsn < end.lsn ? fork : end;
+}
+
+/** The copied log may belong to epochs that this standby missed. The failover must open above them. */
+function* adoptEpochs(context: RoleContext, head: ChainHead, end: LogPosition): Procedure<void> {
+  const { epoch } = writerOf(head, end) ?? head;
+  if (epoch <= context.row().epoch) return;
+  const told = head.openings.filter(each => each.epoch <= epoch);
+  yield* change(
+    context,
+    row => {
+      if (!searches(row)) throw rowChanged(row);
+    },
+    row =>
+      row.epoch >= epoch ? row : { ...row, epoch, openings: learnedOpenings(row.openings, told, epoch) },
+  );
+}

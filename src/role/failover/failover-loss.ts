@@ -1,0 +1,104 @@
+/** Judges what a failover may lose, and refuses one that exceeds the operator's limit. Pure. */
+import { ObError } from '../../base/errors.ts';
+import type { LogPosition } from '../../base/log-access.ts';
+import { type WallMicros, wallMicros } from '../../base/scalars.ts';
+import type { judgeAutomatic } from '../observer/promotion.ts';
+import { type Failover, skips } from './overrides.ts';
+import type { LocalObservation } from '../ports.ts';
+import type { RoleContext } from '../procedure.ts';
+import { judgeProtection } from '../protection/verdict.ts';
+import type { RoleRow, SiteAddress, SourceContact } from '../row.ts';
+
+type Limits = Failover & { readonly maxLagMs: number | null; readonly force: boolean };
+
+/**
+ * The time as of which the loss is judged, and the lease as it was then, so that a tenant's place in the queue
+ * changes neither its lag nor its verdict (Z6). A decision does not cover a primary that has been heard since.
+ */
+export function asOfDecision(
+  local: LocalObservation,
+  decidedAt: WallMicros | undefined,
+  now: WallMicros,
+): { readonly local: LocalObservation; readonly now: WallMicros } {
+  if (
+    decidedAt === undefined ||
+    decidedAt > now ||
+    (local.contact.time ?? 0) > decidedAt + clockSkewMicrosMax
+  )
+    return { local, now };
+  const { lease = null } = local;
+  const queuedMs = (now - decidedAt) / 1_000;
+  return {
+    local: { ...local, lease: lease && { ...lease, ageMs: Math.max(0, lease.ageMs - queuedMs) } },
+    now: decidedAt,
+  };
+}
+
+export function judgeLoss(
+  row: RoleRow,
+  order: Limits,
+  local: LocalObservation,
+  successor: SiteAddress | null,
+  now: WallMicros,
+): ReturnType<typeof judgeAutomatic> {
+  const protection = judgeProtection(row, local, now);
+  if (successor !== null) {
+    const loss = `everything that site ${successor.site} committed after it fenced this site will be discarded`;
+    return { loss, protection };
+  }
+  const isCertified = protection?.verdict === 'certified' && local.applyProblem === null;
+  return {
+    loss: isCertified ? 'no acknowledged commit is missing' : judgeLag(order, local, now),
+    protection,
+  };
+}
+
+/** The primary was alive at the closed SCN of its archived log. An SCN is a time, by the primary's clock. */
+export function withArchived(
+  context: RoleContext,
+  contact: SourceContact,
+  end: LogPosition | null,
+): SourceContact {
+  if (end === null || context.row().sealed !== null) return contact;
+  const known = contact.end ?? { lsn: 0, scn: end.scn };
+  if ((end.lsn - known.lsn || end.scn - known.scn) <= 0) return contact;
+  const time = wallMicros(Math.max(contact.time ?? 0, Math.min(end.scn, context.now())));
+  return { end: { lsn: end.lsn, scn: end.scn }, time };
+}
+
+/** The last contact with the primary may have been timed by the clock of another server of this site. */
+const clockSkewMicrosMax = 1_000_000;
+
+/** Log that is not applied counts as lost, because the failover truncates after the applied log. */
+function judgeLag(order: Limits, local: LocalObservation, now: WallMicros): string {
+  if (!skips(order, 'unapplied')) refuseUnapplied(local);
+  const cutAway =
+    local.end.lsn > local.appliedLsn
+      ? `; log from LSN ${local.appliedLsn} to ${local.end.lsn} was received but not applied and will be discarded`
+      : '';
+  const { end, time } = local.contact;
+  const unknown = (why: string): string => {
+    if (order.maxLagMs !== null && !order.force) throw new ObError('OBS_ROLE_LAG_UNKNOWN', { why });
+    return `the primary's log end is unknown: ${why}${cutAway}`;
+  };
+  if (end === null || time === null) return unknown('the primary never reported its log end to this standby');
+  if (time - now > clockSkewMicrosMax)
+    return unknown('the local clock is earlier than the last contact with the primary');
+  // The primary may have kept writing since the last contact. Its known but unapplied log adds to that.
+  const silentMs = Math.max(0, (now - time) / 1000);
+  const isBehind = Math.max(end.lsn, local.end.lsn) > local.appliedLsn;
+  const knownScn = end.lsn >= local.end.lsn ? end.scn : local.end.scn;
+  const currentScn = Math.max(local.replayableScn, local.currentScn ?? 0);
+  const behindMs = isBehind ? Math.max(0, (knownScn - currentScn) / 1000) : 0;
+  const lagMs = Math.ceil(silentMs + behindMs);
+  if (order.maxLagMs !== null && lagMs > order.maxLagMs && !order.force) {
+    throw new ObError('OBS_ROLE_LAG_EXCEEDED', { lagMs, maxLagMs: order.maxLagMs });
+  }
+  return `at most ${lagMs} ms of the primary's log is missing${cutAway}`;
+}
+
+/** Unlike log held back by an apply delay, log that failed to apply is a loss that no operator chose. */
+export function refuseUnapplied({ applyProblem, appliedLsn, end }: LocalObservation): void {
+  if (applyProblem === null) return;
+  throw new ObError('OBS_ROLE_APPLY_STOPPED', { applied: appliedLsn, end: end.lsn, why: applyProblem });
+}

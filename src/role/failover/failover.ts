@@ -1,0 +1,559 @@
+/**
+ * Failover ("activate"): promotes this standby with the log it has, because the primary is lost.
+ *
+ * Unless that guard is overridden, must never promote while the primary shows a sign of life, when the possible loss exceeds the limit, when an
+ * archive has log that this standby lacks, or when received log could not be applied. If forced, must never be stopped by an
+ * archive (W8). The loss is reported exactly: the fork point is recorded with the decision (W4), and the report is completed
+ * once the old primary's log can be read.
+ */
+
+import { must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { type RoleEpoch, roleEpoch, type WallMicros } from '../../base/scalars.ts';
+import { isLeaderless } from '../../base/silence.ts';
+import { blocksFailover, isArchiveFailure } from '../archive-failure.ts';
+import { inspectArchive, isLaterClaim, surveyArchives, takeArchivedLog } from './archived-log.ts';
+import { asOfDecision, judgeLoss, refuseUnapplied, withArchived } from './failover-loss.ts';
+import { giveUpFailover } from './failover-rollback.ts';
+import { afterGroupCut, asIfApplied, type Reach, reachOf } from '../group/cut.ts';
+import { GroupWait, refuseAlone } from '../group/membership.ts';
+import { automaticNote } from '../history.ts';
+import { type AutomaticOrder, revocationOf } from '../observer/eligibility.ts';
+import { awaitRevocation, checkRevocable } from '../observer/manual-failover.ts';
+import { judgeAutomatic, notEligible } from '../observer/promotion.ts';
+import { decide } from '../opening.ts';
+import { type Failover, isOverridden, skips } from './overrides.ts';
+import type { EpochClaim, LocalObservation } from '../ports.ts';
+import { isRelay, type Probe, refuseAlive, refuseReturned, refuseUnknownPrimary } from './primary-probe.ts';
+import { knownPrimary } from '../fencing/primary-search.ts';
+import { watchArchives } from './primary-watch.ts';
+import { briefError, call, type Procedure, type RoleContext } from '../procedure.ts';
+import { afterFailover, beforeFailover, protectionOf } from '../protection/record.ts';
+import { type ProtectionVerdict, verdictAtCut } from '../protection/verdict.ts';
+import {
+  decidedOrder,
+  type FailoverOverride,
+  type FencedRecord,
+  isDropped,
+  type LossCertificate,
+  newOperation,
+  type RoleOperation,
+  type RoleRow,
+  type SiteAddress,
+  type SourceContact,
+  withCancelled,
+} from '../row.ts';
+import { describeSite, describeSource } from '../switchover/seal-search.ts';
+import { advance, begin, change, claimLost, current, load, refuseFenced, rowChanged } from '../transition.ts';
+
+export interface ActivateOrder {
+  readonly operationId: string;
+  /** The most milliseconds of the primary's log that may be lost, or null for no limit. */
+  readonly maxLagMs: number | null;
+  readonly force: boolean;
+  readonly overrides?: readonly FailoverOverride[];
+  /** The primary's lease is revoked, so it is not probed. Comes with the overrides `primary` and `archive`. */
+  readonly automatic?: AutomaticOrder;
+  /** When the failover of the whole site was decided. The loss is judged as of then. */
+  readonly decidedAt?: WallMicros;
+  readonly group?: string;
+}
+
+interface ActivateFinding {
+  readonly source: SiteAddress | null;
+  readonly isSourceFound: boolean;
+  readonly local: LocalObservation;
+  readonly protection: ProtectionVerdict | undefined;
+  readonly detail: string;
+  /** The epoch of the local log at the time of the checks. */
+  readonly epoch: RoleEpoch;
+  /** Present for a member of a group. */
+  readonly reach?: Reach;
+  readonly pairedArchive: string | undefined;
+}
+
+/**
+ * The states a failover may start from: a plain standby, or one whose switchover got stuck before its decision. With
+ * `--force`, also a former primary that is sealed, is fenced or cannot reopen.
+ */
+function refuseNoActivation(context: RoleContext, row: RoleRow, force: boolean): void {
+  refuseFenced(context, force ? { ...row, fenced: null } : row);
+  if (row.role !== 'STANDBY') {
+    throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: row.tenant, role: row.role });
+  }
+  if (isDropped(row) && !force) throw new ObError('OBS_SITE_TENANT_DROPPED', { tenant: row.tenant });
+  if (row.sealed !== null && !force) {
+    // The site that holds the right to open on this seal may do so at any moment.
+    throw new ObError('OBS_ROLE_OPERATION_UNFINISHED', {
+      status: 'sealed',
+      operation: row.sealed.operationId,
+      step: 'S6',
+    });
+  }
+  const { operation, step } = row;
+  const stuck =
+    row.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY' &&
+    (operation?.kind === 'switchover' || operation?.kind === 'to-primary' || operation?.kind === 'undo');
+  const cannotReopen = force && (step === 'S5' || step === 'S6' || step === 'R2');
+  if (row.switchoverStatus === 'NORMAL' || stuck || cannotReopen) return;
+  throw new ObError('OBS_ROLE_OPERATION_UNFINISHED', {
+    status: row.switchoverStatus,
+    operation: operation?.id,
+    step,
+  });
+}
+
+/** A decided order has probed the primary's site and revoked its lease, once for all tenants. */
+const isOrdered = (context: RoleContext): boolean => decidedOrder(context.row()) !== undefined;
+
+const looksForPrimary = (context: RoleContext, failover: Failover): boolean =>
+  !skips(failover, 'primary') && !isOrdered(context);
+
+/** Every failover of a standby with a decided order carries out that order. An operator may add overrides. */
+export function underOrder(row: RoleRow, command: ActivateOrder): ActivateOrder {
+  const order = decidedOrder(row);
+  if (order === undefined || command.force) return command;
+  const { id: operationId, time: decidedAt, automatic } = order;
+  const overrides = [...new Set([...order.overrides, ...(command.overrides ?? [])])];
+  return { operationId, decidedAt, maxLagMs: null, force: false, overrides, ...(automatic && { automatic }) };
+}
+
+/** Runs only F1, for a dry run. It records nothing, and the standby resumes pulling whatever the result. */
+export function* verifyActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
+  refuseNoActivation(context, yield* load(context), order.force);
+  try {
+    return yield* checkActivation(context, order);
+  } finally {
+    yield* resumePulling(context);
+  }
+}
+
+/** A former primary that is fenced or still in its role change does not pull. */
+function* resumePulling(context: RoleContext): Procedure<void> {
+  const { operation, fenced } = context.row();
+  if (isOrdered(context)) return;
+  if (fenced === null && operation?.kind !== 'to-standby' && operation?.kind !== 'reopen')
+    yield* call('local', 'startPulling');
+}
+
+/**
+ * The site that fenced this one. Throws OBS_ROLE_FENCED if it responds with the newer history, even to a forced failover,
+ * which would discard every commit since the fork.
+ */
+function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<SiteAddress> {
+  const followers = yield* call('peers', 'followers');
+  const address = by.address ?? followers.find(({ site }) => site === by.site)?.address ?? null;
+  if (address !== null) {
+    const { found, failure } = yield* describeSite(context, address);
+    if (found?.description.fencedBy === null || (failure !== null && isLeaderless(failure)))
+      refuseFenced(context, context.row());
+  }
+  return { site: by.site, address };
+}
+
+/**
+ * F1: probes for the primary, copies its archived log and stops pulling, so that the log that is checked is the log
+ * that will be opened. A caller that does not record the failover must restart pulling.
+ */
+function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
+  const row = context.row();
+  const { found, addresses, waitedMs = 0 } = yield* probe(context, order);
+  const successor = row.fenced === null ? null : yield* lostSuccessor(context, row.fenced);
+  let survey = yield* surveyArchives(context, order);
+  const watchedMs = looksForPrimary(context, order) ? yield* watchArchives(context, survey.readable) : 0;
+  // The primary's last write may have reached the archive during the watch.
+  if (watchedMs > 0) survey = yield* surveyArchives(context, order);
+  const isSourceFound = found !== null && !isRelay(found);
+  const hasPrimary = addresses.length > 0 || knownPrimary(row) !== null;
+  const waits =
+    hasPrimary && !isSourceFound && looksForPrimary(context, order) ? yield* checkRevocable(context) : [];
+  yield* call('local', 'stopPulling');
+  if (context.row().epoch !== row.epoch && !order.force) throw rowChanged(context.row());
+  const archived = yield* takeArchivedLog(
+    context,
+    successor === null ? survey.readable : [],
+    skips(order, 'archive'),
+  );
+  // Waits until the copied log is applied.
+  yield* call('local', 'stopPulling');
+  if (looksForPrimary(context, order)) yield* refuseUnknownPrimary(context, survey.readable);
+  const observed = yield* call('local', 'observe');
+  const contact = withArchived(context, observed.contact, archived.end);
+  const { local, now } = asOfDecision({ ...observed, contact }, order.decidedAt, context.now());
+  const { group } = row;
+  const judged = group === undefined ? local : asIfApplied(local);
+  // The failover's own wait for signs of life does not count against the operator's limit.
+  const ownMs = now < context.now() ? 0 : Math.ceil(waitedMs + watchedMs);
+  const maxLagMs = order.maxLagMs === null ? null : order.maxLagMs + ownMs;
+  const { loss, protection } =
+    order.automatic === undefined || isOrdered(context)
+      ? judgeLoss(context.row(), { ...order, maxLagMs }, judged, successor, now)
+      : judgeAutomatic(context.row(), order.automatic, judged, now);
+  const isFinal =
+    (order.automatic !== undefined && protection !== undefined) || isSealedHere(context.row(), order, local);
+  const reach = group && reachOf(group, row.epoch, { local, protection, isFinal, now });
+  const origin = order.automatic === undefined ? [] : [automaticNote];
+  const detail = [...origin, loss, ...archived.notes, ...survey.notes, ...waits].join('; ');
+  const address = found?.address ?? addresses[0] ?? null;
+  const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
+  const source = address === null ? null : { site, address };
+  const epoch = order.force ? context.row().epoch : row.epoch;
+  return {
+    source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
+    isSourceFound,
+    local,
+    protection,
+    detail,
+    epoch,
+    ...(reach && { reach }),
+    pairedArchive: survey.readable.find(({ isPaired }) => isPaired)?.name,
+  };
+}
+
+/** The log ends at the seal of this site's stuck switchover, and the primary cannot have reopened unnoticed. */
+function isSealedHere({ operation }: RoleRow, order: ActivateOrder, { end }: LocalObservation): boolean {
+  const seal = operation?.kind === 'switchover' || operation?.kind === 'to-primary' ? operation.seal : null;
+  if (seal === null || seal.position.lsn !== end.lsn) return false;
+  return seal.arbiter === 'network' ? seal.target !== null : !skips(order, 'archive');
+}
+
+function* probe(context: RoleContext, order: ActivateOrder): Procedure<Probe> {
+  if (isOrdered(context)) return { found: null, addresses: [] };
+  if (order.automatic === undefined)
+    return yield* skips(order, 'primary') ? describeSource(context) : refuseAlive(context);
+  const addresses = yield* call('peers', 'sourceAddresses');
+  if (addresses.length === 0)
+    throw notEligible(context.row(), 'it has no network source, so its primary could not be fenced');
+  return { found: null, addresses };
+}
+
+type KnownEnd = NonNullable<SourceContact['end']>;
+
+/** Returns the later of the end that the primary reported and the end of the local log. */
+const laterOf = (told: KnownEnd | null, here: KnownEnd): KnownEnd =>
+  told !== null && told.lsn > here.lsn ? told : { lsn: here.lsn, scn: here.scn };
+
+/** Runs F1 and records F2. Pulling resumes if the failover is refused or could not be recorded. */
+export function* beginActivate(context: RoleContext, order: ActivateOrder): Procedure<RoleRow> {
+  const before = yield* load(context);
+  // This check comes first, because the handler below must not start pulling on a primary.
+  refuseNoActivation(context, before, order.force);
+  try {
+    return yield* checkAndRecord(context, before, order);
+  } catch (error) {
+    if (!(yield* isRecorded(context, order.operationId))) yield* resumePulling(context);
+    throw error;
+  }
+}
+
+/** Checks whether the row records the failover, even if its write reported an error. */
+function* isRecorded(context: RoleContext, operationId: string): Procedure<boolean> {
+  try {
+    yield* load(context);
+  } catch (error) {
+    // The row is unknown. Resuming is the safe choice: F2 stops pulling itself, and nothing else would start it.
+    if (!isObError(error)) throw error;
+  }
+  return context.row().operation?.id === operationId;
+}
+
+function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateOrder): Procedure<RoleRow> {
+  const finding = yield* checkActivation(context, order);
+  const { local, source } = finding;
+  const operation: RoleOperation = {
+    ...newOperation(order.operationId, 'activate', context.now()),
+    peer: source,
+    seal: before.sealed,
+    ...(finding.protection === undefined ? {} : { protection: finding.protection }),
+    ...(finding.reach === undefined ? {} : { reach: finding.reach }),
+    contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
+    ...(finding.pairedArchive && { pairedArchive: finding.pairedArchive }),
+    forced: order.force,
+    ...(order.overrides?.length ? { overrides: order.overrides } : {}),
+    ...(order.automatic === undefined ? {} : { automatic: revocationOf(order.automatic) }),
+    ...(finding.isSourceFound || order.automatic !== undefined ? {} : { beganWithoutSource: true }),
+    ...(before.fenced === null ? {} : { fenced: before.fenced }),
+    previousRecoveryUntilScn: before.recoveryUntilScn,
+  };
+  return yield* begin(context, {
+    operation,
+    checked: [{ step: 'F1', detail: finding.detail }],
+    next: 'F2',
+    guard: row => {
+      refuseNoActivation(context, row, order.force);
+      refuseAlone(row, finding.reach && order.group, 'failover');
+      // A fence that arrived during the checks is not the one that the operator has overridden.
+      if (row.fenced?.by.epoch !== before.fenced?.by.epoch) throw rowChanged(row);
+      if (row.epoch !== finding.epoch || row.sealed?.target?.site !== before.sealed?.target?.site)
+        throw rowChanged(row);
+    },
+    build: row => ({
+      ...row,
+      // An order that F2 does not confirm leaves the promise for the next one.
+      ...(order.automatic === undefined ? beforeFailover(row) : {}),
+      switchoverStatus: 'PREPARE FLASHBACK',
+      recoveryUntilScn: local.end.scn,
+      sealed: null,
+      fenced: null,
+      // The switchover target may have opened under the next epoch, and must not win a tie when it returns.
+      ceded: mayHaveHeir(row) ? roleEpoch(Math.max(row.ceded, row.epoch + 1)) : row.ceded,
+      // The failover cancels a stuck switchover and this site's own seal. A rollback restores the seal.
+      cancelled: cancelledBy(row),
+    }),
+  });
+}
+
+/**
+ * Before an undecided failover is continued by a command that does not itself say that the primary is down. The recorded
+ * override was given for a primary that did not respond, and does not cover one that has returned since (W10).
+ */
+export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
+  const { operation, switchoverStatus, tenant } = context.row();
+  if (operation?.kind !== 'activate' || switchoverStatus === 'SWITCHING TO PRIMARY') return;
+  if (operation.beganWithoutSource !== true || !skips(operation, 'primary') || isOrdered(context)) return;
+  try {
+    yield* refuseReturned(context);
+  } catch (error) {
+    // The archive is read only for a primary that is fenced.
+    if (isArchiveFailure(error)) return;
+    if (!(error instanceof ObError)) throw error;
+    const nextStep =
+      `The primary has returned since the failover began. To keep it: obstandby rollback ${tenant}. ` +
+      `To promote this standby anyway, stop the primary and run obstandby failover ${tenant} --primary-down`;
+    throw new ObError(error.code, { ...error.details, nextStep }, error);
+  }
+}
+
+/** Overrides given to a failover that began without them apply to the steps before its decision. */
+export function* forceActivate(
+  context: RoleContext,
+  begun: RoleRow,
+  order: ActivateOrder,
+): Procedure<RoleRow> {
+  const { operation } = current(begun);
+  const added = (order.overrides ?? []).filter(guard => !skips(operation, guard));
+  const more = order.force ? { forced: true } : { overrides: [...(operation.overrides ?? []), ...added] };
+  if (
+    operation.forced ||
+    (!order.force && added.length === 0) ||
+    begun.switchoverStatus === 'SWITCHING TO PRIMARY'
+  )
+    return begun;
+  return yield* change(
+    context,
+    row => {
+      refuseFenced(context, row);
+      if (row.operation?.id !== operation.id || row.step !== begun.step) throw rowChanged(row);
+    },
+    row => ({ ...row, operation: { ...operation, ...more } }),
+  );
+}
+
+const mayHaveHeir = ({ sealed, fenced }: RoleRow): boolean =>
+  (fenced !== null && fenced.heir !== null) ||
+  (sealed !== null && (sealed.target !== null || sealed.arbiter === 'archive'));
+
+function cancelledBy(row: RoleRow): readonly string[] {
+  const first = row.operation === null ? row.cancelled : withCancelled(row, row.operation.id);
+  return row.sealed === null ? first : withCancelled({ ...row, cancelled: first }, row.sealed.operationId);
+}
+
+/** Ends a failover that has claimed nothing. The site remains a standby. */
+function* abandon(context: RoleContext, row: RoleRow): Procedure<void> {
+  const { operation } = current(row);
+  const given = yield* advance(context, row, 'V1', each => ({
+    ...each,
+    operation: { ...operation, kind: 'undo-activate' },
+  }));
+  yield* giveUpFailover(context, given);
+}
+
+/** Abandons the failover if the primary's site may still hold its lease. */
+function* requireRevocation(context: RoleContext, row: RoleRow): Procedure<void> {
+  const { automatic, forced } = current(row).operation;
+  // The order may be late. The row is stored by now, so if the revocation still stands, it lasts until the old primary is fenced.
+  if (automatic !== undefined && !forced && !(yield* call('lease', 'confirm', automatic))) {
+    yield* abandon(context, row);
+    throw notEligible(row, 'the other site has returned');
+  }
+  const refusal =
+    automatic === undefined || forced ? yield* awaitRevocation(context, current(row).operation) : null;
+  if (refusal !== null) {
+    yield* abandon(context, row);
+    throw refusal;
+  }
+}
+
+/** F2: all replicas stop accepting log. */
+export function* stopTakingLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
+  if (!isOrdered(context)) yield* requireRevocation(context, row);
+  yield* call('local', 'stopPulling');
+  const { end, accessMode } = yield* call('local', 'observe');
+  // A former primary may have stopped before it closed its engine, or before its log left APPEND.
+  if (accessMode === 'APPEND' || current(row).operation.seal !== null) yield* call('local', 'demote');
+  if (accessMode === 'APPEND') yield* call('local', 'changeMode', 'RAW_WRITE', end.scn);
+  if (accessMode === 'APPEND' || accessMode === 'RAW_WRITE') {
+    yield* call('local', 'changeMode', 'PREPARE_FLASHBACK', end.scn);
+  }
+  return yield* advance(context, row, 'F3', each => ({
+    ...each,
+    ...beforeFailover(each),
+    switchoverStatus: 'FLASHBACK',
+  }));
+}
+
+/** F3: truncates the log after the last whole transaction, where the new history starts. */
+export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
+  const { operation } = current(row);
+  const { reach, groupCut } = operation;
+  if (reach !== undefined) {
+    if (groupCut === undefined && row.group !== undefined) throw new GroupWait(null);
+    // Without a cut, the group has been dropped.
+    yield* call('local', 'applyUntil', groupCut?.scn ?? reach.completeScn);
+  }
+  // A new leader that resumes this failover must apply the received log before it truncates.
+  yield* call('local', 'stopPulling');
+  const before = yield* call('local', 'observe');
+  if (!skips(operation, 'unapplied')) refuseUnapplied(before);
+  if (before.accessMode !== 'FLASHBACK') {
+    yield* call('local', 'changeMode', 'FLASHBACK', before.end.scn);
+  }
+  const cut = yield* call('local', 'flashback', before.replayableScn);
+  return yield* advance(
+    context,
+    row,
+    'F4',
+    each => ({ ...each, operation: { ...operation, ...afterGroupCut(row, before, cut.scn), cut } }),
+    `truncated at LSN ${cut.lsn}, SCN ${cut.scn}`,
+  );
+}
+
+/** F4 and F5: the epoch, then the decision with the draft of the loss certificate. */
+export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
+  const { operation } = current(row);
+  const cut = must(operation.cut, 'cut of a failover');
+  // Probe again now that the row records the failover. A primary that returns later waits for its outcome, and one that
+  // has already returned responds here.
+  if (looksForPrimary(context, operation)) yield* refuseAlive(context);
+  const claimed = yield* claimForFailover(context, operation);
+  if (claimed.lostTo !== null) {
+    // Another site was promoted or reopened.
+    yield* abandon(context, row);
+    throw claimLost(row, claimed.lostTo);
+  }
+  const { epoch, detail, unfenced } = claimed;
+  const { mode } = protectionOf(row);
+  const certificate: LossCertificate = {
+    tenant: row.tenant,
+    incarnation: row.incarnation,
+    oldEpoch: operation.fenced?.ownEpoch ?? row.epoch,
+    newEpoch: epoch,
+    cutLsn: cut.lsn,
+    cutScn: cut.scn,
+    knownEndLsn: operation.contact?.end?.lsn ?? null,
+    knownEndScn: operation.contact?.end?.scn ?? null,
+    lastContact: operation.contact?.time ?? null,
+    lostTransactions: null,
+    lostLsnEnd: null,
+    lostScnEnd: null,
+    ...(operation.protection === undefined
+      ? {}
+      : { protection: verdictAtCut(operation.protection, cut.scn) }),
+    ...(operation.automatic === undefined
+      ? { forced: isOverridden(operation) }
+      : { forced: operation.forced, automatic: true }),
+    ...(operation.groupCut && { groupCut: operation.groupCut }),
+  };
+  return yield* decide(context, row, {
+    event: 'opened',
+    epoch,
+    cut,
+    decided: 'F5',
+    next: 'F6',
+    detail:
+      mode === 'maximum-performance'
+        ? detail
+        : `${detail}; ${mode} ends, so set it again once a standby follows`,
+    also: each => ({
+      ...afterFailover(each, context.now()),
+      certificate,
+      unfenced: oldPrimaryOf(operation, row.site),
+      ...(unfenced === null
+        ? {}
+        : { unfencedArchive: { ...unfenced, epoch, operationId: operation.id, cut } }),
+    }),
+  });
+}
+
+function oldPrimaryOf(operation: RoleOperation, site: string): RoleRow['unfenced'] {
+  if (operation.peer === null) return null;
+  return {
+    ...operation.peer,
+    ...(operation.seal?.site === site ? { isPastOwnSeal: true } : {}),
+    ...(isOverridden(operation) && !skips(operation, 'primary') ? { keptPrimaryGuard: true } : {}),
+  };
+}
+
+interface FailoverClaim {
+  readonly epoch: RoleEpoch;
+  readonly detail: string;
+  readonly lostTo: EpochClaim | null;
+  /** The archive in which the claim failed, and the reason. */
+  readonly unfenced: { readonly archive: string; readonly why: string } | null;
+}
+
+function* claimForFailover(context: RoleContext, operation: RoleOperation): Procedure<FailoverClaim> {
+  const { site, tenant, epoch: oldEpoch, ceded } = context.row();
+  let epoch = roleEpoch(Math.max(oldEpoch, ceded) + 1);
+  const archive = yield* call('archive', 'configured');
+  if (archive === null) return { epoch, detail: `epoch ${epoch}, no archive`, lostTo: null, unfenced: null };
+  const isExpected = (yield* call('archives', 'list')).some(each => each.name === archive && each.isExpected);
+  try {
+    // Read first: a read-only archive still shows the epoch that the failover must open above.
+    const head = yield* inspectArchive(archive, isExpected);
+    if (head !== null && !operation.forced && (yield* isLaterClaim(context, head)))
+      return { epoch, detail: '', lostTo: head, unfenced: null };
+    if (head !== null) epoch = yield* epochAbove(context, operation, head, epoch);
+    let answer = yield* call('archive', 'claim', { epoch, site, operationId: operation.id }, head === null);
+    if (answer.kind === 'lost' && overrules(operation, answer.to, site)) {
+      epoch = yield* epochAbove(context, operation, answer.to, epoch);
+      answer = yield* call('archive', 'claim', { epoch, site, operationId: operation.id });
+    }
+    const lostTo = answer.kind === 'lost' ? answer.to : null;
+    return { epoch, detail: `epoch ${epoch} claimed in ${archive}`, lostTo, unfenced: null };
+  } catch (error) {
+    if (!isArchiveFailure(error)) throw error;
+    if (!skips(operation, 'archive')) throw blocksFailover(error, tenant);
+    const why = briefError(error);
+    const detail = `epoch ${epoch}; archive ${archive} was not fenced, and will be when it is usable again: ${why}`;
+    return { epoch, detail, lostTo: null, unfenced: { archive, why } };
+  }
+}
+
+/** An earlier claim of this site belongs to a cancelled operation. A forced failover overrules any claim. */
+const overrules = (operation: RoleOperation, claim: EpochClaim, site: string): boolean =>
+  operation.forced || claim.site === site;
+
+/**
+ * The epoch to claim after `head`: at least `least`. A higher one is stored before it is claimed. Otherwise a resumed failover
+ * that cannot read the archive would open below its own claim, and be fenced by it.
+ */
+function* epochAbove(
+  context: RoleContext,
+  operation: RoleOperation,
+  head: EpochClaim,
+  least: RoleEpoch,
+): Procedure<RoleEpoch> {
+  const { site } = context.row();
+  const isOwn = head.site === site && head.operationId === operation.id;
+  const epoch = roleEpoch(head.epoch + (isOwn ? 0 : 1));
+  if (epoch <= least || !overrules(operation, head, site)) return least;
+  yield* change(
+    context,
+    row => {
+      if (row.operation?.id !== operation.id || row.step !== 'F4') throw rowChanged(row);
+    },
+    row => ({ ...row, ceded: roleEpoch(Math.max(row.ceded, epoch - 1)) }),
+  );
+  return epoch;
+}

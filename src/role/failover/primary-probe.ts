@@ -1,0 +1,234 @@
+/**
+ * The probe before a failover: checks whether a reachable site is primary or may become primary at any moment.
+ *
+ * Must never treat a site that refuses the request, or is electing a leader, as unreachable (W1).
+ */
+import { isObError, ObError } from '../../base/errors.ts';
+import type { RoleEpoch } from '../../base/scalars.ts';
+import { isLeaderless, isSilence } from '../../base/silence.ts';
+import type { InspectedArchive } from './archived-log.ts';
+import type { SiteDescription } from '../protocol/control-ops.ts';
+import { possibleHeirs } from '../switchover/heir-notice.ts';
+import { leaderAwaitedMs } from '../limits.ts';
+import type { ChainHead } from '../ports.ts';
+import { describePrimary, knownPrimary } from '../fencing/primary-search.ts';
+import { primarySiteOf, watchNetwork } from './primary-watch.ts';
+import { call, type Procedure, type RoleContext } from '../procedure.ts';
+import { describeSite, describeSource, type FoundSource, type Search } from '../switchover/seal-search.ts';
+
+export interface Probe extends Pick<Search, 'found'> {
+  readonly addresses: readonly string[];
+  /** The time spent waiting for signs of life after the probe had failed. */
+  readonly waitedMs?: number;
+}
+
+/**
+ * Throws if the source, the known primary or a switchover target responds: OBS_ROLE_PRIMARY_ALIVE, OBS_ROLE_HEIR_ALIVE
+ * or OBS_ROLE_PRIMARY_UNCLEAR. Throws the first also for any other sign of life on the network.
+ */
+export function* refuseAlive(context: RoleContext): Procedure<Probe> {
+  const { since, announced } = yield* call('life', 'begin', primarySiteOf(context.row()));
+  const source = yield* listen(context, () => describeSource(context));
+  yield* refuseServing(context, source.found);
+  const primary = yield* listen(context, () => describePrimary(context, source.addresses));
+  yield* refuseServing(context, primary.found);
+  for (const { address } of possibleHeirs(context.row())) {
+    const { found } = yield* listen(context, () => describeSite(context, address));
+    if (found !== null) refuseInheriting(context, found);
+  }
+  // A primary that has moved gave its new address in its restart check. An old address may be another site's now.
+  if (announced !== null && ![...source.addresses, knownPrimary(context.row())?.address].includes(announced))
+    yield* refuseServing(context, (yield* describeSite(context, announced)).found);
+  // A site of this epoch that described itself and was let pass has stopped for this site's claim.
+  const hasStopped = [source, primary].some(
+    ({ found }) => (found?.description.epoch ?? 0) >= context.row().epoch,
+  );
+  return hasStopped ? source : { ...source, waitedMs: yield* watchNetwork(context, since, source.addresses) };
+}
+
+/**
+ * The probe of a resumed failover whose primary guard is overridden. The override covers a source that only relays log, and
+ * a site that responds without describing itself; the sites behind them are still probed. Throws OBS_ROLE_PRIMARY_ALIVE or
+ * OBS_ROLE_HEIR_ALIVE.
+ */
+export function* refuseReturned(context: RoleContext): Procedure<void> {
+  const row = context.row();
+  const source = yield* findDescribed(context, () => describeSource(context));
+  const told = isRelay(source) ? (source?.description.primary ?? null) : null;
+  // The override was not given for the primary of a newer epoch, even if only the source can reach it.
+  if (told === null || (told.epoch > row.epoch && told.site !== row.site))
+    yield* refuseServing(context, source);
+  const addresses = new Set([knownPrimary(row)?.address, told?.site === row.site ? null : told?.address]);
+  const sources = yield* call('peers', 'sourceAddresses');
+  for (const address of addresses) {
+    if (address === undefined || address === null || sources.includes(address)) continue;
+    yield* refuseServing(context, yield* findDescribed(context, () => describeSite(context, address)));
+  }
+  for (const { address } of possibleHeirs(row)) {
+    const found = yield* findDescribed(context, () => describeSite(context, address));
+    if (found !== null) refuseInheriting(context, found);
+  }
+}
+
+/** Null also for a site that responds without describing itself. */
+function* findDescribed(
+  context: RoleContext,
+  search: () => Procedure<Search>,
+): Procedure<FoundSource | null> {
+  try {
+    return (yield* listen(context, search)).found;
+  } catch (error) {
+    if (isObError(error, 'OBS_ROLE_PRIMARY_UNCLEAR')) return null;
+    throw error;
+  }
+}
+
+/** True for a standby with no role change that follows another site's primary, as a cascaded standby's source does. */
+export function isRelay(found: FoundSource | null): boolean {
+  if (found === null) return false;
+  const { site, role, switchoverStatus, primary, epoch } = found.description;
+  const followsOther = primary !== null && primary.epoch >= epoch && primary.site !== site;
+  return role === 'STANDBY' && switchoverStatus === 'NORMAL' && followsOther;
+}
+
+/**
+ * Throws OBS_ROLE_PRIMARY_UNKNOWN if this standby's log, epoch or archive shows a primary that `refuseAlive` could not probe,
+ * and OBS_ROLE_HEIR_ALIVE if another standby has become primary. `archives` were readable and have no newer epoch.
+ */
+export function* refuseUnknownPrimary(
+  context: RoleContext,
+  archives: readonly InspectedArchive[],
+): Procedure<void> {
+  const row = context.row();
+  const { tenant, epoch, primary } = row;
+  const current = archives.filter(({ head }) => head.epoch >= epoch);
+  const configured = yield* call('archive', 'configured');
+  const head = current.find(({ name }) => name === configured)?.head;
+  if (head !== undefined) {
+    // The claim in the primary's own archive fences that primary, and loses to its successor.
+    if (head.site === row.site || !isOnlyClaimed(head)) return;
+    if (![knownPrimary(row), ...possibleHeirs(row)].some(probed => probed?.site === head.site)) {
+      const why = `site ${head.site} took over in epoch ${head.epoch} and has written no log to ${configured}, so that archive would not fence it`;
+      throw new ObError('OBS_ROLE_PRIMARY_UNKNOWN', { tenant, why });
+    }
+  }
+  yield* refuseSiblings(context);
+  if (head !== undefined) return;
+  // A restored copy follows no primary, wherever its log ends.
+  if (primary === null && (yield* call('peers', 'sourceAddresses')).length === 0) return;
+  const heirs = possibleHeirs(row);
+  const seal = yield* call('local', 'finalSeal');
+  // A seal with neither a target nor an archive needs a later grant, which the log does not show.
+  if (seal !== null && seal.epoch >= epoch && (seal.target !== undefined || seal.arbiter === 'archive')) {
+    const { operationId, target } = seal;
+    const isOwn =
+      target === row.site || row.operation?.id === operationId || row.cancelled.includes(operationId);
+    const wasProbed = heirs.some(
+      ({ site, sealEpoch }) => sealEpoch === seal.epoch && site === (target ?? site),
+    );
+    if (isOwn || wasProbed || (seal.arbiter === 'archive' && current.length > 0)) return;
+    const why = `its log ends with the seal of a switchover to ${target === undefined ? 'an unknown site' : `site ${target}`}`;
+    throw new ObError('OBS_ROLE_PRIMARY_UNKNOWN', { tenant, why });
+  }
+  if (primary === null || primary.epoch >= epoch) return;
+  const opener = row.openings.find(each => each.epoch === epoch)?.site;
+  if (opener === row.site || opener === primary.site || heirs.some(({ site }) => site === (opener ?? site)))
+    return;
+  const address = (yield* call('peers', 'followers')).find(({ site }) => site === opener)?.address;
+  if (address === undefined) {
+    const why = `it has seen epoch ${epoch}, but not the address of the site that opened it`;
+    throw new ObError('OBS_ROLE_PRIMARY_UNKNOWN', { tenant, why });
+  }
+  yield* refuseServing(context, (yield* listen(context, () => describeSite(context, address))).found);
+}
+
+/** The log of the archive ends where its newest epoch begins. A sealed site claims for a target without the archive. */
+function isOnlyClaimed({ epoch, openings, log }: ChainHead): boolean {
+  const start = openings.find(each => each.epoch === epoch);
+  return openings.length > 1 && start !== undefined && log !== null && log.end.lsn <= start.cut.lsn;
+}
+
+/** Probes the primary's other standbys. One that does not describe itself is no evidence of a switchover (W15). */
+function* refuseSiblings(context: RoleContext): Procedure<void> {
+  const row = context.row();
+  const probed = [knownPrimary(row), ...possibleHeirs(row)].map(each => each?.site);
+  for (const { address } of row.siblings?.filter(({ site }) => !probed.includes(site)) ?? []) {
+    const found = yield* findDescribed(context, () => describeSibling(address));
+    if (found !== null) refuseInheriting(context, found);
+  }
+}
+
+function* describeSibling(address: string): Procedure<Search> {
+  try {
+    const reply = yield* call('peers', 'probe', address);
+    return {
+      found: reply.kind === 'description' ? { address, description: reply.description } : null,
+      failure: null,
+    };
+  } catch (error) {
+    if (isObError(error)) return { found: null, failure: error };
+    throw error;
+  }
+}
+
+/** A target that cancelled its switchover is an ordinary standby, unless it was primary since or knows a newer one. */
+function refuseInheriting(context: RoleContext, { address, description }: FoundSource): void {
+  const { site, role, switchoverStatus: status, epoch, opened, fencedBy, undoing, primary } = description;
+  const row = context.row();
+  if (fencedBy !== null || epoch < row.epoch) return;
+  const isStandby = role === 'STANDBY' && (status === 'NORMAL' || undoing !== null);
+  const knowsNewer = primary !== null && primary.epoch > row.epoch && primary.site !== row.site;
+  if (isStandby && !knowsNewer && (opened?.epoch ?? 0) < row.epoch) return;
+  throw new ObError('OBS_ROLE_HEIR_ALIVE', { address, site, role, status, epoch });
+}
+
+/**
+ * Repeats the search until the site responds or proves unreachable. It waits for a site that is electing a leader,
+ * because a new leader that had recent contact with the last one serves without a restart check. One broken connection
+ * is retried: a dying process is then unreachable, while one that breaks off again is alive.
+ */
+function* listen<S extends Search>(context: RoleContext, search: () => Procedure<S>): Procedure<S> {
+  const { fenceRetryMs } = context.settings;
+  let mayBeDying = true;
+  for (let leftMs = leaderAwaitedMs; ; leftMs -= fenceRetryMs) {
+    const heard = yield* search();
+    const { failure } = heard;
+    if (failure === null || isSilence(failure)) return heard;
+    if (mayBeDying && failure.code === 'OBS_PEER_BROKE_OFF') mayBeDying = false;
+    else if (!isLeaderless(failure)) throw unclear(failure);
+    else if (leftMs <= 0) return heard;
+    yield* call('timer', 'sleep', fenceRetryMs);
+  }
+}
+
+const unclear = (failure: ObError): ObError =>
+  new ObError('OBS_ROLE_PRIMARY_UNCLEAR', { why: failure.message, advice: failure.hint }, failure);
+
+/** Throws if the site responded, unless it was stopped by an epoch that this site claimed and never opened. */
+function* refuseServing(context: RoleContext, found: FoundSource | null): Procedure<void> {
+  const row = context.row();
+  if (found === null || found.description.epoch < row.epoch) return;
+  const { site, role, epoch } = found.description;
+  const stopping = stoppedBy(found.description, row.site);
+  const neverOpened = stopping !== null && stopping !== row.opening?.epoch;
+  if (neverOpened && (yield* call('archive', 'configured')) !== null) {
+    const head = yield* call('archive', 'head');
+    if (head.site === row.site && head.epoch === stopping) return;
+  }
+  throw new ObError('OBS_ROLE_PRIMARY_ALIVE', { address: found.address, site, role, epoch, evidence: '' });
+}
+
+/**
+ * Returns the epoch that a site yielded to. If its log ended before that epoch, it is already the claimer's standby.
+ */
+function stoppedBy(
+  { role, switchoverStatus, epoch, openings, fencedBy }: SiteDescription,
+  claimer: string,
+): RoleEpoch | null {
+  if (fencedBy !== null) return fencedBy.epoch;
+  const isWaiting =
+    role === 'STANDBY' &&
+    switchoverStatus === 'NORMAL' &&
+    openings.some(each => each.epoch === epoch && each.site === claimer);
+  return isWaiting ? epoch : null;
+}

@@ -1,0 +1,98 @@
+/** Watches a primary that did not answer its probe, until `signs-of-life.ts` calls it alive or silent. */
+import { ObError } from '../../base/errors.ts';
+import type { InspectedArchive } from './archived-log.ts';
+import { archiveWatchPollMs, lifeWatchPollMs } from '../limits.ts';
+import { openerOf } from '../observer/eligibility.ts';
+import { knownPrimary } from '../fencing/primary-search.ts';
+import { call, type Procedure, type RoleContext } from '../procedure.ts';
+import type { RoleRow } from '../row.ts';
+import { judgeLife, outlivesSubscription, type Sighting, type Witness } from './signs-of-life.ts';
+
+const signs: Readonly<Record<Witness, string>> = {
+  subscription: 'its log or heartbeats still arrive on the subscription',
+  login: 'logins between the two sites still succeed',
+  pairing: 'its site still sends requests through the pairing',
+  observer: 'the observer still hears from its site',
+  archive: 'it still writes to its archive',
+};
+
+/** The site of the primary that a failover would replace, if it is known. */
+export function primarySiteOf(row: RoleRow): string | null {
+  const site = openerOf(row, row.epoch) ?? null;
+  return site === row.site ? null : site;
+}
+
+export function stillAlive(row: RoleRow, address: string, witnesses: readonly Witness[]): ObError {
+  const { tenant, epoch } = row;
+  const instead = witnesses.includes('archive')
+    ? `To rehearse a recovery, run obstandby drill ${tenant}.`
+    : `Use obstandby switchover ${tenant}, which loses no data.`;
+  return new ObError('OBS_ROLE_PRIMARY_ALIVE', {
+    address,
+    site: primarySiteOf(row) ?? 'unknown',
+    role: 'PRIMARY',
+    epoch,
+    witnesses: witnesses.join(' '),
+    evidence: `; ${witnesses.map(witness => signs[witness]).join(', and ')}`,
+    nextStep: `${instead} To fail over, stop the primary first, or add --primary-down to promote this standby anyway.`,
+  });
+}
+
+/**
+ * Asks the witnesses on the network. `since` is the start of the probe, and `sources` are its addresses. Returns
+ * the time that it waited. Throws OBS_ROLE_PRIMARY_ALIVE.
+ */
+export function* watchNetwork(
+  context: RoleContext,
+  since: number,
+  sources: readonly string[],
+): Procedure<number> {
+  const row = context.row();
+  const address = knownPrimary(row)?.address ?? sources[0];
+  // A restored copy replaces no primary, although its log names the site that wrote it.
+  if (address === undefined) return 0;
+  for (let firstAt: number | undefined; ; ) {
+    const evidence = yield* call('life', 'evidence', primarySiteOf(row));
+    const verdict = judgeLife(evidence, since);
+    firstAt ??= evidence.at;
+    if (verdict.kind === 'alive') throw stillAlive(row, address, verdict.witnesses);
+    if (verdict.kind === 'silent') return evidence.at - firstAt;
+    yield* call('timer', 'sleep', lifeWatchPollMs);
+  }
+}
+
+/** Returns the time that it waited. Throws OBS_ROLE_PRIMARY_ALIVE. */
+export function* watchArchives(
+  context: RoleContext,
+  archives: readonly InspectedArchive[],
+): Procedure<number> {
+  const row = context.row();
+  let waitedMs = 0;
+  for (const { name, head } of archives) {
+    if (head.log === null || head.epoch < row.epoch || head.site === row.site) continue;
+    const { lastMessage } = yield* call('life', 'evidence', null);
+    if (outlivesSubscription(head.aliveScn ?? head.closedScn ?? head.log.end.scn, lastMessage))
+      waitedMs += yield* watchArchive(row, name);
+  }
+  return waitedMs;
+}
+
+/** Only a change counts, because the times in an archive are those of another site's clock. */
+function* watchArchive(row: RoleRow, name: string): Procedure<number> {
+  let last = yield* call('life', 'archiveProgress', name);
+  if (last === null) return 0;
+  const since = last.at;
+  let sighting: Sighting = { witness: 'archive', heardAt: null, dueAt: last.unchangedSince + last.periodMs };
+  for (let at = since; ; ) {
+    const evidence = yield* call('life', 'evidence', null);
+    const verdict = judgeLife({ at, sightings: [...evidence.sightings, sighting], lastMessage: null }, since);
+    if (verdict.kind === 'alive') throw stillAlive(row, name, verdict.witnesses);
+    if (verdict.kind === 'silent') return at - since;
+    yield* call('timer', 'sleep', archiveWatchPollMs);
+    const next = yield* call('life', 'archiveProgress', name);
+    at = next?.at ?? evidence.at;
+    if (next === null || next.scn <= last.scn) continue;
+    sighting = { witness: 'archive', heardAt: at, dueAt: at + next.periodMs };
+    last = next;
+  }
+}

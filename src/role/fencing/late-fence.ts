@@ -1,0 +1,102 @@
+/**
+ * Fences an archive that a forced failover could not use. The role row records the missing claim, and the site retries it
+ * in the background, also after a restart. Until then the archive does not stop the old primary.
+ *
+ * Must never create a manifest chain: an empty location is a missing mount, and a claim there would fence nothing.
+ */
+import { isObError } from '../../base/errors.ts';
+import { isArchiveFailure } from '../archive-failure.ts';
+import { lateFencePauses } from '../limits.ts';
+import { briefError, call, type EpochSign, type Procedure, type RoleContext } from '../procedure.ts';
+import { holdsWrites, type RoleRow, supersedes, type UnfencedArchive } from '../row.ts';
+import { change } from '../transition.ts';
+
+/** The archive that this site still has to fence. A site that is fenced itself has no right to. */
+export const archiveToFence = (row: RoleRow): UnfencedArchive | null =>
+  row.fenced === null ? (row.unfencedArchive ?? null) : null;
+
+/** Retries until the archive is fenced or no longer configured. Returns the sign of a newer primary that it shows. */
+export function* fenceArchive(context: RoleContext): Procedure<EpochSign | null> {
+  for (let owed = archiveToFence(context.row()); owed !== null; owed = archiveToFence(context.row())) {
+    try {
+      const newer = yield* tryFence(context, owed);
+      if (newer !== null) return newer;
+      if (archiveToFence(context.row()) === null) break;
+    } catch (error) {
+      if (!isObError(error)) throw error;
+    }
+    yield* call('timer', 'sleep', context.settings.fenceRetryMs * lateFencePauses);
+  }
+  return null;
+}
+
+/**
+ * Claims a decided failover's epoch in the paired primary's archive, and returns a note for the journal. This site may
+ * have only read access there, so a failure stops nothing.
+ */
+export function* fencePairedArchive({ operation, opening, site }: RoleRow): Procedure<string> {
+  const archive = operation?.pairedArchive;
+  if (archive === undefined || opening === null) return '';
+  try {
+    yield* call(
+      'archives',
+      'claim',
+      archive,
+      { epoch: opening.epoch, site, operationId: opening.operationId },
+      opening.cut,
+    );
+    return `; archive ${archive} is fenced`;
+  } catch (error) {
+    if (!isArchiveFailure(error)) throw error;
+    return `; archive ${archive} was not fenced: ${briefError(error)}`;
+  }
+}
+
+function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<EpochSign | null> {
+  const { archive, epoch, operationId, cut } = owed;
+  const known = yield* call('archives', 'list');
+  if (!known.some(({ name, isConfigured }) => name === archive && isConfigured)) {
+    return yield* record(context, owed, null);
+  }
+  try {
+    let head = yield* call('archives', 'inspect', archive);
+    if (head.epoch < epoch) {
+      yield* call('archives', 'claim', archive, { epoch, site: context.row().site, operationId }, cut);
+      head = yield* call('archives', 'inspect', archive);
+    }
+    if (head.epoch < epoch) return null;
+    const row = context.row();
+    if (head.site !== row.site && holdsWrites(row) && supersedes(head, row)) {
+      return {
+        epoch: head.epoch,
+        site: head.site,
+        address: null,
+        certainty: 'claimed',
+        openings: head.openings,
+      };
+    }
+    // Any later epoch fences the old primary too. An equal one of another site cannot be outbid.
+    const isRival = head.epoch === epoch && head.site !== row.site;
+    return yield* record(
+      context,
+      owed,
+      isRival ? `site ${head.site} has claimed the same epoch there` : null,
+    );
+  } catch (error) {
+    if (!isArchiveFailure(error)) throw error;
+    // Messages may differ between attempts, so only a new error code is stored.
+    return owed.why.startsWith(error.code) ? null : yield* record(context, owed, briefError(error));
+  }
+}
+
+/** Stores why the archive is still not fenced, or with null that nothing is left to do. */
+function* record(context: RoleContext, owed: UnfencedArchive, why: string | null): Procedure<null> {
+  if (why === owed.why) return null;
+  const next = why === null ? null : { ...owed, why };
+  yield* change(
+    context,
+    () => {},
+    row => (row.unfencedArchive?.epoch === owed.epoch ? { ...row, unfencedArchive: next } : row),
+  );
+  return null;
+}

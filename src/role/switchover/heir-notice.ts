@@ -1,0 +1,91 @@
+/**
+ * Tells the standbys that are not part of a switchover which site is its target (the heir). They know only their source,
+ * which is often shut down right after the switchover, so a later failover would find no site to probe. When a switchover
+ * starts, the target therefore notifies its source, which forwards the notice to all cascaded standbys.
+ *
+ * Must never grant or revoke a right: a notice only adds a site for a failover to probe. An unreachable standby does not
+ * stop the switchover; it is listed in the journal.
+ */
+import { isObError, ObError } from '../../base/errors.ts';
+import type { RoleEpoch } from '../../base/scalars.ts';
+import type { ControlReply, ControlRequest } from '../protocol/control-ops.ts';
+import { roleProbesMax, roleSitesMax } from '../limits.ts';
+import type { Follower } from '../ports.ts';
+import { call, type Procedure, type RoleContext } from '../procedure.ts';
+import type { Heir, RoleRow, SiteAddress } from '../row.ts';
+import { unexpected } from './seal-search.ts';
+import { askLeader } from '../protocol/site-request.ts';
+import { change, load } from '../transition.ts';
+
+type HeirNotice = Extract<ControlRequest, { op: 'heir-notice' }>;
+
+/**
+ * Announces this site as successor to the primary of `sealEpoch`. Returns a journal line, empty if all were notified.
+ */
+export function* announceHeir(
+  context: RoleContext,
+  source: SiteAddress | null,
+  sealEpoch: RoleEpoch,
+): Procedure<string> {
+  const { address } = context.settings;
+  if (address === null || source === null || source.address === null) return '';
+  const { site } = context.row();
+  const untold = yield* tell(
+    context,
+    { site: source.site, address: source.address },
+    { op: 'heir-notice', heir: { site, address, sealEpoch }, told: [{ site }, { site: source.site }] },
+  );
+  const named = untold.map(each => `site ${each.site} at ${each.address}`);
+  return named.length === 0 ? '' : `not notified: ${named.join(', ')}, and any downstream standbys`;
+}
+
+/** Stores the switchover target in the row, then forwards the notice to the standbys that no other site notifies. */
+export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<ControlReply> {
+  const { role, sealed, epoch } = yield* load(context);
+  // This site may lag by one epoch. A target for an epoch further ahead would be probed indefinitely.
+  if (notice.heir.sealEpoch > epoch + 1) {
+    const what = `the switchover target is for epoch ${notice.heir.sealEpoch}, but this site is in epoch ${epoch}`;
+    throw new ObError('OBS_ROLE_REQUEST_INVALID', { where: 'request', what });
+  }
+  // The primary that is switching over uses its seal instead.
+  if (role !== 'PRIMARY' && sealed === null) {
+    yield* change(
+      context,
+      () => {},
+      row => ({ ...row, heirs: withHeir(row, notice.heir) }),
+    );
+  }
+  const followers = (yield* call('peers', 'followers'))
+    .filter(({ site }) => !notice.told.some(each => each.site === site))
+    .slice(0, roleProbesMax);
+  const told = [...notice.told, ...followers.map(({ site }) => ({ site }))];
+  if (told.length > roleSitesMax) return { kind: 'told', untold: followers };
+  const untold: Follower[] = [];
+  for (const follower of followers) untold.push(...(yield* tell(context, follower, { ...notice, told })));
+  return { kind: 'told', untold: untold.slice(0, roleProbesMax) };
+}
+
+/** Returns the announced switchover targets that may be primary: no newer primary is known since their notice. */
+export const possibleHeirs = ({ heirs = [], primary, opening }: RoleRow): readonly Heir[] =>
+  heirs.filter(({ sealEpoch }) => sealEpoch >= Math.max(primary?.epoch ?? 0, opening?.epoch ?? 0));
+
+/** Several sites may compete for one seal, so a notice never replaces another. */
+function withHeir(row: RoleRow, heir: Heir): readonly Heir[] {
+  const known = possibleHeirs(row);
+  const isKnown = known.some(
+    ({ address, sealEpoch }) => address === heir.address && sealEpoch >= heir.sealEpoch,
+  );
+  return isKnown ? known : [...known, heir].slice(-roleProbesMax);
+}
+
+/** Returns the sites that did not accept the notice: this one, or some of its downstream standbys. */
+function* tell(context: RoleContext, site: Follower, notice: HeirNotice): Procedure<readonly Follower[]> {
+  try {
+    const reply = yield* askLeader(context, site.address, notice);
+    if (reply.kind !== 'told') throw unexpected(site.address, reply.kind, 'told');
+    return reply.untold;
+  } catch (error) {
+    if (!isObError(error)) throw error;
+    return [site];
+  }
+}

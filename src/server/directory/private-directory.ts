@@ -1,0 +1,23 @@
+/** Rules that the data directories of a server and of an arbiter share, so that the root of a fresh volume can be one. */
+import { chmodSync, readdirSync, statSync } from 'node:fs';
+import { codeOf } from '../../platform/disk.ts';
+
+/** Created by the file system itself. */
+const volumeEntries: ReadonlySet<string> = new Set(['lost+found', '.snapshot', '.snapshots', '.zfs']);
+
+export const entriesOf = (path: string): string[] =>
+  readdirSync(path).filter(name => !volumeEntries.has(name));
+
+/**
+ * Sets mode 0700. A volume that belongs to another user keeps its mode, and only the files in it are private. That is refused if
+ * everyone could replace those files.
+ */
+export function makePrivate(path: string): void {
+  try {
+    chmodSync(path, 0o700);
+  } catch (error) {
+    if (codeOf(error) !== 'EPERM') throw error;
+    if ((statSync(path).mode & 0o002) !== 0)
+      throw new Error('it belongs to another user and is writable by everyone', { cause: error });
+  }
+}

@@ -1,0 +1,23 @@
+/** The HTTP listener's settings, and what local commands need to connect to it. */
+import type { HttpApiOptions } from '../../ops/http-api.ts';
+import type { Certificates } from '../security/certificates.ts';
+import type { ServerConfig } from '../config/schema.ts';
+
+export const httpListener = (
+  { host, port }: ServerConfig['http'],
+  { http }: Certificates,
+): Pick<HttpApiOptions, 'host' | 'port' | 'tls'> => ({
+  host,
+  port,
+  ...(http === null ? {} : { tls: http.server }),
+});
+
+/** The fields of `server.json` that `cli/options/target.ts` reads. `httpAddress` has the port that was bound. */
+export function httpAnnouncement(
+  http: ServerConfig['http'],
+  httpAddress: string,
+): Readonly<Record<string, string>> {
+  const address = http.advertise ?? httpAddress;
+  if (http.tlsCertFile === null) return { httpAddress, httpUrl: `http://${address}` };
+  return { httpAddress, httpUrl: `https://${address}`, httpCaFile: http.tlsCaFile ?? http.tlsCertFile };
+}

@@ -1,0 +1,66 @@
+/** Who may be root@sys while it has no password, and the warning that it has none. */
+import { stat } from 'node:fs/promises';
+import { isFatal } from '../../base/errors.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import { peerUid } from '../../platform/socket-owner.ts';
+import type { DirectoryOwner } from '../../sql/connection-login.ts';
+import type { TenantDirectory } from '../../sql/directory.ts';
+import { readUser, rootUser } from '../../sql/users.ts';
+
+/** The sys tenant may be on an unreachable server, and role commands must not wait for it. */
+const readWaitMs = 250;
+const retryMs = 1_000;
+
+export async function directoryOwner(path: string, token: string): Promise<DirectoryOwner> {
+  const owners = [0, (await stat(path)).uid, process.getuid?.()];
+  return { token, isPeer: async ends => owners.includes((await peerUid(ends)) ?? -1) };
+}
+
+export class SysPasswordWatch {
+  readonly #tenants: TenantDirectory;
+  readonly #clock: Clock;
+  readonly #onFatal: (error: unknown) => void;
+  #isSet: boolean | null = null;
+  #reading: Promise<void> | null = null;
+  #stopped = false;
+
+  constructor(tenants: TenantDirectory, clock: Clock, onFatal: (error: unknown) => void) {
+    this.#tenants = tenants;
+    this.#clock = clock;
+    this.#onFatal = onFatal;
+  }
+
+  /** Whether root@sys has a password. If the sys tenant is slow or unavailable, the last known value; null without one. */
+  async isSet(): Promise<boolean | null> {
+    this.#reading ??= this.#read()
+      .catch((error: unknown) => {
+        if (isFatal(error) && !this.#stopped) this.#onFatal(error);
+      })
+      .finally(() => {
+        this.#reading = null;
+      });
+    await Promise.race([this.#reading, sleep(this.#clock, readWaitMs)]);
+    return this.#isSet;
+  }
+
+  /** Logs the warning, if it applies, as soon as the sys tenant can be read. */
+  async warn(logger: Logger): Promise<void> {
+    while (!this.#stopped && (await this.isSet()) === null) await sleep(this.#clock, retryMs);
+    if (this.#isSet === false)
+      logger.warn(
+        {},
+        "root@sys has no password; as the owner of the data directory, log in and run ALTER USER root IDENTIFIED BY '...'",
+      );
+  }
+
+  stop(): void {
+    this.#stopped = true;
+  }
+
+  async #read(): Promise<void> {
+    const sys = this.#tenants.find('sys');
+    const root = sys === undefined ? undefined : await readUser(sys.engine, rootUser);
+    if (root !== undefined) this.#isSet = root.nativeHash.length > 0;
+  }
+}

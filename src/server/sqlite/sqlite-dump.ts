@@ -1,0 +1,69 @@
+/**
+ * Reads SQL that was written for other builds of SQLite: a dump, or a schema with strings in double quotes. The engine's build
+ * refuses such strings and has no switch for them, so this file uses Node's own SQLite.
+ */
+import { createReadStream } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
+import { firstToken, splitScript } from '../../base/sqlite-script.ts';
+
+const openLenient = (path: string): DatabaseSync =>
+  new DatabaseSync(path, { enableDoubleQuotedStringLiterals: true, defensive: false });
+
+/**
+ * Rewrites "text" as 'text' where the schema means a string, so that its views and triggers run. SQLite does that to the whole
+ * schema when any column is renamed; `writable_schema` makes it pass over objects that it cannot resolve.
+ */
+export function requoteStrings(path: string): void {
+  using database = openLenient(path);
+  database.exec(`PRAGMA synchronous = OFF; PRAGMA writable_schema = ON; BEGIN;
+    CREATE TABLE __obs_requote (a); ALTER TABLE __obs_requote RENAME a TO b; DROP TABLE __obs_requote; COMMIT`);
+}
+
+/** Loads a script into a new database, one statement at a time. Throws an error that says what is wrong with it. */
+export async function loadDump(source: string, path: string): Promise<void> {
+  const database = openLenient(path);
+  let count = 0;
+  let lastVerb = '';
+  const run = (sql: string): void => {
+    const verb = firstToken(sql);
+    if (verb === undefined) return;
+    count += 1;
+    lastVerb = verb;
+    try {
+      if (verb === 'attach' || verb === 'vacuum') throw new Error(`${verb.toUpperCase()} is not allowed`);
+      database.exec(sql);
+    } catch (error) {
+      throw new Error(`statement ${count}: ${(error as Error).message}`, { cause: error });
+    }
+  };
+  try {
+    database.exec('PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF');
+    let pending = '';
+    for await (const text of textOf(source)) {
+      const { statements, rest } = splitScript(pending + text);
+      for (const statement of statements) run(statement);
+      pending = rest;
+    }
+    run(pending);
+    if (database.isTransaction) throw new Error('the dump is truncated: it has no final COMMIT');
+    if (lastVerb === 'rollback')
+      throw new Error('it ends with ROLLBACK, as the dump of a damaged database does');
+    if (count === 0) throw new Error('it has no SQL statement');
+  } finally {
+    database.close();
+  }
+}
+
+async function* textOf(path: string): AsyncGenerator<string> {
+  const decoder = new TextDecoder('utf-8', { fatal: true });
+  const decode = (bytes?: Buffer): string => {
+    try {
+      return decoder.decode(bytes, { stream: bytes !== undefined });
+    } catch {
+      throw new Error('it is neither a SQLite database nor SQL in UTF-8; it may be encrypted');
+    }
+  };
+  for await (const bytes of createReadStream(path, { highWaterMark: 1_048_576 }))
+    yield decode(bytes as Buffer);
+  yield decode();
+}

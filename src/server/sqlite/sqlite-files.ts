@@ -1,0 +1,135 @@
+/**
+ * The work on SQLite files that adoption and export do in the command's own process: a checked copy of a user's database or
+ * dump, and the removal of the server's tables from an exported one. Must never write to a source.
+ */
+import { createHash } from 'node:crypto';
+import { statSync, truncateSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import Database from 'better-sqlite3';
+import { withCollated, withoutCollated } from '../../base/collations.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { registerFunctions } from '../../builtins/functions/registry.ts';
+import { type DialectName, storeDialectSql } from '../../sql/native/tenant-dialect.ts';
+import { loadDump, requoteStrings } from './sqlite-dump.ts';
+import { checkSchema } from './sqlite-schema-check.ts';
+import { copySource, headerOf } from './sqlite-source.ts';
+
+const headerBytes = 100;
+const digestReadBytes = 1_048_576;
+const headerSql = `SELECT page_count * page_size, user_version, application_id
+  FROM pragma_page_count, pragma_page_size, pragma_user_version, pragma_application_id`;
+
+const refusalOf = (source: string, error: unknown): ObError =>
+  isObError(error)
+    ? error
+    : new ObError('OBS_ADOPT_SOURCE', { path: source, why: (error as Error).message }, error);
+
+/**
+ * Writes a consistent copy of a database or dump to `path`. Returns a digest of its content, which a checkpoint of the source does not
+ * change. Throws OBS_ADOPT_*.
+ */
+export async function copyForAdoption(source: string, path: string): Promise<string> {
+  try {
+    if (headerOf(source) === null && statSync(source).size > 0) {
+      await loadDump(source, path);
+      return await digestOf(source, 0, '');
+    }
+    await copySource(source, path);
+    // Closing the copy checkpoints it. `requoteStrings` would not notice that the file is shorter than its header says.
+    const [bytes = 0, ...versions] = withDatabase(path, database => {
+      database.exec('SELECT count(*) FROM sqlite_schema');
+      return database.prepare<[], number[]>(headerSql).raw().get() ?? [];
+    });
+    // An application may grow its file in chunks, beyond the last page.
+    truncateSync(path, bytes);
+    // The rest of the header has counters that depend on how the copy was made.
+    return await digestOf(path, headerBytes, versions.join());
+  } catch (error) {
+    throw refusalOf(source, error);
+  }
+}
+
+async function digestOf(path: string, start: number, prefix: string): Promise<string> {
+  const digest = createHash('sha256').update(prefix);
+  await using file = await open(path);
+  const buffer = Buffer.allocUnsafe(Math.min((await file.stat()).size, digestReadBytes));
+  for (let at = start; ; ) {
+    const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
+    if (bytesRead === 0) return digest.digest('hex');
+    digest.update(buffer.subarray(0, bytesRead));
+    at += bytesRead;
+  }
+}
+
+/** Checks the copy of `source` at `path`, and makes it ready for upload. Returns warnings. Throws OBS_ADOPT_*. */
+export function prepareCopy(source: string, path: string, dialect: DialectName): string[] {
+  try {
+    requoteStrings(path);
+    return withDatabase(path, database => {
+      // A tenant's own file brings its users with it; the new tenant gets its own.
+      dropServerTables(database);
+      rewriteSchema(database, withCollated);
+      const found = checkSchema(database, source);
+      mustBeIntact(database);
+      for (const sql of storeDialectSql(dialect)) database.exec(sql);
+      database.pragma('journal_mode = WAL');
+      return found;
+    });
+  } catch (error) {
+    throw refusalOf(source, error);
+  }
+}
+
+/** Turns a copy of a tenant into a plain database. Throws SQLite's errors. */
+export function finishExport(path: string): void {
+  withDatabase(path, database => {
+    database.pragma('journal_mode = DELETE');
+    if (dropServerTables(database) === 0) throw new Error('the tenant did not exist yet at that time');
+    rewriteSchema(database, withoutCollated);
+  });
+}
+
+function withDatabase<Result>(path: string, use: (database: Database.Database) => Result): Result {
+  const database = new Database(path);
+  try {
+    database.pragma('synchronous = OFF');
+    return use(database);
+  } finally {
+    database.close();
+  }
+}
+
+/** Changes the text of indexes, views and triggers in place, which keeps the order in which triggers fire. */
+function rewriteSchema(database: Database.Database, rewrite: (sql: string) => string): void {
+  const changed = database
+    .prepare<[], { type: string; name: string; sql: string }>(
+      "SELECT type, name, sql FROM sqlite_schema WHERE type <> 'table' AND sql NOT NULL",
+    )
+    .all()
+    .filter(({ sql }) => rewrite(sql) !== sql);
+  if (changed.length === 0) return;
+  registerFunctions(database);
+  database.unsafeMode(true).pragma('writable_schema = ON');
+  const update = database.prepare('UPDATE sqlite_schema SET sql = ? WHERE type = ? AND name = ?');
+  for (const { type, name, sql } of changed) update.run(rewrite(sql), type, name);
+  database.pragma('writable_schema = RESET');
+  database.unsafeMode(false);
+  for (const { type, name } of changed)
+    if (type === 'index') database.exec(`REINDEX "${name.replaceAll('"', '""')}"`);
+}
+
+function mustBeIntact(database: Database.Database): void {
+  const verdict = String(database.pragma('integrity_check(1)', { simple: true }));
+  if (verdict !== 'ok') throw new Error(`integrity_check: ${verdict.replaceAll('\n', ' ')}`);
+}
+
+/** Returns how many there were. Their pages are overwritten, because they hold password verifiers. */
+function dropServerTables(database: Database.Database): number {
+  database.pragma('secure_delete = ON');
+  const names = database
+    .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")
+    .pluck()
+    .all();
+  for (const name of names) database.exec(`DROP TABLE "${name.replaceAll('"', '""')}"`);
+  return names.length;
+}

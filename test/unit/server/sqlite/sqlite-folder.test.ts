@@ -1,0 +1,73 @@
+import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { type FolderFile, filesBelow, filesIn } from '../../../../src/server/sqlite/sqlite-folder.ts';
+import { endAll, temporaryDirectory } from '../../../support/lone-site.ts';
+
+afterAll(endAll);
+
+/** Every file but a text or a script starts like a database. */
+function folderWith(...paths: string[]): string {
+  const folder = temporaryDirectory();
+  for (const path of paths) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), /\.(txt|sql)$/.test(path) ? 'text' : 'SQLite format 3\0');
+  }
+  return folder;
+}
+
+const names = (files: readonly FolderFile[]) =>
+  Object.fromEntries(files.map(({ relative, name, refusal }) => [relative, refusal?.code ?? name]));
+
+test('a name follows from the path alone, and a doubtful one is refused', () => {
+  const expected = {
+    'acme.db': 'acme',
+    'Acme.db': 'Acme',
+    'customers/42/app.db': 'customers_42_app',
+    'ann@example.com.sqlite': 'ann_example_com',
+    '_default.DB': 'default',
+    'mu\u0308ller.db': 'm_ller',
+    plain: 'plain',
+    'a b.db': 'OBS_ADOPT_NAME',
+    'a/b.sqlite': 'OBS_ADOPT_NAME',
+    'SYS.db': 'OBS_ADOPT_NAME',
+    '東京.db': 'OBS_ADOPT_NAME',
+    [`${'x'.repeat(64)}.db`]: 'OBS_ADOPT_NAME',
+  };
+  expect(names(filesBelow(folderWith(...Object.keys(expected)), '', []))).toEqual(expected);
+});
+
+test('side files, side directories, data directories and excluded paths are left out', () => {
+  const folder = folderWith(
+    'a.db',
+    'a.db-wal',
+    'a.db-shm',
+    'a.db-journal',
+    '.a.db-litestream/ltx/0/1.db',
+    'a.db-litestream/x.db',
+    '._a.db',
+    'notes.txt',
+    'migrations/1.sql',
+    'old/b.db',
+    'sub/c.db.bak',
+    'data/site.json',
+    'data/http.token',
+    'data/tenants/1/main.db',
+  );
+  symlinkSync(folder, join(folder, 'loop'));
+  symlinkSync('a.db', join(folder, 'link.db'));
+  symlinkSync('gone', join(folder, 'broken.db'));
+  expect(names(filesBelow(folder, 'eu-', ['old', '*.bak']))).toEqual({
+    'a.db': 'eu-a',
+    'broken.db': 'eu-broken',
+    'link.db': 'eu-link',
+  });
+});
+
+test('tenant create takes the databases and scripts of one directory, and the first of two with one name', () => {
+  expect(names(filesIn(folderWith('a.db', 'a.sql', 'b.sql', 'notes.txt', 'sub/c.db'), 'x_'))).toEqual({
+    'a.db': 'x_a',
+    'a.sql': 'OBS_SERVER_TENANT_EXISTS',
+    'b.sql': 'x_b',
+  });
+});
