@@ -13,7 +13,7 @@ import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { originOf, type ProtectionSetting, strengthOf } from '../../role/protection/record.ts';
 import { goalOf } from '../tenant-protection.ts';
 import type { ColdRoles } from './cold-roles.ts';
-import { policyParallel } from './limits.ts';
+import { policyMoveLagBytesMax, policyParallel } from './limits.ts';
 import type { Observation } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 
@@ -53,7 +53,16 @@ export function policyTasks(
     });
     const rank = ({ standby, policy }: Required<Inheritance>): number =>
       2 * strengthOf(policy) + Number(standby.site === chosen?.site);
+    // A mode in force would make commits wait for the new standby at once.
+    const canProtect = ({ standby }: Inheritance): boolean =>
+      stored.mode === 'maximum-performance' ||
+      standby.site === chosen?.site ||
+      info.followers.some(
+        ({ site, connected, ackedLsn }) =>
+          site === standby.site && connected && info.log.endLsn - (ackedLsn ?? 0) <= policyMoveLagBytesMax,
+      );
     const [strongest] = offers
+      .filter(canProtect)
       .flatMap(({ standby, protection: policy }) => (policy === undefined ? [] : { standby, policy }))
       .sort((one, other) => rank(other) - rank(one));
     if (strongest !== undefined && originOf(stored) === 'policy') return strongest;

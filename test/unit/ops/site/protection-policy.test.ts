@@ -22,7 +22,7 @@ function applied(
   const tenant = { name: 'shop', incarnation: 'one' };
   const observation = {
     state: { pairings },
-    local: [{ ...tenant, tenantId: 7, status: 'NORMAL', followers }],
+    local: [{ ...tenant, tenantId: 7, status: 'NORMAL', followers, log: { endLsn: 9e6 } }],
     remote: new Map(isAway ? [] : pairings.map(({ site }) => [site, [{ ...tenant, role: 'STANDBY' }]])),
   };
   const before = { ...initialProtection, ...stored };
@@ -39,6 +39,19 @@ test('the strongest policy becomes pending', () => {
     standby: at('c'),
     origin: 'policy',
   });
+});
+
+test('a protected tenant moves to a stronger pairing only once that standby has caught up', () => {
+  const stored = { mode: available, origin: 'policy', standby: at('b') };
+  const standbyWith = follower =>
+    (
+      applied(stored, [pairing('b', available), pairing('c', full)], {
+        followers: [{ site: 'c', ...follower }],
+      }) ?? stored
+    ).standby;
+  expect(standbyWith({ connected: false, ackedLsn: 9e6 })).toEqual(at('b'));
+  expect(standbyWith({ connected: true, ackedLsn: 0 })).toEqual(at('b'));
+  expect(standbyWith({ connected: true, ackedLsn: 9e6 })).toEqual(at('c'));
 });
 
 test('a policy is lowered while the other site is away', () => {
