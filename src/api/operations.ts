@@ -1,10 +1,11 @@
 /**
- * The table of administrative operations. The HTTP routes, the forwarding between servers and the types of the API client
- * are all derived from it. To add an operation, add its method to `server-operations.ts` and its row here,
- * implement the method in `ops/root-handlers.ts` or `ops/tenant-handlers.ts`, and add a command.
+ * The table of administrative operations. The HTTP routes, the forwarding between servers and the types of
+ * the API client are all derived from it. To add an operation, add its method to `server-operations.ts` and
+ * its row here, implement the method in `ops/root-handlers.ts` or `ops/tenant-handlers.ts`, and add a
+ * command.
  *
- * Must never change a released row's name, method name or parameter order: the name is an HTTP route, and the other two are
- * sent between servers that may run different versions.
+ * Must never change a released row's name, method name or parameter order: the name is an HTTP route, and the
+ * other two are sent between servers that may run different versions.
  */
 
 import { z } from 'zod';
@@ -35,7 +36,7 @@ export type { ForwardedRoute, ServerOperations };
 
 type Defined<Fields> = { [Key in keyof Fields]: Exclude<Fields[Key], undefined> };
 
-/** Drops undefined fields: zod types an optional field as `T | undefined`, and the methods take `T` or nothing. */
+/** Drops undefined fields: zod types an optional field as `T | undefined`, which the methods do not take. */
 const defined = <Fields extends object>(fields: Fields): Defined<Fields> =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Defined<Fields>;
 
@@ -709,7 +710,7 @@ export interface InternalCalls {
     silent: SilentSite | null,
     progress?: Progress,
   ): Promise<CommandResult>;
-  /** Why some standby of the tenant cannot join a group or, with `joined`, has not stored that one. Null if none. */
+  /** Why a standby of the tenant cannot join a group, or has not stored group `joined`. Otherwise null. */
   memberStandbys(tenant: string, joined: string | null): Promise<string | null>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The operations as methods, which both SQL statements and the HTTP API call. Each is idempotent or a compare-and-set, so
- * the operator can run an interrupted one again.
+ * The operations as methods, which both SQL statements and the HTTP API call. Each is idempotent or a
+ * compare-and-set, so the operator can run an interrupted one again.
  */
 import type { PurgeOutcome } from '../archive/purge.ts';
 import type { ArchiveAudit } from '../archive/verify.ts';
@@ -77,11 +77,11 @@ export interface ServerOperations
       autoVacuum?: boolean;
       collation?: string;
       rootPassword?: string;
-      /** Set by the router, and used as the tenant's incarnation: a retry recognises a tenant that it created itself. */
+      /** The tenant's incarnation, set by the router so that a retry recognises the tenant it created. */
       creationId?: string;
     },
   ): Promise<void>;
-  /** Creates a primary tenant from a database that was uploaded to the server `upload.node`. `origin` marks its incarnation. */
+  /** Creates a primary from a database uploaded to server `upload.node`. `origin` marks its incarnation. */
   adoptTenant(
     options: TenantPlacement & {
       name: string;
@@ -94,7 +94,7 @@ export interface ServerOperations
   /** Resolves when the replicas are in place. Passing the previous locality cancels a change in progress. */
   alterTenant(name: string, placement: TenantPlacement, progress?: Progress): Promise<void>;
   dropTenant(name: string, options: DropOptions): Promise<void>;
-  /** For a tenant that is already open, ends the restart check: the operator asserts that no other site was promoted. */
+  /** If the tenant is open, ends its restart check: the operator asserts that no other site was promoted. */
   openTenant(name: string): Promise<void>;
   transferLeader(name: string, server: string): Promise<void>;
   tenantJobs(): Promise<readonly TenantJob[]>;
@@ -129,7 +129,7 @@ export interface ServerOperations
   /** A secret: servers trust the client addresses and the relayed logins of its holder. */
   proxyKey(): Promise<{ readonly siteId: string; readonly key: string }>;
 
-  /** `source` uses OceanBase's syntax: `SERVICE=host:port;… USER=u@t PASSWORD=…`, `LOCATION=<uri>`, or empty. */
+  /** `source` has OceanBase syntax: `SERVICE=host:port;… USER=u@t PASSWORD=…`, `LOCATION=<uri>`, or empty. */
   createStandbyTenant(
     options: TenantPlacement & { name: string; source: string; ifNotExists: boolean },
     progress?: Progress,
@@ -145,7 +145,10 @@ export interface ServerOperations
   setProtection(name: string, order: ProtectionOrder): Promise<ProtectionInfo>;
   inheritProtection(name: string, plan: Inheritance | null): Promise<ProtectionInfo>;
 
-  /** `dest` is `LOCATION=<uri> [BINDING=Optional|Mandatory] [PIECE_SWITCH_INTERVAL=1d] [LAG_TARGET=1s]`, or empty. */
+  /**
+   * `dest` is `LOCATION=<uri> [BINDING=Optional|Mandatory] [PIECE_SWITCH_INTERVAL=1d] [LAG_TARGET=1s]`, or
+   * empty.
+   */
   setLogArchiveDest(name: string, dest: string): Promise<void>;
   setLogArchiveDestState(name: string, state: 'ENABLE' | 'DEFER'): Promise<void>;
   archivelog(name: string): Promise<void>;
@@ -184,8 +187,8 @@ export interface ServerOperations
   /** Both halves, driven from the standby's site. `planOnly` runs the checks and lists the steps. */
   switchover(name: string, options: { planOnly: boolean }, progress?: Progress): Promise<SwitchoverOutcome>;
   /**
-   * Failover. Unless forced, it is refused while the primary is reachable or the lag exceeds `maxLagMs`. `verify` lists the
-   * steps and the possible loss.
+   * Failover. Unless forced, it is refused while the primary is reachable or the lag exceeds `maxLagMs`.
+   * `verify` lists the steps and the possible loss.
    */
   activateStandby(name: string, options: FailoverOptions, progress?: Progress): Promise<FailoverOutcome>;
   resume(name: string, progress?: Progress): Promise<StepReport[]>;

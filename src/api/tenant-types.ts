@@ -32,7 +32,7 @@ export interface ReplicaFailure {
 export interface TenantInfo {
   readonly tenantId: TenantId;
   readonly name: string;
-  /** identical on every site of this tenant; never changes */
+  /** The incarnation is the same at every site of this tenant, and never changes. */
   readonly incarnation: string;
   readonly createTime: WallMicros;
   readonly status: 'CREATING' | 'NORMAL' | 'RESTORE' | 'DROPPING';
@@ -44,35 +44,35 @@ export interface TenantInfo {
   readonly readableScn: Scn;
   readonly recoveryUntilScn: Scn;
   readonly logMode: 'ARCHIVELOG' | 'NOARCHIVELOG';
-  /** present if the tenant belongs to a group, and its leader reports it */
+  /** Present if the tenant belongs to a group and its leader reports the group. */
   readonly group?: { readonly name: string; readonly members: readonly string[] };
-  /** absent unless a leader of this release reports it */
+  /** Absent unless a leader running this release reports it. */
   readonly protection?: ProtectionInfo;
-  /** why the tenant failed to open, or null; if set, the role is the last known one and all positions are 0 */
+  /** Why the tenant failed to open, or null. If set, the role is the last known and all positions are 0. */
   readonly failure: ReplicaFailure | null;
-  /** present while the reporting replica has a page that fails its checksum */
+  /** Present while the reporting replica has a page that fails its checksum. */
   readonly damage?: ReplicaFailure;
-  /** how often the reporting replica has found such damage since it opened */
+  /** The number of times that the reporting replica has found such damage since it opened. */
   readonly damagesFound?: number;
-  /** present at an old primary whose log may have transactions that the new primary lacks */
+  /** Present at an old primary whose log may have transactions that the new primary lacks. */
   readonly fenced?: true;
-  /** why this primary refuses writes, or null */
+  /** Why this primary refuses writes, or null. */
   readonly writesRefused: string | null;
-  /** present at a primary that is stopped only because its server lacks the site's lease for automatic failover */
+  /** Present at a primary stopped only because its server lacks the site's automatic failover lease. */
   readonly lacksLease?: true;
   /** Present while the tenant's SCNs are ahead of the clock of the server that reports it. */
   readonly aheadSeconds?: number;
   readonly nextStep: string | null;
   /** Present until the archive that a forced failover could not use has been fenced. */
   readonly unfencedArchive?: UnfencedArchiveInfo;
-  /** it has no leader yet, or the leader is about to accept writes; no action is required */
+  /** The tenant has no leader yet, or its leader is about to accept writes. No action is required. */
   readonly settling: boolean;
   /**
-   * Present while the tenant waits for its first request, or for its turn in the background. `unopened`: since its server started;
-   * all positions are then 0. `unelected`: since its leader was lost.
+   * Present while the tenant waits for its first request, or for its turn in the background. `unopened`:
+   * since its server started; all positions are then 0. `unelected`: since its leader was lost.
    */
   readonly dormant?: 'unopened' | 'unelected';
-  /** Present while the tenant is cold: no replica runs until it is asked for. The other fields are current. */
+  /** Present while the tenant is cold: no replica runs until requested. The other fields are current. */
   readonly cold?: true;
   /** Present if a cold tenant is known to have no column families. */
   readonly lacksFamilies?: true;
@@ -91,7 +91,7 @@ export interface TenantInfo {
   readonly standby: {
     /** secret-free text of the restore source, or null */
     readonly source: string | null;
-    /** the id of the source's site, once it has been reached */
+    /** The id of the source's site, once the source has been reached. */
     readonly sourceSite?: string | undefined;
     /** The configured apply delay. Absent if the leader runs a release before 0.3.0. */
     readonly applyDelayMs?: number;
@@ -108,36 +108,36 @@ export interface TenantInfo {
     readonly roundId: number;
     readonly pieceId: number;
     readonly checkpointScn: Scn;
-    /** null (unknown) while no archiver runs: on a standby, or after archiving was stopped */
+    /** Null (unknown) while no archiver runs: on a standby, or after archiving was stopped. */
     readonly archivedLsn: Lsn | null;
     readonly comment: string;
-    /** present while the archive needs an operator */
+    /** Present while the archive requires operator action. */
     readonly fault?: ArchiveFault;
-    /** when the newest usable base backup was completed; null if there is none, absent if this site does not know */
+    /** When the newest usable base backup completed. Null if there is none, absent if unknown here. */
     readonly lastBackupTime?: WallMicros | null;
     /**
-     * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. 0 if the archive has the whole log; null if
-     * unknown. Absent if the leader runs a release before 0.3.0.
+     * Every later SCN up to `checkpointScn` can be restored, unless there is a fault. 0 if the archive has
+     * the whole log; null if unknown. Absent if the leader runs a release before 0.3.0.
      */
     readonly restorableFromScn?: Scn | null;
-    /** The lag target in force. Absent while no archiver runs, and if the leader runs a release before 0.4.0. */
+    /** The effective lag target. Absent while no archiver runs, or if the leader predates release 0.4.0. */
     readonly lagTargetMs?: number;
     /** Present while that is the longer target, because standbys have the log. A restore ends it. */
     readonly holdsLogBack?: true;
     /** The archiver's PUT and LIST requests, averaged over about five minutes. Present only for S3. */
     readonly requestsPerMinute?: number;
   } | null;
-  /** the target placement; null if only the local replica was queried */
+  /** The target placement. Null if only the local replica was queried. */
   readonly placement: {
     readonly locality: string;
     readonly previousLocality: string | null;
     readonly primaryZone: string;
     readonly arbitration: ArbitrationState;
-    /** the leader's cluster address; null if unknown */
+    /** The leader's cluster address, or null if unknown. */
     readonly leader: string | null;
     readonly leaderSql: string | null;
   } | null;
-  /** standby sites that are connected, or that the restart check must contact before writes are accepted */
+  /** Standby sites that are connected, or that the restart check must contact before writes are accepted. */
   readonly followers: readonly {
     readonly address: string;
     readonly site: string;
@@ -169,15 +169,15 @@ export interface SilentSite {
 
 export interface FailoverOptions {
   readonly maxLagMs: number | null;
-  /** skips every guard */
+  /** Skips every guard. */
   readonly force: boolean;
   readonly overrides?: readonly FailoverOverride[];
   readonly verify: boolean;
-  /** set by a failover of many tenants, which probes their primary's site once */
+  /** Set by a bulk failover, which probes the primary's site once for all tenants. */
   readonly silent?: SilentSite;
   /** When that failover was decided. The lag and the protection verdict are judged as of then. */
   readonly decidedAt?: WallMicros;
-  /** set by the root service, once the lease of the primary's site is revoked */
+  /** Set by the root service once the lease of the primary's site is revoked. */
   readonly automatic?: AutomaticOrder;
 }
 
@@ -186,7 +186,7 @@ export interface FailoverOutcome {
   readonly unfencedArchive?: UnfencedArchiveInfo;
   /** Present if the new primary has a damaged page, and therefore refuses statements. */
   readonly damage?: ReplicaFailure;
-  /** null when it was only checked */
+  /** Null if only the checks were run. */
   readonly certificate: LossCertificate | null;
   readonly steps: readonly StepReport[];
 }

@@ -1,7 +1,7 @@
 /**
- * The format object of a tenant's archive directory, which records the tenant incarnation and the format version. It is
- * written on first use and checked on every later use. Readers that know only a tenant name, or nothing, find the directory
- * through the pointers under `tenants/`.
+ * The format object of a tenant's archive directory, which records the tenant incarnation and the format
+ * version. It is written on first use and checked on every later use. Readers that know only a tenant name,
+ * or nothing, find the directory through the pointers under `tenants/`.
  */
 import { z } from 'zod';
 import { isObError, ObError } from '../base/errors.ts';
@@ -19,9 +19,9 @@ const plainVersion = 1;
 const encryptedVersion = 2;
 
 export interface ArchivedTenant {
-  /** as the site calls it that writes; sites may differ */
+  /** The tenant's name at the writing site. Other sites may use different names. */
   readonly name: string;
-  /** the same on every site of this tenant, for ever */
+  /** The incarnation is the same at every site of this tenant, and never changes. */
   readonly incarnation: string;
   readonly stream: LogStreamId;
 }
@@ -37,7 +37,7 @@ export interface ArchiveAccess {
 
 export interface WantedTenant {
   readonly incarnation?: string;
-  /** or its incarnation, as people give it where several tenants had the name */
+  /** The tenant's name, or its incarnation, which users give if several tenants have had the name. */
   readonly name?: string;
 }
 
@@ -50,7 +50,10 @@ const schema = z.object({
   keyId: z.string().optional(),
 });
 
-/** Makes the directory this tenant's, or checks that it is. Throws OBS_ARCHIVE_FOREIGN, OBS_ARCHIVE_FORMAT_NEWER. */
+/**
+ * Claims the directory for this tenant, or checks that the tenant owns it. Throws OBS_ARCHIVE_FOREIGN,
+ * OBS_ARCHIVE_FORMAT_NEWER.
+ */
 export async function ensureFormat(store: ObjectStore, tenant: ArchivedTenant): Promise<void> {
   const layout = new TenantLayout(tenant.incarnation);
   const keyId = store.traits?.keyId;
@@ -72,14 +75,14 @@ export async function checkFormat(store: ObjectStore, tenant: ArchivedTenant): P
   if (found.includes(undefined)) await ensureFormat(store, tenant);
 }
 
-/** Writes the format object and the tenant's pointer again if either is missing: a restore needs both to find the tenant. */
+/** Rewrites the format object and tenant pointer if either is missing. A restore finds the tenant by both. */
 export async function repairFormat(store: ObjectStore, tenant: ArchivedTenant): Promise<void> {
   const { name, incarnation } = tenant;
   for (const key of [new TenantLayout(incarnation).format, tenantPointerKey(name, incarnation)])
     if ((await store.getRange(key, 0, 1)) === undefined) return ensureFormat(store, tenant);
 }
 
-/** Throws OBS_ARCHIVE_KEY_MISMATCH if the tenant has an archive there with another key, or none. Checks nothing else. */
+/** Checks only the key. Throws OBS_ARCHIVE_KEY_MISMATCH if the tenant's archive has another key or no key. */
 export async function mustHaveKey(store: ObjectStore, incarnation: string): Promise<void> {
   try {
     await readFormat(store, incarnation);
@@ -92,7 +95,10 @@ export async function mustHaveKey(store: ObjectStore, incarnation: string): Prom
 export const decodeFormat = (bytes: Uint8Array): z.output<typeof schema> | undefined =>
   schema.safeParse(parseJson(new TextDecoder().decode(bytes))).data;
 
-/** The tenant of a directory; undefined if there is no archive of that incarnation. Throws OBS_ARCHIVE_KEY_MISMATCH. */
+/**
+ * Returns a directory's tenant, or undefined if that incarnation has no archive. Throws
+ * OBS_ARCHIVE_KEY_MISMATCH.
+ */
 async function readFormat(
   store: ObjectStore,
   incarnation: string,

@@ -1,7 +1,7 @@
 /**
- * zstd compression of archive objects. Runs on the thread pool, except for inputs so small that the hand-off would cost
- * more. The output buffer is sized for the largest possible result, because each extra buffer costs another trip to the
- * pool.
+ * zstd compression of archive objects. Runs on the thread pool, except for inputs so small that the hand-off
+ * would cost more. The output buffer is sized for the largest possible result, because each extra buffer
+ * costs another trip to the pool.
  */
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdCompressSync, zstdDecompress, zstdDecompressSync } from 'node:zlib';
@@ -15,7 +15,7 @@ const params = { [constants.ZSTD_c_compressionLevel]: 1 };
 const compressInThread = promisify(zstdCompress);
 const decompressInThread = promisify(zstdDecompress);
 
-/** Judges by samples from all over the input, so that incompressible data is not compressed only to be discarded. */
+/** Samples the whole input, so that incompressible data is not compressed only to be discarded. */
 export function isCompressible(bytes: Uint8Array): boolean {
   if (bytes.length < sampledBytesMin) return true;
   const stride = Math.floor(bytes.length / samples);

@@ -1,6 +1,6 @@
 /**
- * Shares one store client, one watermark writer and one watermark watcher among the tenants of a server that use the same
- * archive location.
+ * Shares one store client, one watermark writer and one watermark watcher among the tenants of a server that
+ * use the same archive location.
  *
  * Uses that begin during the checks of opening a store, or soon after them, share their result. A missing
  * mount reads as an empty archive, so a user that finds nothing there must call `mustBeMounted`.
@@ -23,7 +23,7 @@ export interface DestinationPoolOptions {
 }
 
 export interface Destination {
-  /** shared: call `release`, never `store.close` */
+  /** The store is shared. Call `release`, never `store.close`. */
   readonly store: ObjectStore;
   readonly writer: WatermarkWriter;
   readonly watcher: WatermarkWatcher;
@@ -45,7 +45,7 @@ const keyOf = (location: string, access: Access): string =>
 export class DestinationPool {
   readonly #options: DestinationPoolOptions;
   readonly #shared = new Map<string, Shared>();
-  /** the callers that wait for each store that is being opened */
+  /** The callers waiting for each store that is being opened. */
   readonly #opening = new Map<string, PromiseWithResolvers<Destination>[]>();
 
   constructor(options: DestinationPoolOptions) {

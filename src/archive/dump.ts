@@ -1,6 +1,6 @@
 /**
- * Decodes archive objects into plain values for `obstandby dump`: manifests, segments with their groups, backup records and
- * chunks, and the small text objects that identify a directory and the head of its chain.
+ * Decodes archive objects into plain values for `obstandby dump`: manifests, segments with their groups,
+ * backup records and chunks, and the small text objects that identify a directory and the head of its chain.
  */
 import { zstdDecompressSync } from 'node:zlib';
 import { backupPieceBytes, snapshotPieceBytesMax } from '../base/limits.ts';

@@ -1,9 +1,10 @@
 /**
- * Client-side encryption of the objects that hold data: segments and backup pieces. Manifests and records hold only names,
- * positions and hashes, and stay readable, apart from a segment inside a manifest.
+ * Client-side encryption of the objects that hold data: segments and backup pieces. Manifests and records
+ * hold only names, positions and hashes, and stay readable, apart from a segment inside a manifest.
  *
- * An object is `OBEN`, the key's id (8 bytes), a random salt (32), the AES-256-GCM ciphertext and its tag (16). Each object
- * has its own key, derived from the salt, so the number of objects is not limited by the size of a nonce.
+ * An object is `OBEN`, the key's id (8 bytes), a random salt (32), the AES-256-GCM ciphertext and its tag
+ * (16). Each object has its own key, derived from the salt, so the number of objects is not limited by the
+ * size of a nonce.
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
@@ -28,7 +29,7 @@ export const keyIdOf = (bytes: Uint8Array): string | undefined =>
     : undefined;
 
 export class ArchiveKey {
-  /** identifies the key without revealing it */
+  /** Identifies the key without revealing it. */
   readonly id: string;
   readonly #secret: Buffer;
 
@@ -83,7 +84,7 @@ function withInline(key: string, bytes: Uint8Array, change: (inline: Uint8Array)
   return inline.length === 0 ? bytes : Buffer.concat([manifest, change(inline)]);
 }
 
-/** The format object has the key's id, so a wrong key is refused before any data is read (`archive-format.ts`). */
+/** The format object has the key id, so a wrong key is refused before data is read (`archive-format.ts`). */
 export function encryptedStore(store: ObjectStore, archiveKey: ArchiveKey): ObjectStore {
   const get = async (key: string): Promise<Uint8Array | undefined> => {
     const stored = await store.get(key);

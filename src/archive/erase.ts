@@ -39,8 +39,8 @@ export async function claimOf(
 }
 
 /**
- * Returns the number of objects. The pointers and the format object go first, so that no reader takes the rest of an
- * interrupted deletion for a tenant.
+ * Returns the number of objects. The pointers and the format object go first, so that no reader takes the
+ * rest of an interrupted deletion for a tenant.
  */
 export async function eraseObjects(
   store: ObjectStore,

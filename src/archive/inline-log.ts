@@ -1,7 +1,8 @@
 /**
  * Decides whether small segments are stored inside their manifests at a location, which halves the billed
  * requests. Releases before 0.4.0 cannot read such a chain, and an archive does not know its readers. So the
- * decision is made once, by configuration, and stored there for all servers and sites that share the location.
+ * decision is made once, by configuration, and stored there for all servers and sites that share the
+ * location.
  */
 import type { ObjectStore } from '../platform/object-store.ts';
 import { inlineLogKey, tenantsPrefix } from './layout.ts';

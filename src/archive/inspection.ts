@@ -1,6 +1,7 @@
 /**
- * Checks that the objects a restore needs exist, without reading them (`verify.ts` reads them). One LIST covers up to a
- * thousand objects. A listing may be stale, so an object that it lacks is looked up before it counts as missing.
+ * Checks that the objects a restore needs exist, without reading them (`verify.ts` reads them). One LIST
+ * covers up to a thousand objects. A listing may be stale, so an object that it lacks is looked up before it
+ * counts as missing.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { type Lsn, lsn, type Scn, scn, wallMicros } from '../base/scalars.ts';
@@ -52,8 +53,8 @@ export async function inspectArchive(
 }
 
 /**
- * The cheap check of an idle tenant, usually one request: whether its directory has what a restore needs, and no manifest or
- * base backup that the archiver does not know. If not, an inspection must follow.
+ * The cheap check of an idle tenant, usually one request: whether its directory has what a restore needs, and
+ * no manifest or base backup that the archiver does not know. If not, an inspection must follow.
  */
 export async function auditArchive(
   { store, tenant }: InspectedArchive,
@@ -127,7 +128,7 @@ async function restoreBase(
   }
 }
 
-/** The start of the last range of `readCatalog`, or 0 if the log is complete. `newest` is known to be usable. */
+/** The start of `readCatalog`'s last range, or 0 if the log is complete. `newest` is known to be usable. */
 async function earliestRestorable(
   reader: ArchiveReader,
   { begin, epochs }: ArchiveHead,
@@ -175,7 +176,7 @@ async function missingKeys(store: ObjectStore, keys: readonly string[]): Promise
   const missing = new Set(sorted);
   let shared = 0;
   while (shared < first.length && first[shared] === last[shared]) shared += 1;
-  // sorts just before the first key
+  // This value sorts just before the first key.
   let after = first.slice(0, -1);
   while (missing.size > 1 && after < last) {
     const page = await store.list(first.slice(0, shared), { after, max: listedKeysMaxDefault });

@@ -1,6 +1,6 @@
 /**
- * The key layout of an archive. A tenant's directory is named after its incarnation, which never changes and is the same on
- * every site, so sites that use different tenant names share one chain.
+ * The key layout of an archive. A tenant's directory is named after its incarnation, which never changes and
+ * is the same on every site, so sites that use different tenant names share one chain.
  *
  *     inline-log                                       see `inline-log.ts`
  *     tenants/<name>/<incarnation>                     pointer for lookup by name
@@ -17,8 +17,8 @@
  *     watermarks/<writer>.{anchor,notice}-<number>     see `watermark-writer.ts`
  *     watermarks/<writer>.call                         a notice for a beacon is waiting
  *
- * The names of segments and backup chunks include a hash of their content, so a repeated or late write stores the same
- * bytes.
+ * The names of segments and backup chunks include a hash of their content, so a repeated or late write stores
+ * the same bytes.
  */
 import { assert } from '../base/assert.ts';
 import type { LogStreamId, Lsn, Scn } from '../base/scalars.ts';
@@ -88,7 +88,7 @@ export const writerOfKey = (key: string): string => key.slice(watermarksPrefix.l
 
 export class WriterLayout {
   readonly watermark: string;
-  /** of its anchors and notices */
+  /** The key prefix of the writer's anchors and notices. */
   readonly prefix: string;
 
   constructor(writer: string) {

@@ -3,7 +3,7 @@
 // --- archive ---
 /** A segment is uploaded once it has this many log bytes, without waiting for the lag target. */
 export const segmentTargetBytes = 8_388_608;
-/** Runs and objects of this size or more use pooled buffers, which have room for a segment and one more group. */
+/** Runs and objects of at least this size use pooled buffers, which hold a segment plus one group. */
 export const pooledBytesMin = 2_097_152;
 export const pooledBufferBytes = segmentTargetBytes + 2_097_152;
 export const segmentsInFlightMax = 4;
@@ -26,9 +26,9 @@ export const knownHeadMs = 60_000;
 export const justReadMs = 1_000;
 /** How long the checks of opening a store, or of folding a chain, also serve the steps that follow. */
 export const checkKeptMs = 5_000;
-/** After the flush that precedes a seal, an archiver starts no work for this long that the seal would wait for. */
+/** For this long after the flush before a seal, an archiver starts no work that would delay the seal. */
 export const sealAwaitedMs = 1_000;
-/** Manifests whose number is a multiple of this are never deleted. Part of the format; at least `manifestWalkMax`. */
+/** Manifests at multiples of this are never deleted. It is part of the format, and >= `manifestWalkMax`. */
 export const manifestMilestone = 2_048;
 /** How long obsolete manifests are kept, so that slow readers still find them. */
 export const oldManifestKeepMs = 600_000;
@@ -94,7 +94,7 @@ export const callPollMs = 1_000;
 export const callAwaitedMs = 15_000;
 
 // --- idle tenants ---
-/** On an overloaded server an archiver gathers log for at least this long, unless a caller waits or a segment is full. */
+/** The minimum time for collecting log on an overloaded server, unless a caller waits or a segment fills. */
 export const overloadedCollectMs = 5_000;
 /** An archiver goes quiet when its log has stood still for this long. */
 export const archiverQuietMs = 2_000;
@@ -106,7 +106,7 @@ export const watermarkRetryMs = 3_000;
 export const publishGapMs = 1_000;
 /** Interval at which standbys poll a watermark. */
 export const watermarkPollMs = 1_000;
-/** From this many idle tenants of a server at a destination on, the watermark is written and polled less often. */
+/** Once a server has this many idle tenants at a destination, watermark writes and polls slow down. */
 export const crowdedTenants = 500;
 export const crowdedRenewRounds = 3;
 export const crowdedPublishGapMs = 5_000;
@@ -116,14 +116,14 @@ export const expelledPerRoundMax = 128;
 export const watermarkLateMs = 10_000;
 /** A closed SCN that is this far behind the clock does not follow it. */
 export const closedScnStaleMs = 5_000;
-/** Interval between the requests with which a server audits its idle tenants at a destination, one after another. */
+/** The interval between a server's requests to audit its idle tenants at a destination, one at a time. */
 export const quietAuditMs = 60_000;
 export const deletedNoticesMax = 256;
 export const markersReadMax = 4;
 /** Range of the intervals at which a standby at the archived end looks for a marker. */
 export const markerLookMsMin = 2_000;
 export const markerLookMsMax = 10_000;
-/** Interval at which dead writers' objects are deleted, and the age of a watermark whose writer counts as dead. */
+/** The interval for deleting dead writers' objects, and the watermark age that marks a writer as dead. */
 export const watermarkSweepMs = 86_400_000;
 export const deadWriterMs = 600_000;
 
@@ -143,7 +143,7 @@ export const archivePollMs = 250;
 /** Log that a restore reads at a time while it looks for the end of an adoption. */
 export const adoptionScanBytes = 1_048_576;
 
-/** The records in one object of the catalogue, and the number of smaller objects at which a writer merges them. */
+/** The records per catalogue object, and the number of smaller objects at which a writer merges them. */
 export const catalogueObjectRecordsMax = 2_000;
 export const catalogueSmallObjectsMax = 32;
 /** How often a reader lists the catalogue while writers replace its objects. */

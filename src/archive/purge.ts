@@ -1,10 +1,11 @@
 /**
- * Applies archive retention: finds the newest base backup from which the whole window can be restored, and retires older
- * backups and the log before it.
+ * Applies archive retention: finds the newest base backup from which the whole window can be restored, and
+ * retires older backups and the log before it.
  *
- * This file only updates the chain. The archiver deletes retired objects later and in order, so readers have time to finish,
- * no referenced object is ever missing, and a crash leaks nothing. The purge writes under the epoch that owns the archive,
- * concurrently with its archiver; the writer that loses a manifest number rereads the chain and retries.
+ * This file only updates the chain. The archiver deletes retired objects later and in order, so readers have
+ * time to finish, no referenced object is ever missing, and a crash leaks nothing. The purge writes under the
+ * epoch that owns the archive, concurrently with its archiver; the writer that loses a manifest number
+ * rereads the chain and retries.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { type Lsn, type Scn, scn } from '../base/scalars.ts';
@@ -21,25 +22,25 @@ import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
 export interface PurgeOptions extends ArchiveAccess {
-  /** every time from here on stays restorable, if it is now */
+  /** Every time from this SCN on that is restorable now remains restorable. */
   readonly windowStart: Scn;
-  /** the oldest log that a known reader still needs, if any */
+  /** The oldest log that a known reader still needs, if any. */
   readonly neededFrom: Lsn | null;
   readonly planOnly: boolean;
 }
 
 export interface PurgeOutcome {
-  /** the backup that the window begins with; null: none is old enough, and everything stays */
+  /** The backup that starts the window. Null if none is old enough, in which case everything is kept. */
   readonly keptBackup: string | null;
-  /** the oldest time that can be restored afterwards, where there is such a backup */
+  /** The oldest time that can be restored after the purge, if there is a `keptBackup`. */
   readonly restorableFrom: Scn | null;
   readonly backups: readonly string[];
   readonly backupBytes: number;
   readonly segments: number;
   readonly segmentBytes: number;
-  /** objects of backups that were never completed */
+  /** The number of objects from backups that were never completed. */
   readonly abandonedPieces?: number;
-  /** the bucket keeps deleted objects as old versions, so the purge frees no space by itself */
+  /** The bucket keeps deleted objects as old versions, so the purge alone frees no space. */
   readonly keepsVersions?: true;
 }
 
@@ -53,8 +54,8 @@ const nothing: PurgeOutcome = {
 };
 
 /**
- * Throws OBS_ARCHIVE_FENCED, OBS_ARCHIVE_SEALED where the archive is not this site's to write, OBS_ARCHIVE_PURGE_REFUSED, and
- * what the store throws.
+ * Throws OBS_ARCHIVE_FENCED, OBS_ARCHIVE_SEALED where the archive is not this site's to write,
+ * OBS_ARCHIVE_PURGE_REFUSED, and what the store throws.
  */
 export async function purgeArchive(options: PurgeOptions): Promise<PurgeOutcome> {
   const { store, tenant, neededFrom } = options;
@@ -65,8 +66,8 @@ export async function purgeArchive(options: PurgeOptions): Promise<PurgeOutcome>
   const layout = new TenantLayout(tenant.incarnation);
   const { state } = await new ManifestChain(store, layout, tenant).load();
   const retired = new Set(state.retired.map(({ key }) => key));
-  // In this order a restore takes the last that it can: those before this one are of no use in the window. They may start at
-  // the same checkpoint.
+  // In this order a restore takes the last that it can: those before this one are of no use in the window.
+  // They may start at the same checkpoint.
   const first = all.findIndex(({ backupId }) => backupId === base.backupId);
   const old = all
     .slice(0, Math.max(0, first))
@@ -94,7 +95,7 @@ export async function purgeArchive(options: PurgeOptions): Promise<PurgeOutcome>
   };
 }
 
-/** Of backups without a record that started before `base`. Even if one is still running, the window does not need it. */
+/** Pieces of unrecorded backups started before `base`. The window needs none, even if one is running. */
 async function abandonedPieces(
   { store, tenant }: PurgeOptions,
   complete: readonly BackupRecord[],
@@ -180,7 +181,7 @@ async function retire(
   });
 }
 
-/** The manifests that contain purged log and are not about to be deleted. Retiring one removes only that log. */
+/** The manifests that hold purged log and are not about to be deleted. Retiring one removes only that log. */
 function inlineCopies({ segments, forked, number }: ArchiveState, below: Lsn): number[] {
   const all = [...segments, ...forked];
   const copies = new Set<number>();

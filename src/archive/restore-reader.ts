@@ -1,9 +1,11 @@
 /**
- * Reads log from an archive, for a standby that follows it and for restores. Every byte is verified against the hash in its
- * manifest, its segment header and the checksum chain from the previous segment. A failed check is an error and is never
- * skipped. The reader polls for the next manifest; change notifications only make it poll sooner.
+ * Reads log from an archive, for a standby that follows it and for restores. Every byte is verified against
+ * the hash in its manifest, its segment header and the checksum chain from the previous segment. A failed
+ * check is an error and is never skipped. The reader polls for the next manifest; change notifications only
+ * make it poll sooner.
  *
- * Maintains D1 (only the chain's own history is returned) and D7 (history truncated by a newer epoch is rejected).
+ * Maintains D1 (only the chain's own history is returned) and D7 (history truncated by a newer epoch is
+ * rejected).
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
@@ -29,9 +31,9 @@ import { describesChain, type QuietEvidence } from './watermark/core.ts';
 export interface ArchiveReaderOptions {
   readonly store: ObjectStore;
   readonly clock: Clock;
-  /** which tenant; may be left out when the archive holds one */
+  /** The tenant to read. It may be omitted if the archive holds only one. */
   readonly identity?: WantedTenant;
-  /** a head of this tenant's chain that the caller has read already */
+  /** A head of this tenant's chain that the caller has already read. */
   readonly known?: ChainHead | null;
   readonly onHead?: (head: ChainHead) => void;
 }
@@ -56,7 +58,7 @@ export class ArchiveReader {
   #archive: OpenArchive | null = null;
   #head: ChainHead;
   #recheckAt = 0;
-  /** the newest epoch under which log was handed out */
+  /** The newest epoch under which log was returned. */
   #readUnder: RoleEpoch = roleEpoch(0);
   #current: { readonly key: string; readonly run: SegmentRun } | null = null;
   #ahead: { readonly key: string; readonly run: Promise<SegmentRun> } | null = null;
@@ -78,7 +80,7 @@ export class ArchiveReader {
     return headOf(tenant, this.#head.state);
   }
 
-  /** As `head`, with the checkpoint SCN of an idle tenant. Also returns the evidence that describes this head. */
+  /** Like `head`, but with an idle tenant's checkpoint SCN. Also returns the evidence for this head. */
   async completeHead(): Promise<CompleteHead> {
     const { tenant } = await this.#open();
     const evidence = await new QuietMarkers(this.#store, tenant.incarnation).evidence();
@@ -92,8 +94,8 @@ export class ArchiveReader {
   }
 
   /**
-   * The head for a restore up to `until`, or up to now. A primary that holds that log back is asked to archive
-   * it first. If it has died, or this reader may not write, the head is that of the archive as it is.
+   * The head for a restore up to `until`, or up to now. A primary that holds that log back is asked to
+   * archive it first. If it has died, or this reader may not write, the head is that of the archive as it is.
    */
   async currentHead(until: Scn | null): Promise<ArchiveHead> {
     const wanted = Math.min(until ?? Number.POSITIVE_INFINITY, this.#clock.wall());
@@ -119,7 +121,7 @@ export class ArchiveReader {
     }
   }
 
-  /** The epochs of the chain, each with the SCN up to which the archive is known to hold that epoch's history. */
+  /** The chain's epochs, each with the SCN up to which the archive is known to hold its history. */
   async archivedEpochs(): Promise<(EpochRecord & { readonly untilScn: Scn })[]> {
     const { epochs, checkpointScn } = await this.currentHead(scnUnlimited);
     const { segments } = this.#head.state;
@@ -153,11 +155,13 @@ export class ArchiveReader {
   }
 
   /**
-   * Whole groups from `from`, a group boundary; at least one group, as many as `bytesMax` allows. Undefined at the
-   * archived end, also when `from` is above it (the other site's archiver is behind). With a position, its checksum
-   * must be the archive's. `readUnder` is the newest epoch the caller's log is known to belong to.
+   * Whole groups from `from`, a group boundary; at least one group, as many as `bytesMax` allows. Undefined
+   * at the archived end, also when `from` is above it (the other site's archiver is behind). With a position,
+   * its checksum must be the archive's. `readUnder` is the newest epoch the caller's log is known to belong
+   * to.
    *
-   * Throws OBS_ARCHIVE_GAP, OBS_ARCHIVE_DIVERGED, OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_OBJECT_MISSING and what `head` does.
+   * Throws OBS_ARCHIVE_GAP, OBS_ARCHIVE_DIVERGED, OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_OBJECT_MISSING and what
+   * `head` does.
    */
   async read(
     from: Lsn | LogPosition,
@@ -178,8 +182,8 @@ export class ArchiveReader {
   }
 
   /**
-   * Resolves when the archive holds the log to there, whoever writes it. Throws OBS_ARCHIVE_NO_TENANT where it holds none,
-   * OBS_ARCHIVE_NOT_RUNNING when no more comes, and what `read` does.
+   * Resolves when the archive holds the log to there, whoever writes it. Throws OBS_ARCHIVE_NO_TENANT where
+   * it holds none, OBS_ARCHIVE_NOT_RUNNING when no more comes, and what `read` does.
    */
   async reaches(position: LogPosition, withinMs: number): Promise<void> {
     const giveUpAt = this.#clock.now() + withinMs;
@@ -201,8 +205,8 @@ export class ArchiveReader {
   }
 
   /**
-   * Throws OBS_ARCHIVE_DIVERGED unless the archive's history goes through there (checksums are chained: then all before it is
-   * the same too), and what `read` does.
+   * Throws OBS_ARCHIVE_DIVERGED unless the archive's history goes through there (checksums are chained: then
+   * all before it is the same too), and what `read` does.
    */
   async confirm(position: LogPosition): Promise<void> {
     try {
@@ -276,7 +280,7 @@ export class ArchiveReader {
     }
   }
 
-  /** The segment's groups; undefined if it was merged away since the chain was read. Fetches the next one ahead. */
+  /** The segment's groups, or undefined if it was merged after the chain was read. Prefetches the next. */
   async #fetch(
     shelf: SegmentShelf,
     segment: SegmentRecord,
@@ -298,7 +302,7 @@ export class ArchiveReader {
     }
     if (next !== null && this.#ahead?.key !== runKey(next)) {
       const run = shelf.fetch(next);
-      // whoever reads that far meets the error
+      // The error is reported when a read reaches that segment.
       run.catch(() => {});
       this.#ahead = { key: runKey(next), run };
     }
@@ -325,7 +329,7 @@ export class ArchiveReader {
     const head = await (isRecheck ? archive.chain.reload(known) : archive.chain.load(known));
     this.#onHead?.(head);
     if (isRecheck) this.#recheckAt = this.#clock.now() + readerRecheckMs;
-    // The archiver continues an archive that was put back from its older head. An empty one may be a missing mount.
+    // The archiver continues a rolled-back archive from its older head. An empty one may be a missing mount.
     const isPutBack = isRecheck && this.#head === known && head.state.number > 0;
     if (isPutBack || head.state.number >= this.#head.state.number) this.#head = head;
     return archive;

@@ -1,6 +1,6 @@
 /**
- * Uploads and downloads the segments that a chain's records describe. Names are derived from content, so a repeated or late
- * write of a segment is harmless.
+ * Uploads and downloads the segments that a chain's records describe. Names are derived from content, so a
+ * repeated or late write of a segment is harmless.
  */
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
@@ -35,8 +35,8 @@ export class SegmentShelf {
   }
 
   /**
-   * Uses up a pooled run: its bytes are overwritten, and its buffer is reused. With `inManifest`, a small segment
-   * is only kept for `takeInline`.
+   * Uses up a pooled run: its bytes are overwritten, and its buffer is reused. With `inManifest`, a small
+   * segment is only kept for `takeInline`.
    */
   async store(
     run: LogRun,
@@ -70,7 +70,7 @@ export class SegmentShelf {
     return bytes;
   }
 
-  /** Gives the inline segments of manifests `from` to below `end` their own objects, so that those can be deleted. */
+  /** Moves inline segments of manifests [from, end) to their own objects, so the manifests can be deleted. */
   async moveOut({ segments, forked }: ArchiveState, from: number, end: number): Promise<void> {
     for (const record of [...segments, ...forked]) {
       const { inManifest = 0 } = record;
@@ -95,7 +95,10 @@ export class SegmentShelf {
     return inline?.length === 0 ? undefined : inline;
   }
 
-  /** The checked groups of a segment. Throws OBS_ARCHIVE_OBJECT_MISSING, OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_FOREIGN. */
+  /**
+   * Returns the verified groups of a segment. Throws OBS_ARCHIVE_OBJECT_MISSING, OBS_ARCHIVE_CORRUPT,
+   * OBS_ARCHIVE_FOREIGN.
+   */
   async fetch(record: SegmentRecord): Promise<SegmentRun> {
     const inline = await this.#readInline(record);
     const bytes = isIntact(record, inline) ? inline : ((await this.#store.get(record.key)) ?? inline);

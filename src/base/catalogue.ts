@@ -1,6 +1,6 @@
 /**
- * The error catalogue: all error codes, merged from one file per area. Tests check that codes are unique, that each has a
- * hint, and that the documented table matches.
+ * The error catalogue: all error codes, merged from one file per area. Tests check that codes are unique,
+ * that each has a hint, and that the documented table matches.
  */
 
 import { arbitrationErrors } from './catalogue/arbitration.ts';

@@ -1,6 +1,6 @@
 /**
- * The project's only error class. Every failure that a user, an operator or a caller can see has an entry in the catalogue
- * (`catalogue/`, one file per area) that gives its kind, what happened and what to do next.
+ * The project's only error class. Every failure that a user, an operator or a caller can see has an entry in
+ * the catalogue (`catalogue/`, one file per area) that gives its kind, what happened and what to do next.
  *
  * Drivers throw errors; pure cores return them as values. Errors never contain secrets.
  */
@@ -21,7 +21,7 @@ export class ObError extends Error {
     const row = catalogue[code];
     const message = fill(row.message, details);
     const { stackTraceLimit } = Error;
-    // These are routine responses, thousands a second during a recovery. The stack is most of an error's cost.
+    // These are routine responses, thousands a second during recovery. The stack is most of an error's cost.
     if (row.kind === 'not-leader' || row.kind === 'unavailable') Error.stackTraceLimit = 0;
     super(message, cause === undefined ? undefined : { cause });
     Error.stackTraceLimit = stackTraceLimit;
@@ -57,8 +57,8 @@ export const isFatal = (error: unknown): boolean =>
   error instanceof AssertionError || (isObError(error) && (error.kind === 'disk' || error.kind === 'bug'));
 
 /**
- * True for a catalogued error that the caller may report or retry. An uncatalogued error is neither survivable nor
- * fatal, so code that must stop on unexpected errors uses this check instead of `isFatal`.
+ * True for a catalogued error that the caller may report or retry. An uncatalogued error is neither
+ * survivable nor fatal, so code that must stop on unexpected errors uses this check instead of `isFatal`.
  */
 export const isSurvivable = (error: unknown): error is ObError =>
   isObError(error) && error.kind !== 'disk' && error.kind !== 'bug';
@@ -70,7 +70,7 @@ export const unlessFailed = <Value>(work: Promise<Value>): Promise<Value | undef
     return undefined;
   });
 
-/** Rebuilds an error that crossed a thread or a wire. Unknown codes (a newer peer) become `OBS_PEER_ERROR`. */
+/** Rebuilds an error from another thread or host. A newer sender's unknown codes become `OBS_PEER_ERROR`. */
 export function reviveError(json: { code: string; message: string; details?: ErrorDetails }): ObError {
   if (Object.hasOwn(catalogue, json.code)) return new ObError(json.code as ErrorCode, json.details ?? {});
   return new ObError('OBS_PEER_ERROR', { code: json.code, message: json.message });

@@ -1,6 +1,6 @@
 /**
- * Limits shared by several folders. Each comment says what is limited and in which unit. Other limits are in the `limits.ts`
- * of the folder that uses them.
+ * Limits shared by several folders. Each comment says what is limited and in which unit. Other limits are in
+ * the `limits.ts` of the folder that uses them.
  */
 
 // --- server ---
@@ -19,7 +19,7 @@ export const answerStallMsMax = 60_000;
 // --- archive ---
 /** Log bytes held in memory by the archivers of all tenants together. */
 export const archiveRunBytesMax = 268_435_456;
-/** Timeouts, per request and per operation, for testing an archive location while an operator waits for the result. */
+/** Timeouts, per request and per operation, for testing an archive location while an operator waits. */
 export const storePreflightRequestMs = 5_000;
 export const storePreflightMs = 10_000;
 /** Range of the backoff between retries of an object store request. */
@@ -42,16 +42,16 @@ export const verifyRateDefault = 33_554_432;
 export const peerControlBytesMax = 1_048_576;
 /** The largest flow-control credit that a source accepts. */
 export const peerCreditBytesMax = 268_435_456;
-/** How long log is retained for a disconnected standby, so that a short interruption does not need the archive. */
+/** How long log is retained for a disconnected standby, so that a short outage does not need the archive. */
 export const followerHoldMs = 60_000;
-/** Downstream standbys of a tenant, including disconnected ones that may return. Must not exceed `roleProbesMax`. */
+/** Downstream standbys per tenant, including disconnected ones that may return. At most `roleProbesMax`. */
 export const followersMax = 64;
 /** Servers listed in a site's address, and the length of that address in characters. */
 export const siteAddressesMax = 16;
 export const siteAddressLengthMax = 1_024;
 
 // --- connections ---
-/** TLS handshakes in progress per listener (the oldest is dropped to admit a new one), and the timeout of each. */
+/** Concurrent TLS handshakes per listener (a new one evicts the oldest), and the timeout of each. */
 export const tlsHandshakesMax = 64;
 export const tlsHandshakeMs = 3_000;
 
@@ -147,7 +147,7 @@ export const serverEventsReportMax = 100;
 // --- arbiter ---
 export const arbiterClustersMax = 256;
 export const arbiterStreamsMax = 100_000;
-/** A leader's closed SCN trails its wall clock by this much: the wall clock of a later leader may be so far behind. */
+/** A leader's closed SCN trails its wall clock by this much, since a later leader's clock may lag as much. */
 export const closedScnMarginMs = 250;
 /** A log whose SCN is further ahead of the clock was written under a wrong one. */
 export const scnAheadMsMax = 5_000;
@@ -168,11 +168,11 @@ export const databaseDescriptors = 10;
 /** The part of the descriptor limit that databases leave free. */
 export const descriptorReserve = { share: 1 / 8, min: 24, max: 1_024 } as const;
 export const spareDescriptors = 16;
-/** At these shares of its memory, a server closes idle databases, refuses tenants, and refuses connections. */
+/** At these shares of its memory, a server closes idle databases, refuses tenants and refuses connections. */
 export const memoryShares = { tight: 0.8, full: 0.9, critical: 0.95 } as const;
 export const databasesAlwaysAdmitted = 16;
 export const connectionsAlwaysAdmitted = 64;
-/** This many idle HTTP connections outlast any shortage, so that probes and commands can send their requests. */
+/** This many idle HTTP connections survive any shortage, so that probes and commands can send requests. */
 export const idleConnectionsKept = 16;
 export const evictionsAtOnce = 4;
 export const budgetTiming = {

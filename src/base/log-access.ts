@@ -1,22 +1,23 @@
 /**
- * The interfaces through which upper layers access a log stream. `logstream` implements them. `tenant`, `archive` and
- * `standby` each use the narrowest one they need, so none of them depends on how the log is replicated.
+ * The interfaces through which upper layers access a log stream. `logstream` implements them. `tenant`,
+ * `archive` and `standby` each use the narrowest one they need, so none of them depends on how the log is
+ * replicated.
  *
  * Invariants: only committed bytes are ever read (H1, D1); positions never decrease except by flashback (L5).
  */
 import type { LogStreamId, Lsn, NodeId, ProposalId, Scn } from './scalars.ts';
 
 /**
- * The access modes of PALF, which control who may append. In PREPARE_FLASHBACK, replicas may still catch up but nothing
- * new is accepted. In FLASHBACK, nothing is accepted and the log may be truncated.
+ * The access modes of PALF, which control who may append. In PREPARE_FLASHBACK, replicas may still catch up
+ * but nothing new is accepted. In FLASHBACK, nothing is accepted and the log may be truncated.
  */
 export type AccessMode = 'APPEND' | 'RAW_WRITE' | 'PREPARE_FLASHBACK' | 'FLASHBACK';
 
-/** A committed group boundary: the byte, the SCN of everything before it, and the chained checksum up to it. */
+/** A committed group boundary: its offset, the SCN of all log before it and the chained checksum up to it. */
 export interface LogPosition {
   readonly lsn: Lsn;
   readonly scn: Scn;
-  /** The CRC-32 chained over all payload bytes from LSN 0. Different checksums at the same LSN mean a fork. */
+  /** The CRC-32 chained over all payload bytes from LSN 0. A mismatch at the same LSN means a fork. */
   readonly checksum: number;
 }
 
@@ -39,7 +40,7 @@ export interface LogMembership {
   readonly members: readonly NodeId[];
   /** The R replicas. They receive the log, but are in no quorum. */
   readonly learners: readonly NodeId[];
-  /** The F replicas whose log does not count at the moment. They neither vote nor lead, but a locality counts them. */
+  /** The F replicas whose log does not count now. They neither vote nor lead, but a locality counts them. */
   readonly degraded: readonly NodeId[];
   /** The voter without a log, never a candidate. The F replicas cannot be changed while there is one. */
   readonly arbiter: NodeId | null;
@@ -54,7 +55,7 @@ export interface LogState {
   readonly isActive: boolean;
   /** This replica is damaged or being rebuilt. It receives log, but neither votes nor leads. */
   readonly isImpaired: boolean;
-  /** A disk write has been in flight for a whole lease, so this replica neither acknowledges log nor leads. */
+  /** A disk write has been pending for a whole lease, so this replica neither acknowledges log nor leads. */
   readonly isStuck: boolean;
   /** Explains why the disk has no space for writes, and what retains log there. Null while there is space. */
   readonly noRoom: string | null;
@@ -82,7 +83,7 @@ export interface LogChunk {
   readonly bytes: Uint8Array;
 }
 
-/** Keeps log from being recycled until it is released. It has a name, so that a disk-full error can list it. */
+/** Prevents log from being recycled until released. It is named so that a disk-full error can list it. */
 export interface LogHold {
   advance(lsn: Lsn): void;
   release(): void;
@@ -90,9 +91,9 @@ export interface LogHold {
 
 export interface LogTailReader {
   /**
-   * Like `read`, but synchronous and only from memory. Inside a commit listener it sees the newly committed log, so a
-   * standby's socket gets it in the same turn. Returns undefined if `from` is no longer in memory, and an empty chunk
-   * at the committed end.
+   * Like `read`, but synchronous and only from memory. Inside a commit listener it sees the newly committed
+   * log, so a standby's socket gets it in the same turn. Returns undefined if `from` is no longer in memory,
+   * and an empty chunk at the committed end.
    */
   readRecent(from: Lsn, bytesMax: number): LogChunk | undefined;
 }
@@ -100,26 +101,28 @@ export interface LogTailReader {
 export interface LogReader {
   state(): LogState;
   /**
-   * Reads committed groups, the one that holds byte `from` first; at least one group if there is one, else no bytes.
-   * At a group boundary `chunk.start.lsn` is `from`. Inside a group (an entry's end) it is the group's start: give
-   * `from` to the `EntryAssembler` too, which passes over what ends before it. The bytes are shared: do not change them.
-   * Throws OBS_LOG_RECYCLED below `beginLsn`, OBS_LOG_POSITION_INVALID beyond the end, OBS_LOG_CORRUPT for a block
-   * that fails its checksum.
+   * Reads committed groups, the one that holds byte `from` first; at least one group if there is one, else no
+   * bytes. At a group boundary `chunk.start.lsn` is `from`. Inside a group (an entry's end) it is the group's
+   * start: give `from` to the `EntryAssembler` too, which passes over what ends before it. The bytes are
+   * shared: do not change them. Throws OBS_LOG_RECYCLED below `beginLsn`, OBS_LOG_POSITION_INVALID beyond the
+   * end, OBS_LOG_CORRUPT for a block that fails its checksum.
    * @param into has room for `bytesMax` and one more group. The read may overwrite all of it, and return its start.
    */
   read(from: Lsn, bytesMax: number, into?: Uint8Array): Promise<LogChunk>;
   /** Called after each advance of the committed end, never re-entrantly. Returns the unsubscribe function. */
   onCommitted(listener: (end: LogPosition) => void): () => void;
   /**
-   * Called when the role, the leader, the lease (`isActive`), the proposal, the access mode, the membership or the impairment
-   * has changed: in a microtask, once for all changes of a turn. An expired lease is reported within a renewal interval, so
-   * this does not replace `holdsLease`. Returns the unsubscribe function.
+   * Called when the role, the leader, the lease (`isActive`), the proposal, the access mode, the membership
+   * or the impairment has changed: in a microtask, once for all changes of a turn. An expired lease is
+   * reported within a renewal interval, so this does not replace `holdsLease`. Returns the unsubscribe
+   * function.
    */
   onStateChanged(listener: () => void): () => void;
   /**
-   * No entry beyond the committed end has, or will get, an SCN at or below this; it is at least `end.scn`. On a leader in
-   * APPEND that holds its lease and has nothing uncommitted, it follows the wall clock, less `closedScnMarginMs`. It goes
-   * back only with the access mode. Read it in the same turn as the committed end that it is reported with.
+   * No entry beyond the committed end has, or will get, an SCN at or below this; it is at least `end.scn`. On
+   * a leader in APPEND that holds its lease and has nothing uncommitted, it follows the wall clock, less
+   * `closedScnMarginMs`. It goes back only with the access mode. Read it in the same turn as the committed
+   * end that it is reported with.
    */
   closedScn(): Scn;
   hold(name: string, from: Lsn): LogHold;
@@ -127,8 +130,8 @@ export interface LogReader {
 
 export interface ReplicatedLog extends LogReader {
   /**
-   * Fetches the committed groups after `at` from another replica, for log that is recycled here. Returns undefined if
-   * no reachable replica has them, and throws OBS_LOG_BUSY if that cannot be determined now.
+   * Fetches the committed groups after `at` from another replica, for log that is recycled here. Returns
+   * undefined if no reachable replica has them, and throws OBS_LOG_BUSY if that cannot be determined now.
    */
   readElsewhere(at: LogPosition): Promise<LogChunk | undefined>;
 }
@@ -156,14 +159,14 @@ export interface AppendedEntry {
 export interface LogAppender {
   state(): LogState;
   /**
-   * Orders an entry at once (leader in APPEND, inside its lease). Throws OBS_LOG_NOT_LEADER, OBS_LOG_NOT_APPENDABLE,
-   * OBS_LOG_WINDOW_FULL.
+   * Orders an entry at once (leader in APPEND, inside its lease). Throws OBS_LOG_NOT_LEADER,
+   * OBS_LOG_NOT_APPENDABLE, OBS_LOG_WINDOW_FULL.
    */
   append(entry: NewEntry): AppendedEntry;
   /**
-   * Resolves when the committed end has reached `lsn`. Rejects with OBS_LOG_OUTCOME_UNKNOWN if leadership, or the
-   * process's right to the log, ends first. Call in the same turn as `append`: after a role change, another leader's
-   * entries may be at that LSN.
+   * Resolves when the committed end has reached `lsn`. Rejects with OBS_LOG_OUTCOME_UNKNOWN if leadership, or
+   * the process's right to the log, ends first. Call in the same turn as `append`: after a role change,
+   * another leader's entries may be at that LSN.
    */
   committed(lsn: Lsn): Promise<void>;
   /** True if this replica leads and no other can at this instant, so that its responses are current. */
@@ -190,19 +193,19 @@ export interface LogAccess extends LogReader, LogTailReader, LogAppender, LogRaw
    */
   changeMode(change: { to: AccessMode; expectedModeVersion: number; referenceScn: Scn }): Promise<number>;
   /**
-   * Truncates the log after the last entry group whose SCN is at most `to`, including later padding. Requires FLASHBACK
-   * mode, and is idempotent. Throws OBS_LOG_FLASHBACK_REFUSED below the LSN given to `advanceBase`.
+   * Truncates the log after the last entry group whose SCN is at most `to`, including later padding. Requires
+   * FLASHBACK mode, and is idempotent. Throws OBS_LOG_FLASHBACK_REFUSED below the LSN given to `advanceBase`.
    */
   flashback(to: Scn): Promise<LogPosition>;
   /**
-   * Call before the database file receives pages up to `lsn`. Resolves when the log will never be truncated below it,
-   * even after a restart. Recovery must then redo at least that far.
+   * Call before the database file receives pages up to `lsn`. Resolves when the log will never be truncated
+   * below it, even after a restart. Recovery must then redo at least that far.
    */
   forbidCutsBelow(lsn: Lsn): Promise<void>;
   /**
-   * Reports that the database is durable up to `lsn`, an entry's end. Log below it and below every hold may be
-   * recycled, and the log is never truncated below it. Also call it at every start, before any truncation, because a
-   * crash can come between a checkpoint and this call.
+   * Reports that the database is durable up to `lsn`, an entry's end. Log below it and below every hold may
+   * be recycled, and the log is never truncated below it. Also call it at every start, before any truncation,
+   * because a crash can come between a checkpoint and this call.
    */
   advanceBase(lsn: Lsn): Promise<void>;
 }

@@ -1,7 +1,8 @@
 /**
- * Reads a table's declaration from the CREATE text that SQLite keeps. What SQLite cannot express is stored as JSON in a comment
- * inside the column, key or table that it describes. It therefore replicates with the schema, and any SQLite that renames or drops the
- * object moves or drops the comment with it. Objects without a comment are described by their SQLite text alone.
+ * Reads a table's declaration from the CREATE text that SQLite keeps. What SQLite cannot express is stored as
+ * JSON in a comment inside the column, key or table that it describes. It therefore replicates with the
+ * schema, and any SQLite that renames or drops the object moves or drops the comment with it. Objects without
+ * a comment are described by their SQLite text alone.
  */
 import { crc32 } from 'node:zlib';
 import type { Weights } from './collations.ts';
@@ -59,7 +60,7 @@ export function withSource(
   return `${declarationComment({ source: { text, checksum: crc32(sql) }, ...Object.fromEntries(known) })} ${sql}`;
 }
 
-/** Undoes `withSource`. `text` is undefined without a comment, and once SQLite has edited `sql` because something was renamed. */
+/** Undoes `withSource`. `text` is undefined without a comment, or once SQLite edits `sql` for a rename. */
 export function splitSource(stored: string): { readonly text: string | undefined; readonly sql: string } {
   const [, comment = '', sql = stored] = /^(\/\*mysql [^*]*\*\/) ([^]*)$/.exec(stored) ?? [];
   const { source } = declarationIn(comment);
@@ -92,13 +93,13 @@ function declarationIn(comment: string): Declaration {
 export const declarationOf = (sql: string): Declaration =>
   declarationIn(/^CREATE (?:TRIGGER|VIEW) "(?:[^"]|"")+" (\/\*mysql [^*]*\*\/)/.exec(sql)?.[1] ?? '');
 
-/** Whether a trigger was written for SQLite, and is not part of a MySQL trigger, an ON UPDATE column or a FULLTEXT key. */
+/** Whether a trigger is native to SQLite, not part of a MySQL trigger, ON UPDATE column or FULLTEXT key. */
 export const isNativeTrigger = (name: string, sql: string): boolean =>
   /^CREATE TRIGGER/i.test(sql) &&
   declarationOf(sql).trigger === undefined &&
   !/\$(step \d+$|on update|fulltext \w+$)/.test(name);
 
-/** SQLite statements as a clause of MySQL text. It opens and closes no comment, since dumps write it inside one. */
+/** SQLite statements as a MySQL clause. It opens and closes no comment, since dumps write it inside one. */
 export function definitionClause(statements: readonly string[]): string {
   const escapes: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', "'": "''" };
   const quoted = (sql: string) =>
@@ -217,7 +218,7 @@ export const constraintNames = (table: string, parts: readonly Part[]): Readonly
     ),
   );
 
-/** Without a declaration, only the text columns record a table's collation: the first that is not explicitly binary shows it. */
+/** Only text columns record an undeclared table collation. The first not explicitly binary one shows it. */
 function inheritedCollation(parts: readonly Part[]): string | undefined {
   const first = parts.find(
     ({ words, declaration }) =>

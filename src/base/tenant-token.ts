@@ -1,4 +1,7 @@
-/** The text of a tenant token, `obt.TENANT.NAME.SECRET`. A token is a user of its tenant, and the secret is that user's password. */
+/**
+ * The text of a tenant token, `obt.TENANT.NAME.SECRET`. A token is a user of its tenant, and the secret is
+ * that user's password.
+ */
 
 export const tenantTokenName = /^[A-Za-z0-9][\w-]{0,63}$/;
 

@@ -1,6 +1,7 @@
 /**
- * A token's expiry is a suffix of the text by which it is found: the stored hash of an API token, or the name of a tenant token.
- * A release that knows no expiry therefore refuses the token, instead of accepting it forever. Times are microseconds since 1970.
+ * A token's expiry is a suffix of the text by which it is found: the stored hash of an API token, or the name
+ * of a tenant token. A release that knows no expiry therefore refuses the token, instead of accepting it
+ * forever. Times are microseconds since 1970.
  */
 
 export const withExpiry = (text: string, expireTime: number | undefined): string =>

@@ -1,4 +1,4 @@
-/** The status of a tenant for a command that needs its real state. That of a dormant tenant has placeholders. */
+/** Gets a tenant's status for commands that need its real state. A dormant tenant reports placeholders. */
 import { awakeStatus } from '../api/status/awake-status.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { ApiClient } from '../client/api-client.ts';

@@ -1,4 +1,4 @@
-/** A command of the command line: adds examples to the help, and runs a body with `--json`, error output and exit codes. */
+/** A CLI command: adds examples to the help, and runs a body with `--json`, error output and exit codes. */
 import { Command } from 'commander';
 import { exitCodeOf, exitCodes } from './exit-codes.ts';
 import { createOutput, type Output } from './output.ts';

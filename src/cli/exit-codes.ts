@@ -3,14 +3,14 @@ import { isObError, ObError } from '../base/errors.ts';
 
 export const exitCodes = {
   done: 0,
-  /** failed, nothing changed */
+  /** The command failed and changed nothing. */
   failed: 1,
   usage: 2,
-  /** refused by a safety check: the primary is reachable, the lag is too large, or the role is wrong */
+  /** A safety check refused: the primary is reachable, the lag is too large, or the role is wrong. */
   refused: 3,
-  /** the main work is done; the output says what remains */
+  /** The main work is done, and the output says what remains. */
   incomplete: 4,
-  /** run `obstandby resume` */
+  /** The outcome is unknown. Run `obstandby resume`. */
   unknown: 5,
 } as const;
 

@@ -1,6 +1,6 @@
 /**
- * Asks for confirmation before dropping a tenant that may be the only copy of its data. Only a standby that is following
- * its source is known to be a copy.
+ * Asks for confirmation before dropping a tenant that may be the only copy of its data. Only a standby that
+ * is following its source is known to be a copy.
  */
 import { createInterface } from 'node:readline/promises';
 import type { TenantInfo } from '../api/tenant-types.ts';

@@ -1,4 +1,4 @@
-/** Entry point of the command line. Commands are defined in `commands/` and registered by `every-command.ts`. */
+/** The CLI entry point. Commands are defined in `commands/` and registered by `every-command.ts`. */
 import { readFileSync } from 'node:fs';
 import { type Command, CommanderError } from 'commander';
 import { shareLookups } from '../server/network/lookups.ts';
@@ -30,7 +30,7 @@ if (process.argv[2] === 'arbiter') (await import('./commands/arbiter.ts')).addAr
 else if (process.argv[2] === 'observer') (await import('./commands/observer.ts')).addObserver(program);
 else (await import('./every-command.ts')).addEveryCommand(program);
 
-// commander ends the process by itself only where we cannot set the code first
+// Commander exits the process itself only where we cannot set the exit code first.
 const everyCommand = (command: Command): Command[] => [command, ...command.commands.flatMap(everyCommand)];
 const isJson = process.argv.includes('--json');
 for (const command of everyCommand(program)) {

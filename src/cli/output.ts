@@ -1,6 +1,6 @@
 /**
- * Command output. Results go to standard output and everything else to standard error, so that `--json` output can be
- * piped. Live progress is drawn only on a terminal.
+ * Command output. Results go to standard output and everything else to standard error, so that `--json`
+ * output can be piped. Live progress is drawn only on a terminal.
  */
 import type { StepReport } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';

@@ -55,7 +55,10 @@ export const originOf = (source: string, relative: string, tenant: Adoption): Pr
     originFrom(await copyForAdoption(source, path), relative, tenant),
   );
 
-/** Creates a tenant from a database or a dump. `relative` is its path below the folder. Prints and returns warnings. Throws OBS_ADOPT_*. */
+/**
+ * Creates a tenant from a database or a dump, whose path within the folder is `relative`. Prints and returns
+ * warnings. Throws OBS_ADOPT_*.
+ */
 export function adopt(
   api: ApiClient,
   source: string,
@@ -91,7 +94,7 @@ export function adopt(
   });
 }
 
-/** Writes a tenant of a server, or of the archive at a location, to a new file. Prints and returns warnings. */
+/** Exports a tenant from a server or an archive location to a new file. Prints and returns warnings. */
 export async function exportTenant(
   source: ApiClient | string,
   name: string,

@@ -1,6 +1,6 @@
 /**
- * Client of a server's HTTP API. Classifies connection failures: if the request was not sent, nothing happened; if it
- * was, the outcome is unknown until the caller checks.
+ * Client of a server's HTTP API. Classifies connection failures: if the request was not sent, nothing
+ * happened; if it was, the outcome is unknown until the caller checks.
  */
 import type { OperationInput, OperationName, OperationResult } from '../api/operations.ts';
 import type {
@@ -16,9 +16,9 @@ import { apiLineBytesMax } from '../base/limits.ts';
 import type { Resources } from '../base/resource-plan.ts';
 
 export interface ApiTarget {
-  /** http://host:port or https://host:port, and the path prefix of a reverse proxy */
+  /** Either http://host:port or https://host:port, plus the path prefix of any reverse proxy. */
   readonly url: string;
-  /** null in a browser, which sends its session cookie */
+  /** Null in a browser, which sends its session cookie instead. */
   readonly token: string | null;
 }
 
@@ -38,7 +38,7 @@ export interface AboutServer {
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
   readonly clusterName: string;
   readonly siteId: string;
-  /** the names of known remote sites, by site id */
+  /** The names of known remote sites, by site id. */
   readonly siteNames: Readonly<Record<string, string>>;
   /** The tenants for which a proxy sees two writable sites. Absent before release 0.4.0. */
   readonly twoPrimaries?: readonly string[];
@@ -47,7 +47,7 @@ export interface AboutServer {
   readonly uptimeSeconds: number;
   /** Servers report this from release 0.4.0 on. */
   readonly resources?: Resources;
-  /** whether root@sys has a password; null or absent if the server does not know */
+  /** Whether root@sys has a password. Null or absent if the server does not know. */
   readonly sysPasswordSet?: boolean | null;
   readonly sqlAddress: string;
   readonly peerAddress: string;
@@ -225,7 +225,7 @@ export class ApiClient {
     if (!response.ok) {
       const body = (await response.json().catch(() => null)) as ApiLine | null;
       if (body?.error !== undefined) throw reviveError(body.error);
-      // The response comes from something else, such as a reverse proxy, which may have passed the request on.
+      // The response is from something else, such as a reverse proxy, which may have forwarded the request.
       if (init.method === 'GET' || response.status < 500)
         throw new ObError('OBS_API_UNREACHABLE', { url: this.#target.url, why: `status ${response.status}` });
       throw outcomeUnknown(path);

@@ -3,12 +3,12 @@ import type { ClusterEvent } from '../api/cluster/event-types.ts';
 import { secondsText } from '../base/quantities.ts';
 
 export interface EventText {
-  /** the tenant's name, a count of tenants, or empty */
+  /** The tenant's name, a count of tenants, or an empty string. */
   readonly subject: string;
   readonly what: string;
-  /** the caller or the cause; may be empty */
+  /** The caller or the cause. It may be empty. */
   readonly note: string;
-  /** the error code of a failed operation */
+  /** The error code of a failed operation. */
   readonly error: string | null;
 }
 

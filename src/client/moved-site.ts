@@ -3,7 +3,7 @@ import { isNewerSite } from '../api/proxy/route-core.ts';
 import type { SiteRecord } from '../api/proxy/route-types.ts';
 import { isSignedBy } from '../platform/signed-urls.ts';
 
-/** Returns a record that another site has passed on, if it proves that the `known` site has new config servers. */
+/** Returns a record relayed by another site, if it proves that the `known` site has new config servers. */
 export function movedSite(known: SiteRecord | null, heard: SiteRecord): SiteRecord | null {
   const { id, revision, signed } = heard;
   if (known?.signed === undefined || signed === undefined || id !== known.id) return null;

@@ -1,4 +1,4 @@
-/** Opens the socket of a mysql2 connection, so that TLS verifies the host name or IP address that was dialled. */
+/** Opens the socket of a mysql2 connection, so that TLS verifies the dialled host name or IP address. */
 import { connect, type Socket } from 'node:net';
 import type { SslOptions } from 'mysql2';
 import type { NetAddress } from '../base/address.ts';
@@ -9,7 +9,7 @@ export interface MysqlSocket extends NetAddress {
   readonly ssl?: SslOptions;
 }
 
-/** Returns options for mysql2. `ssl` is copied, so that each connection uses the certificates that it holds now. */
+/** Returns options for mysql2. `ssl` is copied, so that each connection uses its current certificates. */
 export function openMysqlSocket({ host, port }: NetAddress, ssl: SslOptions | undefined): MysqlSocket {
   const stream = connect({ host, port, noDelay: true, keepAlive: true, lookup: names.lookup });
   if (!ssl) return { host, port, stream };

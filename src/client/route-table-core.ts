@@ -8,9 +8,10 @@ import { pinnedUrl, pinOfUrl } from './pinned-url.ts';
 const hostOf = (url: URL): string => url.hostname.replace(/^\[|\]$/g, '');
 
 /**
- * The record as seen by a watcher that was given `configuredUrl`. A wildcard host is that URL's host. Learned config servers use TLS if
- * it does, and their loopback addresses count only if it is one too: the token must not go to whatever listens on this machine.
- * A watcher with a pinned URL uses the peer ports of that site, and of every linked site that publishes a pin.
+ * The record as seen by a watcher that was given `configuredUrl`. A wildcard host is that URL's host. Learned
+ * config servers use TLS if it does, and their loopback addresses count only if it is one too: the token must
+ * not go to whatever listens on this machine. A watcher with a pinned URL uses the peer ports of that site,
+ * and of every linked site that publishes a pin.
  */
 export function seenFrom(configuredUrl: string, { pin, ...site }: SiteRecord, isLinked = false): SiteRecord {
   const configured = new URL(configuredUrl);
@@ -60,8 +61,8 @@ function textsOf(link: RouteLink): { readonly copy: string; readonly variant: st
 }
 
 /**
- * A configured site is described by its own config servers alone. For any other site, each tenant uses the servers that its own link
- * names: where links disagree, the site appears more than once, under derived ids.
+ * A configured site is described by its own config servers alone. For any other site, each tenant uses the
+ * servers that its own link names: where links disagree, the site appears more than once, under derived ids.
  */
 export function routeTableOf(configured: readonly RouteChanges[]): RouteTable {
   const direct = new Map(

@@ -1,6 +1,7 @@
 /**
- * Keeps a route table current. It watches every config server of the configured sites at once, so a dead or hung one delays
- * nothing, and it follows their tenants' links to other sites. What a site last reported stays until that site reports again.
+ * Keeps a route table current. It watches every config server of the configured sites at once, so a dead or
+ * hung one delays nothing, and it follows their tenants' links to other sites. What a site last reported
+ * stays until that site reports again.
  */
 import { isNewerSite, SiteRoutes } from '../api/proxy/route-core.ts';
 import {
@@ -32,26 +33,29 @@ const refreshIntervalMs = 100;
 const cacheIntervalMs = 1_000;
 const watchesMax = 256;
 /**
- * Building the table, saving it and presenting tickets take time in proportion to the number of records. The pause after each grows
- * likewise, so that a burst of changes costs a fixed share of a core.
+ * Building the table, saving it and presenting tickets take time in proportion to the number of records. The
+ * pause after each grows likewise, so that a burst of changes costs a fixed share of a core.
  */
 const tableMsPerRoute = 0.025;
 const cacheMsPerRoute = 1;
 const requestMsPerTicket = 0.2;
-/** A watch of links starts over when it gains one. New links therefore form small groups, which merge at these sizes. */
+/** Adding a link restarts a watch, so new links form small groups, which merge at these sizes. */
 const linkGroupSizes = [1_024, 32, 1];
 
 interface WatchedSite {
-  /** at least one config server; the others are learned from it */
+  /** At least one config server. The others are discovered through it. */
   readonly urls: readonly string[];
-  /** never logged */
+  /** The token is never logged. */
   readonly token: string;
 }
 
 export interface RouteWatcherOptions {
   readonly sites: readonly WatchedSite[];
   readonly cacheFile: string | null;
-  /** true: ask the config servers first, and use the cache for sites that do not respond. false: start from the cache. */
+  /**
+   * If true, config servers are queried first, and the cache is used for sites that do not respond. If false,
+   * the watcher starts from the cache.
+   */
   readonly ignoreLocalConfig: boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -75,21 +79,21 @@ interface Site extends WatchedSite {
   routes: SiteRoutes;
   /** Where other sites say that it is now, until it reports that revision itself. */
   moved?: SiteRecord | undefined;
-  /** resolves when a config server has sent everything, or all have failed */
+  /** Resolves when one config server has sent everything, or all have failed. */
   readonly settled: Latch;
 }
 
 interface Target {
   readonly site: Site;
   readonly url: string;
-  /** null for a config server of the site itself; otherwise the site's links that lead to this URL */
+  /** The site's links that lead to this URL. Null for one of the site's own config servers. */
   readonly links: RouteLink[] | null;
 }
 
 interface Watch extends Target {
   readonly ended: AbortController;
   cursor: string | null;
-  /** undefined before the first response */
+  /** Undefined before the first response. */
   error?: ObError | null;
 }
 
@@ -98,10 +102,10 @@ export class RouteWatcher implements RouteSource {
   readonly #sites: readonly Site[];
   readonly #watches = new Map<string, Watch>();
   readonly #listeners = new Set<(table: RouteTable) => void>();
-  /** ends each pause, and tells whether it follows a failure */
+  /** Maps the function that ends each pause to whether the pause follows a failure. */
   readonly #paused = new Map<() => void, boolean>();
   #table: RouteTable = { sites: [], tenants: [] };
-  /** runs until the next table may be built */
+  /** Runs until the next table may be built. */
   #tablePause: Timer | null = null;
   #isTableStale = false;
   #refreshedAt = Number.NEGATIVE_INFINITY;

@@ -1,10 +1,13 @@
 /**
- * Pure core of routing: which server gets a tenant's writes, which may serve its weak reads, and which get nothing.
+ * Pure core of routing: which server gets a tenant's writes, which may serve its weak reads, and which get
+ * nothing.
  *
- * The route table names the servers. Only a server's own report makes it the leader, so a stale table delays nothing. Role
- * epochs are all that one decision passes to the next: a site that has lost its leader no longer reports its epoch.
+ * The route table names the servers. Only a server's own report makes it the leader, so a stale table delays
+ * nothing. Role epochs are all that one decision passes to the next: a site that has lost its leader no
+ * longer reports its epoch.
  *
- * Must never choose a site whose role epoch is below the highest one known, even if no other site can be reached.
+ * Must never choose a site whose role epoch is below the highest one known, even if no other site can be
+ * reached.
  */
 import type { RouteTable, TenantRoute } from '../api/proxy/route-types.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
@@ -35,7 +38,7 @@ export const copiesOf = (table: RouteTable, identity: string): Set<string> =>
 
 export interface Target {
   readonly identity: string;
-  /** the copy that the login pins; null: whichever is primary */
+  /** The copy that the login pins, or null for whichever is primary. */
   readonly copy: string | null;
 }
 
@@ -47,7 +50,7 @@ export function findTarget(
 ): Target | 'unknown' | 'ambiguous' {
   const sites = table.sites.filter(site => cluster === null || site.clusterName === cluster);
   const routes = routesNamed(table, tenant).filter(
-    // The administrator of one tenant can cause an indirect route, and must not take another tenant's name with it.
+    // A tenant's administrator can cause an indirect route, which must not take over another tenant's name.
     ({ site, indirect }) => indirect !== true && sites.some(({ id }) => id === site),
   );
   const [first] = routes;
@@ -59,24 +62,24 @@ export function findTarget(
 }
 
 export interface Member {
-  /** unique */
+  /** A unique key. */
   readonly key: string;
   readonly identity: string;
   readonly copy: string;
   readonly site: string;
   readonly cluster: string;
-  /** the tenant's name at that site */
+  /** The tenant's name at that site. */
   readonly tenant: string;
   readonly address: string;
   /** Present if `address` is a peer port, which must have this key. */
   readonly pin?: string;
   readonly zone: string;
   readonly stopped: boolean;
-  /** of its copy, as the table has it */
+  /** The epoch of the member's copy, according to the route table. */
   readonly epoch: number;
 }
 
-/** `hints`: by copy, the address at which a server last said that the leader is. The table may not have it yet. */
+/** `hints` has the leader address that a server last reported for each copy. The table may still lack it. */
 export function membersOf(table: RouteTable, identity: string, hints: ReadonlyMap<string, string>): Member[] {
   return routesOf(table, identity).flatMap(route => {
     const site = table.sites.find(({ id }) => id === route.site);
@@ -109,13 +112,13 @@ export function membersOf(table: RouteTable, identity: string, hints: ReadonlyMa
 }
 
 export interface RoutingSettings {
-  /** a server that does not answer a probe or its query for this long is blocklisted as hung */
+  /** A server that does not respond to a probe or its query for this long is blocklisted as hung. */
   readonly probeTimeoutMs: number;
-  /** replicas that lag more serve no reads */
+  /** Replicas that lag by more than this serve no reads. */
   readonly readLagMsMax: number;
-  /** preferred zones for reads, best first: `zone` or `cluster/zone` */
+  /** The preferred zones for reads, best first, as `zone` or `cluster/zone`. */
   readonly readZones: readonly string[];
-  /** by `host:port`, `cluster/zone` or `zone`; 1 by default, and 0 for no reads */
+  /** Weights by `host:port`, `cluster/zone` or `zone`. The default is 1, and 0 disables reads. */
   readonly readWeights: Readonly<Record<string, number>>;
 }
 
@@ -124,7 +127,7 @@ export type BlockReason = 'dead' | 'hung' | 'stopped' | 'lagging';
 
 export interface Leader {
   readonly member: Member;
-  /** false while a primary refuses writes; a standby has a definite answer to them */
+  /** False while a primary refuses writes. A standby gives writes a definite response. */
   readonly answersWrites: boolean;
   readonly isStandby: boolean;
 }
@@ -132,16 +135,16 @@ export interface Leader {
 export interface Routing {
   readonly primary: Leader | null;
   readonly leaders: ReadonlyMap<string, Leader>;
-  /** replicas that are fit for weak reads, without the primary's leader */
+  /** The replicas that can serve weak reads, excluding the primary's leader. */
   readonly readers: readonly Member[];
   readonly blocked: ReadonlyMap<string, BlockReason>;
   readonly lagMs: ReadonlyMap<string, number>;
-  /** the highest role epoch seen so far, by copy */
+  /** The highest role epoch seen so far, by copy. */
   readonly epochs: ReadonlyMap<string, number>;
   readonly twoPrimaries: boolean;
 }
 
-/** `wallMicros` stands in for the primary's SCN while no primary reports. `known`: the previous decision's `epochs`. */
+/** `wallMicros` replaces the primary's SCN while none reports. `known` is the last decision's `epochs`. */
 export function decideRouting(
   members: readonly Member[],
   observations: ReadonlyMap<string, Observation>,
@@ -217,7 +220,7 @@ function blockReason(
 export const isReplacedPrimary = ({ epochs }: Routing, observation: Observation | undefined): boolean =>
   typeof observation === 'object' && observation.writable && observation.epoch < Math.max(...epochs.values());
 
-/** A standby's leader, if every known copy of the tenant is led as a standby. A switchover passes through this state. */
+/** A standby's leader, if every known copy of the tenant is led as a standby, as happens in a switchover. */
 export function onlyStandby({ epochs, leaders }: Routing): Member | undefined {
   const standbys = [...leaders.values()].filter(({ isStandby }) => isStandby);
   return standbys.length === epochs.size ? standbys[0]?.member : undefined;
@@ -227,8 +230,8 @@ export const leaderFor = ({ primary, leaders }: Routing, { copy }: Target): Lead
   copy === null ? primary : (leaders.get(copy) ?? null);
 
 /**
- * The replica for a weak read: one in the best zone that has any, by weight. A session keeps `current` while that is among
- * them. Null: the leader serves the read. `fraction` is random in [0, 1).
+ * The replica for a weak read: one in the best zone that has any, by weight. A session keeps `current` while
+ * that is among them. Null: the leader serves the read. `fraction` is random in [0, 1).
  */
 export function chooseReader(
   routing: Routing,

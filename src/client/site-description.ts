@@ -1,4 +1,4 @@
-/** Asks one config server for the name of its site and for all its config servers, so that a proxy depends on none of them. */
+/** Gets a site's name and all its config servers from one of them, so a proxy depends on no single one. */
 import { watchPath, watchResponseSchema } from '../api/proxy/route-protocol.ts';
 import { ObError } from '../base/errors.ts';
 import { isUntrusted } from './api-client.ts';

@@ -1,7 +1,7 @@
 /**
- * The `cluster.json` file in a data directory: the server's cluster, its identity, and the addresses at which it finds the
- * other servers at startup. The file is always replaced as a whole. The server list follows the root service and may be stale;
- * only `cluster recover` changes the server's own identity.
+ * The `cluster.json` file in a data directory: the server's cluster, its identity, and the addresses at which
+ * it finds the other servers at startup. The file is always replaced as a whole. The server list follows the
+ * root service and may be stale; only `cluster recover` changes the server's own identity.
  */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
@@ -46,7 +46,7 @@ export interface ClusterFile {
   readonly servers: readonly ClusterServer[];
   /** The last known locations of the sys tenant's replicas. */
   readonly sysNodes: readonly NodeId[];
-  /** Their locations at bootstrap. Empty on a server that was added later, which creates no sys replica by itself. */
+  /** Their locations at bootstrap. Empty on a server added later, which creates no sys replica on its own. */
   readonly firstSysNodes: readonly NodeId[];
   /** The last known arbitration settings, if any were received. */
   readonly arbitration?: ArbitrationSettings | null;

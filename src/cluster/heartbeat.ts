@@ -1,6 +1,7 @@
 /**
- * A server's side of the heartbeat. It reports the replicas that have changed, and applies the changes of the topology from the
- * response. A root service of release 0.1.0 is sent all replicas instead, and responds with the whole topology.
+ * A server's side of the heartbeat. It reports the replicas that have changed, and applies the changes of the
+ * topology from the response. A root service of release 0.1.0 is sent all replicas instead, and responds with
+ * the whole topology.
  */
 import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
@@ -121,7 +122,7 @@ export class HeartbeatSender {
     if (!this.#isNews(head)) return isTaken;
     const tenants = pages.flatMap(each => each.tenants);
     const removed = pages.flatMap(each => each.removed);
-    // A concurrent heartbeat may have advanced the topology, so the pages are applied to the one that they were made for.
+    // A concurrent heartbeat may have advanced the topology, so apply the pages to their original base.
     this.topology.apply(head, { tenants, removed }, base === null ? [] : before?.tenants);
     return isTaken;
   }

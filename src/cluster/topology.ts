@@ -1,7 +1,7 @@
 /**
- * The cluster topology that the root service sends to every server: servers, tenants and replica locations. It is stale on a
- * server that has lost contact with the root service. It does not include leaders, because only a log stream itself knows its
- * leader.
+ * The cluster topology that the root service sends to every server: servers, tenants and replica locations.
+ * It is stale on a server that has lost contact with the root service. It does not include leaders, because
+ * only a log stream itself knows its leader.
  */
 import { z } from 'zod';
 import { arbitrationStates } from '../api/cluster/parameters.ts';
@@ -104,7 +104,7 @@ const replicaReportSchema = z.object({
 export type ReplicaReport = Readonly<z.output<typeof replicaReportSchema>>;
 
 const serverEventSchema = z.object({
-  /** The event's origin. With `number` it identifies the event, however many servers report it and however often. */
+  /** The event's origin. With `number`, it identifies the event across servers and repeated reports. */
   boot: z.string().min(1).max(64),
   number: z.int(),
   /** Microseconds since 1970. */

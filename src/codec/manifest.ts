@@ -1,10 +1,11 @@
 /**
- * A manifest is one link in an archive's chain; this file also defines the state that a chain folds to. The envelope (magic,
- * version, lengths, checksum) is binary. The content is compressed JSON, which an operator can read with `obstandby dump`.
- * In version 2, a small segment may follow. The chain's hashes leave it out, so that a purge can remove it.
+ * A manifest is one link in an archive's chain; this file also defines the state that a chain folds to. The
+ * envelope (magic, version, lengths, checksum) is binary. The content is compressed JSON, which an operator
+ * can read with `obstandby dump`. In version 2, a small segment may follow. The chain's hashes leave it out,
+ * so that a purge can remove it.
  *
- * Decoding never throws: untrusted or damaged bytes return a problem. `archive/chain/chain-core.ts` checks that a manifest is a
- * valid successor of the earlier ones.
+ * Decoding never throws: untrusted or damaged bytes return a problem. `archive/chain/chain-core.ts` checks
+ * that a manifest is a valid successor of the earlier ones.
  */
 import { crc32, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { z } from 'zod';
@@ -13,7 +14,7 @@ import type { LogStreamId, Lsn, RoleEpoch, Scn, WallMicros } from '../base/scala
 import { branded, hash, key, type Parsed, position, whole } from './archive-schema.ts';
 import { manifestBytesMax } from './limits.ts';
 
-/** Only a manifest that depends on inline log has this version. The others keep version 1, which every release reads. */
+/** Only manifests that depend on inline log have this version. Others keep 1, which every release reads. */
 const inlineVersion = 2;
 const namesInlineLog = /"inManifest":|"copiesIn":|\/manifest\/\d{20}"/;
 const magic = 0x464d424f; // "OBMF"
@@ -41,7 +42,10 @@ const segment = z.strictObject({
 });
 export type SegmentRecord = Parsed<typeof segment>;
 
-/** A role epoch takes the archive over. `cut`, if known, is where it begins: older history above is not its past. */
+/**
+ * A role epoch takes over the archive. `cut`, if known, is where the epoch begins. Older log above it is not
+ * part of the epoch's history.
+ */
 const claim = z.strictObject({ epoch, siteId: text, operationId: text, cut: position.nullable() });
 export type ClaimRecord = Parsed<typeof claim>;
 
@@ -56,7 +60,7 @@ const record = z.discriminatedUnion('kind', [
     kind: z.literal('roundStarted'),
     roundId: whole,
     start: position,
-    /** the SCN of the first group, from which pieces are counted */
+    /** The SCN of the first group, from which pieces are counted. */
     startScn: branded<Scn>(),
     basePieceId: whole,
     pieceSwitchMicros: whole.min(1),
@@ -100,16 +104,16 @@ export type EpochRecord = Parsed<typeof epochRecord>;
 const state = z.strictObject({
   number: whole,
   wall,
-  /** oldest first; the last one owns the archive */
+  /** The epochs, oldest first. The last one owns the archive. */
   epochs: z.array(epochRecord),
   rounds: z.array(round),
-  /** ascending; holes only where a round ends */
+  /** The segments in ascending order. Gaps occur only where a round ends. */
   segments: z.array(segment),
-  /** history that a later epoch has truncated */
+  /** History that a later epoch has truncated. */
   forked: z.array(segment),
-  /** Objects that the chain no longer needs. They are deleted once readers of older manifests have had their time. */
+  /** Objects the chain no longer needs, deleted after a grace period for readers of older manifests. */
   retired: z.array(z.strictObject({ key, wall })),
-  /** the archived end: all log of the last round below it is here */
+  /** The archived end. The archive holds all log of the last round below it. */
   end: position.nullable(),
 });
 export type ArchiveState = Parsed<typeof state>;
@@ -122,13 +126,13 @@ const manifestSchema = z.strictObject({
   stream: branded<LogStreamId>(),
   epoch,
   siteId: text,
-  /** identifies the writing process, so that it recognises its own manifests */
+  /** Identifies the writing process, so that it recognises its own manifests. */
   nonce: text,
   wall,
-  /** the newest manifest up to this one that carries a full state */
+  /** The newest manifest, up to this one, that carries a full state. */
   fullAt: whole.min(1),
   records: z.array(record).max(1024),
-  /** the state after this manifest; only some manifests carry it */
+  /** The state after this manifest. Only some manifests carry it. */
   state: state.nullable(),
 });
 export type Manifest = Parsed<typeof manifestSchema>;

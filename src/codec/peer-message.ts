@@ -1,6 +1,6 @@
 /**
- * Messages between sites, one per frame. Messages that carry log are binary; the others are JSON with a validated schema.
- * Little-endian; a position is {LSN u64, SCN u64, checksum u32}.
+ * Messages between sites, one per frame. Messages that carry log are binary; the others are JSON with a
+ * validated schema. Little-endian; a position is {LSN u64, SCN u64, checksum u32}.
  *
  * Decoding takes untrusted bytes: it returns a problem and never throws. Every list and string is bounded.
  */
@@ -77,7 +77,7 @@ export const groupDefinition = z.object({
 const description = z.object({
   cluster: name,
   site: name,
-  /** where this site's peer ports are reached, or null if it has none to tell */
+  /** The address of this site's peer ports, or null if it has none to advertise. */
   address: siteAddress.nullable(),
   tenant: name,
   incarnation: name,
@@ -93,14 +93,14 @@ const description = z.object({
   ]),
   roleEpoch: whole.transform(roleEpoch),
   pageBytes: whole,
-  /** of the log's block files: a log that takes over its groups has blocks of the same size */
+  /** The size of the log's block files. A log that copies its groups uses the same block size. */
   blockBytes: whole,
   wall: whole.transform(wallMicros),
   staleMicros: whole,
-  /** the closed SCN of the log's end; earlier releases have none */
+  /** The closed SCN of the log's end. Earlier releases omit it. */
   closedScn: whole.transform(scn).optional(),
   log: logDescription.nullable(),
-  /** the exact end of the log, while this site has closed it for a switchover */
+  /** The exact end of the log, while this site has sealed it for a switchover. */
   sealed: z
     .object({
       lsn: whole.transform(lsn),
@@ -110,9 +110,9 @@ const description = z.object({
       operationId: name,
     })
     .nullable(),
-  /** where the primary archives to, or the last one that did, for people; versions before this was told have none */
+  /** The archive destination of the current or last archiving primary, for display. Old releases omit it. */
   archive: z.string().max(controlTextLengthMax).nullish(),
-  /** the tenant's group, if it has one */
+  /** The tenant's group, if it has one. */
   group: groupDefinition.optional(),
 });
 export type PeerDescription = z.output<typeof description>;
@@ -122,27 +122,27 @@ const hello = z.object({
   versionMax: whole.max(255),
   cluster: name,
   site: name,
-  /** where the caller's own peer ports are reached, or null */
+  /** The address of the caller's own peer ports, or null. */
   address: siteAddress.nullable(),
-  /** the caller's own name for the tenant, which tells two standbys of one site apart */
+  /** The caller's own name for the tenant, which distinguishes two standbys at one site. */
   localTenant: name,
   tenant: name,
   user: name,
-  /** what the caller expects, or null before it has copied the tenant */
+  /** The incarnation that the caller expects, or null before it has copied the tenant. */
   incarnation: name.nullable(),
-  /** highest role epoch of the tenant that the caller knows of; 0 for none */
+  /** The tenant's highest role epoch known to the caller, or 0 if it knows none. */
   knownEpoch: whole.transform(roleEpoch),
   nonce: base64,
-  /** nothing waits for this login, so it wakes no dormant tenant; release 0.2.0 ignores this */
+  /** Nothing is waiting for this login, so it does not wake a dormant tenant. Release 0.2.0 ignores this. */
   mayWait: z.boolean().optional(),
-  /** absent from a release that could promote a member of a group alone */
+  /** Omitted by releases that could promote one member of a group on its own. */
   hasGroups: z.boolean().optional(),
 });
 export type Hello = z.output<typeof hello>;
 
 const challenge = z.object({
   version: whole.max(255),
-  /** the caller's nonce followed by the server's */
+  /** The caller's nonce followed by the server's. */
   nonce: base64,
   salt: base64,
   iterations: whole,
@@ -152,14 +152,14 @@ export type Challenge = z.output<typeof challenge>;
 const proof = z.object({ nonce: base64, proof: base64 });
 const welcome = z.object({ signature: base64 });
 const errorMessage = z.object({
-  /** the request it answers, or 0 for the connection */
+  /** The id of the request that this responds to, or 0 for the connection. */
   id: whole.max(0xffff_ffff),
   code: name,
   message: z.string().max(4_096),
   details: z.record(z.string().max(64), z.union([z.string().max(2_048), z.number(), z.boolean(), z.null()])),
 });
 const describe = z.object({ id: requestId });
-/** id 0: told unasked, right after the login */
+/** An id of 0 marks the unsolicited description sent right after the login. */
 const described = z.object({ id: whole.max(0xffff_ffff), peer: description });
 const control = z.object({ id: requestId, op: name, body: z.unknown() });
 const reply = z.object({ id: requestId, body: z.unknown() });
@@ -171,7 +171,7 @@ const subscribe = z.object({
   from: position,
   proposalHistory: eras,
   creditBytes: whole.max(peerCreditBytesMax),
-  /** absent from a standby of an earlier release, which needs keep-alive entries */
+  /** Omitted by a standby of an earlier release, which needs keep-alive entries. */
   canQuiesce: z.boolean().optional(),
 });
 /** Without `canQuiesce`, the source knows neither links nor `keep-awake`. */
@@ -245,9 +245,9 @@ type JsonMessages = {
 };
 
 /**
- * Committed groups, with the source's end at the moment of sending. Here, in heartbeats and in `subscribed`, the SCN of that
- * end is its closed SCN. `staleMicros`: for how long the primary may have gone on beyond that end without the source's
- * knowing; 0 from the primary itself. No clock of two sites is compared for it.
+ * Committed groups, with the source's end at the moment of sending. Here, in heartbeats and in `subscribed`,
+ * the SCN of that end is its closed SCN. `staleMicros`: for how long the primary may have gone on beyond that
+ * end without the source's knowing; 0 from the primary itself. No clock of two sites is compared for it.
  */
 interface ChunkMessage {
   readonly kind: 'chunk';
@@ -277,7 +277,7 @@ interface AckMessage {
 
 interface SnapshotPieceMessage {
   readonly kind: 'snapshot-piece';
-  /** byte offset in the database file */
+  /** The byte offset in the database file. */
   readonly position: number;
   readonly zstd?: Uint8Array | undefined;
   readonly bytes: Uint8Array;
@@ -410,7 +410,7 @@ export function encodePeerMessage(message: PeerMessage): { type: number; payload
   }
 }
 
-/** The message in a frame's payload. Bytes of chunks and pieces are views of `payload`, or expand to at most `bytesMax`. */
+/** Decodes a frame's payload. Chunk and piece bytes are views of it, or expand to at most `bytesMax`. */
 export function decodePeerMessage(
   type: number,
   payload: Uint8Array,

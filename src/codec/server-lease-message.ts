@@ -1,6 +1,7 @@
 /**
- * Heartbeats of the lease between two servers (`palf/server-lease-holder.ts`), as JSON: there are a few a second. They travel
- * as messages of a log stream that does not exist, so a server of an earlier release drops them.
+ * Heartbeats of the lease between two servers (`palf/server-lease-holder.ts`), as JSON: there are a few a
+ * second. They travel as messages of a log stream that does not exist, so a server of an earlier release
+ * drops them.
  *
  * Decoding takes untrusted bytes: it returns a problem and never throws.
  */
@@ -15,7 +16,7 @@ const time = z.number().min(0).transform(monoMs);
 const name = z.string().min(1).max(128);
 const proposal = whole.transform(proposalId);
 
-/** What a leader knows of a follower. Release 0.2.0 parks only if its log is committed up to `end`, and ends there. */
+/** A leader's view of a follower. Release 0.2.0 parks only if its log ends at `end` and is all committed. */
 const offer = z.object({
   proposal,
   version: z.object({ proposalId: proposal, sequence: whole }),
@@ -53,12 +54,12 @@ const heartbeat = z.object({
   kind: z.literal('heartbeat'),
   ...session,
   leaseMs: z.number().min(1).max(leaseMsMax),
-  /** of the newest grant received */
+  /** The stamp of the newest grant received. */
   stamp: stamp.nullable(),
-  /** unacknowledged orders, from number `first` on */
+  /** The unacknowledged commands, starting at number `first`. */
   first: whole,
   orders: z.array(order).max(serverLeaseOrdersMax),
-  /** answers received */
+  /** The number of responses received. */
   acknowledged: whole,
 });
 export type LeaseHeartbeat = z.output<typeof heartbeat>;
@@ -67,12 +68,12 @@ const grant = z.object({
   kind: z.literal('grant'),
   ...session,
   stamp,
-  /** all unacknowledged answers, from number `first` on */
+  /** All unacknowledged responses, starting at number `first`. */
   first: whole,
   answers: z.array(answer).max(serverLeaseAnswersMax),
-  /** orders received */
+  /** The number of commands received. */
   acknowledged: whole,
-  /** its followers may stay parked while their log grows; absent from release 0.2.0 */
+  /** The sender's followers may stay parked while their log grows. Release 0.2.0 omits this. */
   isLasting: z.boolean().default(false),
 });
 export type LeaseGrant = z.output<typeof grant>;

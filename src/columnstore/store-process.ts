@@ -1,4 +1,4 @@
-/** The server's handle on the process of one columnstore. Every request ends with a response, or with the exit of the process. */
+/** The server's handle on a columnstore process. Every request ends with a response or the process's exit. */
 import type { ChildProcess } from 'node:child_process';
 import { abortable } from '../base/abortable.ts';
 import { ObError, reviveError } from '../base/errors.ts';

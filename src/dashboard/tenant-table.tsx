@@ -1,4 +1,4 @@
-/** The tenants, worst first. The server selects the rows, so neither the page nor a response grows with their number. */
+/** The tenants, worst first. The server selects rows, so page and response size do not grow with tenants. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { TenantSummary } from '../api/status/overview-types.ts';

@@ -1,4 +1,4 @@
-/** A real `obstandby` process on this machine that can be paused, killed and started again: a server, an arbiter or a proxy. */
+/** A real local `obstandby` process (server, arbiter or proxy) that can be paused, killed and restarted. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { channel } from 'node:diagnostics_channel';
 import { once } from 'node:events';
@@ -15,7 +15,7 @@ const launches = channel('obstandby:lab:launch');
 
 const isAlive = (child: ChildProcess): boolean => child.exitCode === null && child.signalCode === null;
 
-/** The user's own variables would override the configuration, and could name the data directory of a real server. */
+/** The user's variables would override the configuration, and could name a real server's data directory. */
 const isPassedOn = ([name, value]: [string, string | undefined]): boolean =>
   !name.startsWith('OBSTANDBY_') || value !== process.env[name];
 
@@ -91,7 +91,7 @@ export class LocalProcess {
     (this.#child?.stdout as { unref?: () => void } | null)?.unref?.();
   }
 
-  /** Starts a command. The result reads its next line of JSON, and rejects if that is an error or the process has ended. */
+  /** Starts a command. The returned function reads its next JSON line, and rejects on an error or exit. */
   protected launch<Line>(words: readonly string[], env = process.env): () => Promise<Line> {
     const log = openSync(this.logFile, 'a', 0o600);
     launches.publish({ name: this.name, logFile: this.logFile });

@@ -1,4 +1,4 @@
-/** A proxy on this machine, set up as an operator would: `obstandby proxy init`, then `proxy run` in a real process. */
+/** A local proxy, set up as an operator would: `obstandby proxy init`, then `proxy run` in a real process. */
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';

@@ -1,6 +1,7 @@
 /**
- * Encodes batons. A baton carries what its stream needs to continue outside a transaction, so it stays useful after a pause, after a
- * restart and at another proxy. The signature ties it to its token. The token's holder could forge one, so its content is untrusted.
+ * Encodes batons. A baton carries what its stream needs to continue outside a transaction, so it stays useful
+ * after a pause, after a restart and at another proxy. The signature ties it to its token. The token's holder
+ * could forge one, so its content is untrusted.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';

@@ -2,22 +2,28 @@
 
 export const httpConnectionsMax = 10_000;
 export const streamsMax = 5_000;
-/** Request bodies, responses and stored SQL texts of all clients together. Small ones are exempt, so that large ones cannot starve them. */
+/**
+ * The total size of all clients' request bodies, responses and stored SQL texts. Small ones are exempt, so
+ * that large ones cannot starve them.
+ */
 export const heldBytesMax = 268_435_456;
 export const smallBytes = 65_536;
-/** The objects and arrays of a body. Parsing blocks the event loop for each, and the smallest value takes 16 bytes. */
+/** Objects and arrays per body. Parsing each blocks the event loop, and the smallest value takes 16 bytes. */
 export const containersMax = (bodyBytes: number): number => 10_000 + bodyBytes / 16;
 export const storedTextsMax = 1_024;
-/** A baton carries its stream's stored SQL up to this size. It must leave room in the request that brings it back. */
+/** A baton carries its stream's stored SQL up to this size, leaving space in the request that returns it. */
 export const batonTextsMax = (bodyBytesMax: number): number => Math.min(8_192, bodyBytesMax / 16);
 export const batonLengthMax = 131_072;
 /** Requests and steps that need no server would otherwise all run in one turn of the event loop. */
 export const stepsPerTurn = 256;
-/** A larger transaction is not offered to the server whole. The other options of that command take less than the second limit. */
+/**
+ * A larger transaction is not sent to the server whole. The command's other options take less than
+ * `wholeOptionsBytes`.
+ */
 export const wholeBytesMax = 524_288;
 export const wholeOptionsBytes = 128;
 export const conditionDepthMax = 32;
-/** Sessions that no stream uses are kept this long, because a client opens a new stream for each statement. */
+/** Unused sessions are kept this long, because a client opens a new stream for each statement. */
 export const spareSessionMs = 10_000;
 export const spareSessionsPerTokenMax = 32;
 export const spareSessionsMax = 1_000;

@@ -1,6 +1,7 @@
 /**
- * The HTTP listener of libSQL's Hrana protocol, versions 1 to 3 with JSON, for a server or a proxy. It checks the token before it reads
- * a body, and finds a request's stream by its baton. An open stream takes only its newest baton; one that is gone is rebuilt from it.
+ * The HTTP listener of libSQL's Hrana protocol, versions 1 to 3 with JSON, for a server or a proxy. It checks
+ * the token before it reads a body, and finds a request's stream by its baton. An open stream takes only its
+ * newest baton; one that is gone is rebuilt from it.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -48,7 +49,7 @@ export interface LibsqlListenerOptions extends NetAddress {
 const route =
   /^(?:\/([\w-]{1,64}(?:%23[\w.-]{1,64})?))??\/(health|v[123]|v1\/(?:execute|batch)|v[23]\/pipeline|v3\/cursor)(?:\?|$)/;
 
-/** Any other failure of a request is 503, or 500 if part of it may have run: load balancers repeat a request after a 503. */
+/** Other failures give 503, or 500 if the request may have partly run, as load balancers retry on 503. */
 const statuses: ReadonlyMap<string, number> = new Map<
   ErrorCode | typeof unauthorized | typeof outcomeUnknown,
   number
@@ -112,7 +113,7 @@ export class LibsqlListener implements StreamHost {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** Opens no more streams, and gives the open ones `drainMs` to finish. Call it before the MySQL port stops. */
+  /** Refuses new streams, and gives open ones `drainMs` to finish. Call it before the MySQL port stops. */
   async stop(): Promise<void> {
     this.#drained = Promise.withResolvers();
     const timer = this.#options.clock.after(drainMs, this.#drained.resolve);

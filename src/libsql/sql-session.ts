@@ -1,6 +1,7 @@
 /**
- * A connection to this process's own MySQL port, logged in as a tenant token. Users, limits, routing and retries are therefore those
- * of any MySQL client of the server or the proxy. It runs one command of `mysql/libsql-command.ts` at a time.
+ * A connection to this process's own MySQL port, logged in as a tenant token. Users, limits, routing and
+ * retries are therefore those of any MySQL client of the server or the proxy. It runs one command of
+ * `mysql/libsql-command.ts` at a time.
  */
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';

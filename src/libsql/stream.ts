@@ -1,9 +1,11 @@
 /**
- * One Hrana stream: a session, and the SQL texts that its client has stored. Results pass through as the server's JSON.
+ * One Hrana stream: a session, and the SQL texts that its client has stored. Results pass through as the
+ * server's JSON.
  *
- * Must never run a statement of a transaction that was lost: a client sends statements ahead, and they would commit one by one. They
- * get the error that broke the stream, until the client ends that transaction. Outside a transaction, a lost session fails only the
- * rest of the HTTP request. The stream then continues in a new session.
+ * Must never run a statement of a transaction that was lost: a client sends statements ahead, and they would
+ * commit one by one. They get the error that broke the stream, until the client ends that transaction.
+ * Outside a transaction, a lost session fails only the rest of the HTTP request. The stream then continues in
+ * a new session.
  */
 import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../base/errors.ts';
@@ -107,7 +109,10 @@ export class Stream {
     return this.#isClosed;
   }
 
-  /** Runs all requests, also after an error. Returns the JSON of their results. Throws if they grow far beyond their limit. */
+  /**
+   * Runs all requests, even after an error, and returns their results as JSON. Throws if the results far
+   * exceed their size limit.
+   */
   async pipeline(requests: readonly StreamRequest[], hold: Hold): Promise<string> {
     this.#beginResponse(hold);
     const results: string[] = [];
@@ -248,7 +253,10 @@ export class Stream {
     return this.#resultOf(await this.#run(this.#textOf(statement), { args, named_args, want_rows }));
   }
 
-  /** If the next step begins a transaction whose steps all run unless one fails, offers it whole. Undefined: nothing has run. */
+  /**
+   * If the next step begins a transaction whose steps all run unless one fails, offers it to the server
+   * whole. Returns undefined if nothing has run.
+   */
   async #executeWhole(steps: Batch['steps'], outcomes: readonly Outcome[]): Promise<Result[] | undefined> {
     if (this.#inTransaction) return undefined;
     const textAt = (index: number): string | undefined => {
@@ -289,7 +297,7 @@ export class Stream {
     return { type: 'ok', cols, counts, rows };
   }
 
-  /** The server refuses rows that do not fit. Columns and errors may exceed the limit too, but not without end. */
+  /** The server refuses rows that do not fit. Columns and errors may exceed the limit, but within a bound. */
   async #nextStep(): Promise<void> {
     if (++this.#steps % stepsPerTurn === 0) await setImmediate();
     if (this.#room >= -this.#host.responseBytesMax) return;
@@ -364,7 +372,7 @@ export class Stream {
     try {
       if (this.#session !== undefined) return await this.#session.run(sql, options);
     } catch (error) {
-      // The port closed the spare session before the statement arrived, as a proxy's worker does when it is replaced.
+      // The port closed the spare session before the statement arrived, as a replaced proxy worker does.
       if (!(error instanceof Failure) || error.code !== sessionClosed) throw error;
       this.#session?.close(error.message);
     }
@@ -374,7 +382,10 @@ export class Stream {
     return session.run(sql, options);
   }
 
-  /** These statements were sent, but have failed or did not run. After a COMMIT the client sends no more of that transaction. */
+  /**
+   * Records statements that were sent but failed or did not run. After a COMMIT, the client sends no more of
+   * that transaction.
+   */
   #noteFailed(statements: readonly SqlText['sql'][]): void {
     if (!this.#hasLostTransaction) return;
     const last = statements.map(controlOf).findLast(each => each === 'begin' || each === 'commit');

@@ -3,8 +3,8 @@
  * message, one flush and one acknowledgement for several commits, which they cannot share otherwise.
  *
  * The follower that acknowledged first gets every push at once. Gathered log usually leaves together with one
- * of those, so the two compete again. If the first fails, one commit waits for up to `pushDelayMsMax`, and the
- * other takes its place. To the core this is a slow network.
+ * of those, so the two compete again. If the first fails, one commit waits for up to `pushDelayMsMax`, and
+ * the other takes its place. To the core this is a slow network.
  */
 import { type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { samePosition } from '../codec/clog.ts';

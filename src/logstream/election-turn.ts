@@ -1,10 +1,12 @@
 /**
- * One log stream's place in the `ElectionQueue`. Until its turn, the stream is dormant: the timer that would start an election is
- * held back, and so is what would wake a quiet leader. The turn lasts until the stream is quiet again, or its log grows.
+ * One log stream's place in the `ElectionQueue`. Until its turn, the stream is dormant: the timer that would
+ * start an election is held back, and so is what would wake a quiet leader. The turn lasts until the stream
+ * is quiet again, or its log grows.
  *
- * An urgent turn whose pre-vote gets no answer ends with that round, so streams without a majority do not hold up the others. Any
- * other turn goes on, since the voter may be overloaded, and each pre-vote can start an election there. Support that arrives after
- * the turn is dropped, and earns the stream another turn: a slow voter would otherwise start all elections at once.
+ * An urgent turn whose pre-vote gets no answer ends with that round, so streams without a majority do not
+ * hold up the others. Any other turn goes on, since the voter may be overloaded, and each pre-vote can start
+ * an election there. Support that arrives after the turn is dropped, and earns the stream another turn: a
+ * slow voter would otherwise start all elections at once.
  */
 import type { MonoMs, NodeId } from '../base/scalars.ts';
 import type { PalfMessage } from '../codec/palf-message.ts';
@@ -83,7 +85,10 @@ export class ElectionTurn implements Candidate {
     this.#supported = { node, at: this.#stream.now() };
   }
 
-  /** A request can reach any replica, whose pre-vote makes a better one start its own. A split vote would cost a lease. */
+  /**
+   * A request can reach any replica, whose pre-vote makes a better candidate start its own. A split vote
+   * would cost one lease period.
+   */
   #supportsOther(node: NodeId): boolean {
     const last = this.#supported;
     return last !== undefined && last.node !== node && this.#stream.now() - last.at < supportKeptMs;

@@ -1,11 +1,13 @@
 /**
- * One replica of a log stream. Translates the calls of higher layers (`LogAccess`, membership, rebuild) into inputs of its
- * palf core, and returns the results. `stream-driver.ts` executes the core's effects, and `log-files.ts` stores the bytes.
+ * One replica of a log stream. Translates the calls of higher layers (`LogAccess`, membership, rebuild) into
+ * inputs of its palf core, and returns the results. `stream-driver.ts` executes the core's effects, and
+ * `log-files.ts` stores the bytes.
  *
- * The appends of one turn share one durable write, and later ones are batched while it is in flight. When the committed end
- * advances, its listeners run in the same tick, before any waiter resumes. When leadership ends, callers waiting for a commit
- * get an unknown outcome, and the stream continues as a follower. A failed durable write ends the stream: it calls `onFatal`
- * and acknowledges nothing more. Maintains L5–L9 and M1–M3 through the core, and H1 by reading only committed log.
+ * The appends of one turn share one durable write, and later ones are batched while it is in flight. When the
+ * committed end advances, its listeners run in the same tick, before any waiter resumes. When leadership
+ * ends, callers waiting for a commit get an unknown outcome, and the stream continues as a follower. A failed
+ * durable write ends the stream: it calls `onFatal` and acknowledges nothing more. Maintains L5–L9 and M1–M3
+ * through the core, and H1 by reading only committed log.
  */
 import { AssertionError, assert, must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
@@ -74,16 +76,16 @@ export class LogStream implements LogAccess, ReplicatedLog {
   #syncOutcome: PalfOutcome | undefined;
   /** The end of the log that this replica ordered. */
   #ordered: Lsn = lsn(0);
-  /** The log that was ordered here but not known to be committed when the term ended. It may have been overwritten. */
+  /** Log ordered here but not known to be committed when the term ended. It may have been overwritten. */
   #lost: { readonly from: Lsn; readonly to: Lsn } | undefined;
   #isClosing = false;
   #fatal: ObError | undefined;
 
   /**
-   * Recovers the log in `directory`. A sole member is the leader when this resolves; any other starts as a follower.
-   * Throws OBS_LOG_CORRUPT (damage to an unreplicated log, not a crash), OBS_LOG_FOREIGN, OBS_LOG_OTHER_NODE and
-   * OBS_LOG_DISK_FAILED. It does not call `onFatal`, because the caller decides what to do with a log that fails to
-   * open.
+   * Recovers the log in `directory`. A sole member is the leader when this resolves; any other starts as a
+   * follower. Throws OBS_LOG_CORRUPT (damage to an unreplicated log, not a crash), OBS_LOG_FOREIGN,
+   * OBS_LOG_OTHER_NODE and OBS_LOG_DISK_FAILED. It does not call `onFatal`, because the caller decides what
+   * to do with a log that fails to open.
    */
   static async open(options: LogStreamOptions): Promise<LogStream> {
     assert(options.limits.blockBytes >= blockBytesMin, 'a block has at least its smallest size');
@@ -201,7 +203,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#files.blockBytes;
   }
 
-  /** The database holds everything below `checkpointLsn`. The log is retained from `from`, for it or for a hold. */
+  /** The database holds everything below `checkpointLsn`. Log is retained from `from`, for it or a hold. */
   kept(): { readonly checkpointLsn: Lsn; readonly from: Lsn } {
     const { base, checkpointLsn } = this.#now;
     return { checkpointLsn, from: this.#room.holds.lowest(base.lsn) };
@@ -265,12 +267,15 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   // --- quiescence ---
 
-  /** This follower's grant rests on its server's. State listeners are called when that ends, as when its leader calls `stir` or dies. */
+  /**
+   * Whether this follower's grant relies on its server's grant. State listeners are called when that ends,
+   * such as when the leader calls `stir` or dies.
+   */
   get isParked(): boolean {
     return this.#now.isParked && this.#driver.rest?.hasTicket === true;
   }
 
-  /** The last time, by this server's clocks, at which the leader is known not to have woken this follower since it parked. */
+  /** The latest local time at which the leader is known not to have woken this follower since it parked. */
   get parkedAsOf(): { readonly at: MonoMs; readonly wall: WallMicros } | null {
     return this.#driver.rest?.confirmed ?? null;
   }
@@ -293,12 +298,15 @@ export class LogStream implements LogAccess, ReplicatedLog {
     if (!this.#isClosing) this.#driver.step({ kind: 'stir' });
   }
 
-  /** The stream waits for its turn to elect a leader or to renew its lease, so `state().leader` may be outdated. */
+  /** The stream awaits its turn to elect a leader or renew its lease, so `state().leader` may be stale. */
   get isDormant(): boolean {
     return this.#driver.turn?.isDormant === true;
   }
 
-  /** If the stream needs an election, a client starts it at once. Standbys ask for all streams together, and only go first. */
+  /**
+   * If the stream needs an election, a client's request starts it at once. Standbys request all streams
+   * together, so their requests only get priority.
+   */
   want(asker: Asker = 'client'): void {
     this.#driver.turn?.want(asker);
     if (asker === 'client' && this.isCutOff) this.stir();
@@ -370,7 +378,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#readDisk(from, bytesMax, true, into);
   }
 
-  /** Like `read`, but only from memory. Returns an empty chunk at the end, and undefined if `from` is not cached. */
+  /** Like `read`, but from memory only. Returns an empty chunk at the end, and undefined on a cache miss. */
   readRecent(from: Lsn, bytesMax: number): LogChunk | undefined {
     const { committed } = this.#driver;
     if (from === committed.lsn) return { start: committed, end: committed, bytes: new Uint8Array(0) };
@@ -485,7 +493,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return outcome.version;
   }
 
-  /** Passes on the inputs for a leader's degrades, upgrades and transfers. Verdicts expire, and must be repeated. */
+  /** Forwards inputs for a leader's degrades, upgrades and transfers. Verdicts expire and must be resent. */
   inform(news: ArbitrationNews | StayNews): void {
     if (!this.#isClosing) this.#driver.step(news);
   }
@@ -513,8 +521,8 @@ export class LogStream implements LogAccess, ReplicatedLog {
   }
 
   /**
-   * Lets the database be replaced by a copy. From here on, even across restarts, this replica accepts no log and does
-   * not vote, until `finishRebuild` has run and its leader has repaired it.
+   * Lets the database be replaced by a copy. From here on, even across restarts, this replica accepts no log
+   * and does not vote, until `finishRebuild` has run and its leader has repaired it.
    */
   async beginRebuild(): Promise<void> {
     this.#mustLive();
@@ -635,7 +643,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
     return this.#calls.ask(token => this.#driver.step(input(token)));
   }
 
-  /** Calls the core, and throws a refusal. `what` names the operation in the error if its outcome is unknown. */
+  /** Calls the core, and throws if it refuses. `what` names the operation in an unknown-outcome error. */
   async #call(
     input: (token: Token) => PalfInput,
     what: string,

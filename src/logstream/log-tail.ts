@@ -1,12 +1,12 @@
 /**
- * The tail cache: keeps the newest durable log in memory, so that readers near the end do not read from disk. It holds whole,
- * contiguous groups, oldest first. Its size is bounded, and an idle stream keeps a few KiB.
+ * The tail cache: keeps the newest durable log in memory, so that readers near the end do not read from disk.
+ * It holds whole, contiguous groups, oldest first. Its size is bounded, and an idle stream keeps a few KiB.
  *
- * The group count is capped too, so that V8 frees entries in the young generation. Entries that survive two minor GCs are
- * promoted; at 2 MiB of small groups that caused a major GC every 5 s.
+ * The group count is capped too, so that V8 frees entries in the young generation. Entries that survive two
+ * minor GCs are promoted; at 2 MiB of small groups that caused a major GC every 5 s.
  *
- * Must never keep a large buffer alive for one small group in it, such as a socket's read buffer or the process's buffer pool.
- * Such groups are copied into this stream's own memory.
+ * Must never keep a large buffer alive for one small group in it, such as a socket's read buffer or the
+ * process's buffer pool. Such groups are copied into this stream's own memory.
  */
 import { must } from '../base/assert.ts';
 import type { LogChunk } from '../base/log-access.ts';

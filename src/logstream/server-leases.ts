@@ -1,6 +1,7 @@
 /**
- * Drives the leases between this server and the others (`palf/server-lease-holder.ts`, `palf/server-lease-grantor.ts`) with one
- * timer, and connects them to the log streams here. The cost of a heartbeat does not depend on the number of streams.
+ * Drives the leases between this server and the others (`palf/server-lease-holder.ts`,
+ * `palf/server-lease-grantor.ts`) with one timer, and connects them to the log streams here. The cost of a
+ * heartbeat does not depend on the number of streams.
  */
 import { type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import {
@@ -31,7 +32,10 @@ export interface Ticket {
 /** A log stream, as the leases see it. */
 export interface LeaseUser {
   readonly key: StreamKey;
-  /** As a leader: the state of its follower on `node` has changed. `isPaced`: only a few streams are told at a time. */
+  /**
+   * Tells a leader that its follower on `node` has changed state. With `isPaced`, only a few streams are
+   * notified at a time.
+   */
   onRest(node: NodeId, news: RestNews, isPaced: boolean): void;
   /** As a follower. It calls `answer` for the ticket before it returns. */
   onOffer(from: NodeId, offer: QuiesceOffer, ticket: Ticket): void;
@@ -71,7 +75,7 @@ export class ServerLeases {
     this.#patience = new Patience(options.timing.renewMs);
   }
 
-  /** `Patience`. A server whose connection has closed is not merely late, so nobody waits for it. */
+  /** See `Patience`. A server whose connection has closed is not merely late, so it gets no extra time. */
   patienceMs(now: MonoMs, awaited?: () => NodeId | null): number {
     const ms = this.#patience.ms(now);
     const node = ms === 0 ? null : (awaited?.() ?? null);
@@ -89,7 +93,7 @@ export class ServerLeases {
     return { offers: this.#unstretched.offers, isInForce: true, isStored: ceiling.isStored, parkedUntil };
   }
 
-  /** Call when a stream asks `node` for a lease of its own. Only heartbeats detect overload and stretch it. */
+  /** Call when a stream requests its own lease from `node`. Only heartbeats detect overload and extend it. */
   watch(node: NodeId): void {
     if (this.#options.ceiling !== undefined) this.#startHolder(node, { kind: 'watch' });
   }

@@ -1,4 +1,4 @@
-/** Reads the whole durable log of a stopped replica, committed or not, and can make it a log of one member. */
+/** Reads a stopped replica's whole durable log, committed or not, and can make it a single-member log. */
 import { ObError } from '../base/errors.ts';
 import type { LogPosition, LogReader } from '../base/log-access.ts';
 import type { NodeId } from '../base/scalars.ts';

@@ -1,7 +1,8 @@
 /**
- * Drives one palf core: feeds it inputs and executes its effects in order (durable writes, messages to other members, timers
- * and reads of the local log). Promises attached to a write are sent when the write has succeeded, never before (L8). Events
- * for higher layers go to `DriverEvents` in the tick in which they were decided.
+ * Drives one palf core: feeds it inputs and executes its effects in order (durable writes, messages to other
+ * members, timers and reads of the local log). Promises attached to a write are sent when the write has
+ * succeeded, never before (L8). Events for higher layers go to `DriverEvents` in the tick in which they were
+ * decided.
  *
  * Must never: call the core re-entrantly, send anything after a failed write, or block on a disk.
  */
@@ -161,7 +162,7 @@ export class StreamDriver {
     return this.rest?.holdsLease(this.view, this.#clock.now()) === true;
   }
 
-  /** Feeds the core. Any error in here fails the stream. An immediate reply is delivered before this returns. */
+  /** Steps the core. Any error here fails the stream. An immediate reply is delivered before this returns. */
   step(input: PalfInput): void {
     this.#deliverHeld();
     this.#step(input);
@@ -247,7 +248,7 @@ export class StreamDriver {
     this.turn?.leave();
   }
 
-  /** A listener may step the core while effects are being executed. The new effects are queued after these. */
+  /** A listener may step the core while effects are running. The new effects are queued after these. */
   #carryOutAll(effects: readonly PalfEffect[]): void {
     if (this.#isCarrying) {
       for (const effect of effects)
@@ -326,7 +327,7 @@ export class StreamDriver {
       this.#alarm.set(at);
       return;
     }
-    // A pending alarm is kept. The core usually requests it again at the end of the turn, and an extra one is harmless.
+    // Keep a pending alarm. The core usually requests it again as the turn ends, and an extra is harmless.
     if (this.#isWakeDue) return;
     this.#isWakeDue = true;
     this.#timers.atEndOfTurn(this.#endTurn);
@@ -425,7 +426,7 @@ export class StreamDriver {
       this.#failDisk('write its meta image', error);
       return;
     }
-    // Only the durable image decides, because an earlier one may become durable after the old log was removed.
+    // Only the durable image decides, as an earlier one may become durable after the old log was removed.
     if (effect.image.impaired === 'rebuilding') this.#options.files.giveUpWaiting();
     else this.#options.files.waitAgain();
     this.#written(effect.ioId);
@@ -495,8 +496,9 @@ export class StreamDriver {
   }
 
   /**
-   * Fails the stream if uncommitted log is damaged: no replica serves such log, and a leader that cannot read its own
-   * makes no progress. At the next start this replica reports the loss, so that one that has the log is elected.
+   * Fails the stream if uncommitted log is damaged: no replica serves such log, and a leader that cannot read
+   * its own makes no progress. At the next start this replica reports the loss, so that one that has the log
+   * is elected.
    */
   #endIfLost(error: unknown): void {
     if (!isObError(error) || error.code !== 'OBS_LOG_CORRUPT') return;

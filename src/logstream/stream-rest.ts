@@ -1,8 +1,10 @@
 /**
- * Connects one log stream's core to the leases between servers: as a leader with parked followers, or as a parked follower.
+ * Connects one log stream's core to the leases between servers: as a leader with parked followers, or as a
+ * parked follower.
  *
- * The end of a ticket is held back from a quiet core until its turn (`election-turn.ts`) or its next input, because thousands of
- * tickets can end at once. That is safe: a leader is credited nothing without its ticket, and a follower only stays bound longer.
+ * The end of a ticket is held back from a quiet core until its turn (`election-turn.ts`) or its next input,
+ * because thousands of tickets can end at once. That is safe: a leader is credited nothing without its
+ * ticket, and a follower only stays bound longer.
  */
 import type { MonoMs, NodeId } from '../base/scalars.ts';
 import type { LeaseStamp, QuiesceOffer } from '../codec/server-lease-message.ts';
@@ -126,7 +128,7 @@ export class StreamRest implements LeaseUser {
     return this.#nodes.includes(node) ? this.#leases.grantedAt(node, this) : undefined;
   }
 
-  /** Whether this leader and its parked followers are a majority whose grants hold now. Does not step the core. */
+  /** Whether this leader and its parked followers are a majority with valid grants. Never steps the core. */
   holdsLease({ peers, governing: { members } }: PalfView, now: MonoMs): boolean {
     let votes = 1;
     for (const { node, rest } of peers) {
@@ -162,7 +164,7 @@ export class StreamRest implements LeaseUser {
     return this.#covering(this.#ticket?.grantor.confirmed ?? null);
   }
 
-  /** A stamp from before the offer says nothing of this ticket, and may be later than the end of the previous one (Q5). */
+  /** A stamp older than the offer does not cover this ticket, and may postdate the last one's end (Q5). */
   #covering(stamp: LeaseStamp | null): LeaseStamp | null {
     return stamp !== null && stamp.at >= (this.#ticket?.givenAt ?? Infinity) ? stamp : this.#lastConfirmed;
   }

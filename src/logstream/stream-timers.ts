@@ -1,9 +1,10 @@
 /**
- * One timer for all log streams of a process. Wake-ups are rounded up to clock ticks, so that streams with similar deadlines
- * wake in one turn, their messages share one packet per node, and hundreds of idle streams cost the event loop one timer.
+ * One timer for all log streams of a process. Wake-ups are rounded up to clock ticks, so that streams with
+ * similar deadlines wake in one turn, their messages share one packet per node, and hundreds of idle streams
+ * cost the event loop one timer.
  *
- * Must never: wake a stream early, keep the process alive, or wake streams in an order that depends on anything but the order
- * of their requests.
+ * Must never: wake a stream early, keep the process alive, or wake streams in an order that depends on
+ * anything but the order of their requests.
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
@@ -69,7 +70,7 @@ export class StreamTimers {
     return this.#stalledAt;
   }
 
-  /** Calls `wake` when the current event has been handled. All streams that it touched share one microtask. */
+  /** Calls `wake` after the current event is handled. All streams that it touched share one microtask. */
   atEndOfTurn(wake: () => void): void {
     if (this.#endOfTurn.push(wake) === 1) queueMicrotask(this.#endTurn);
   }

@@ -1,18 +1,21 @@
 /**
- * The command with which the libSQL listener runs a statement in a session of the MySQL port. MySQL gives a type to each column,
- * and SQLite to each value, so arguments and results travel as the JSON of libSQL's Hrana protocol.
+ * The command with which the libSQL listener runs a statement in a session of the MySQL port. MySQL gives a
+ * type to each column, and SQLite to each value, so arguments and results travel as the JSON of libSQL's
+ * Hrana protocol.
  *
  *     command:   u8 0xf3, u32 length of the SQL, the SQL, a `LibsqlOptions` as JSON
  *     response:  u8 1 if a transaction is open or else 0, then lines of JSON
  *     failure:   an error packet with the SQLSTATE HRANA, whose message is a `LibsqlFailure` as JSON
  *
- * The lines of a result are its columns, its counts and each row. A description is one line. Any other error packet comes from the
- * proxy or from the connection, and ends the session.
+ * The lines of a result are its columns, its counts and each row. A description is one line. Any other error
+ * packet comes from the proxy or from the connection, and ends the session.
  *
- * With `whole`, the SQL is the statements of a transaction, joined by `wholeSeparator`. The response has their results with an
- * empty line between them, or is empty if nothing has run. An empty `whole` only asks for the size limit of a command.
+ * With `whole`, the SQL is the statements of a transaction, joined by `wholeSeparator`. The response has
+ * their results with an empty line between them, or is empty if nothing has run. An empty `whole` only asks
+ * for the size limit of a command.
  *
- * With `savesState`, the response starts with a line of `stateMark` and the session's state. Release 0.3.0 does not send it.
+ * With `savesState`, the response starts with a line of `stateMark` and the session's state. Release 0.3.0
+ * does not send it.
  */
 import { z } from 'zod';
 import { catalogue } from '../base/catalogue.ts';
@@ -25,7 +28,7 @@ export const libsqlCommand = 0xf3;
 export const stateMark = '#';
 export const wholeSeparator = ';\n';
 
-/** Unlike `z.array`, it stops at the first invalid item. Describing millions of them would block the event loop. */
+/** Unlike `z.array`, this stops at the first invalid item. Describing millions would block the event loop. */
 export const listOf = <Item>(item: z.ZodType<Item>): z.ZodType<Item[]> =>
   z.custom<unknown[]>(Array.isArray, 'must be an array').transform((items, context) => {
     const parsed: Item[] = [];

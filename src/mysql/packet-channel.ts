@@ -1,8 +1,9 @@
 /**
- * Packet I/O on one client socket: reads packets on demand, writes responses and upgrades to TLS. Limits both pipelined
- * input and the output buffered for a client that does not read. Does not interpret packets.
+ * Packet I/O on one client socket: reads packets on demand, writes responses and upgrades to TLS. Limits both
+ * pipelined input and the output buffered for a client that does not read. Does not interpret packets.
  *
- * Reading is lazy: bytes after the requested packet stay unparsed, because after an SSL request they belong to TLS.
+ * Reading is lazy: bytes after the requested packet stay unparsed, because after an SSL request they belong
+ * to TLS.
  */
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
@@ -31,7 +32,7 @@ export class PacketChannel {
   #paused = false;
   #receivedBytes = 0;
 
-  /** `onClose` is called once, when the socket is gone, whoever ended it. */
+  /** `onClose` is called once when the socket closes, whichever side closed it. */
   constructor(socket: Socket, options: { payloadBytesMax: number; clock: Clock; onClose: () => void }) {
     this.#socket = socket;
     this.#clock = options.clock;
@@ -86,7 +87,7 @@ export class PacketChannel {
     });
   }
 
-  /** Writes an answer. With too much waiting there is something to wait for: that the client reads some of it. */
+  /** Writes a response. If too much is buffered, returns a promise that waits for the client to read some. */
   send(bytes: Buffer): Promise<void> | undefined {
     if (this.closed) return undefined;
     if (bytes.length <= answerPieceBytes) this.#socket.write(bytes);
@@ -116,7 +117,7 @@ export class PacketChannel {
     this.#settle();
   }
 
-  /** Stops reading and gives the socket to the caller, who must destroy it. Undefined while input or output is buffered. */
+  /** Stops reading and returns the socket, which the caller must destroy. Undefined while I/O is buffered. */
   detach(): Socket | undefined {
     assert(!this.encrypted && !this.closed, 'only an open plain socket can change its owner');
     if (this.#reader.bufferedBytes + this.#socket.readableLength + this.#socket.writableLength > 0)
@@ -130,8 +131,8 @@ export class PacketChannel {
   /** Answers the SSL request just read: everything from the next byte on is TLS. */
   startTls(secureContext: SecureContext): void {
     const plain = this.#socket;
-    // The client may have sent its ClientHello in the same segment. The socket must stand still before those bytes
-    // are put back, or they are delivered to nobody.
+    // The client may have sent its ClientHello in the same segment. The socket must stand still before those
+    // bytes are put back, or they are delivered to nobody.
     plain.pause();
     plain.removeAllListeners('data');
     plain.removeAllListeners('close');

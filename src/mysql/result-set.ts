@@ -1,6 +1,7 @@
 /**
- * Encodes a result set: column count, column definitions, rows in the text or binary protocol, and the terminator. Makes one
- * pass over the rows per column to choose its type and one pass to write them, without allocating per row.
+ * Encodes a result set: column count, column definitions, rows in the text or binary protocol, and the
+ * terminator. Makes one pass over the rows per column to choose its type and one pass to write them, without
+ * allocating per row.
  */
 import type { Cell, Column } from '../base/cell.ts';
 import { doubleText, fixedText } from '../base/decimal.ts';
@@ -28,9 +29,9 @@ export interface ResultFrame {
   readonly schema: string;
   readonly status: number;
   readonly warnings: number;
-  /** absent: UTF-8 */
+  /** The default is UTF-8. */
   readonly characterSet?: CharacterSet | undefined;
-  /** converts a TIMESTAMP to the session's time zone; absent: UTC */
+  /** Converts a TIMESTAMP to the session's time zone. The default is UTC. */
   readonly localTime?: ((utc: string) => string) | undefined;
 }
 
@@ -47,8 +48,8 @@ export function encodeResultSet(
 }
 
 /**
- * Encodes the columns and the first rows of a streamed result. Returns the encoder of later rows, which throws
- * OBS_SQL_STREAMED_TYPE instead of sending a value that the client would misread.
+ * Encodes the columns and the first rows of a streamed result. Returns the encoder of later rows, which
+ * throws OBS_SQL_STREAMED_TYPE instead of sending a value that the client would misread.
  */
 export function beginResultSet(
   writer: PacketWriter,
@@ -267,7 +268,7 @@ function encodeAsText(writer: PacketWriter, value: Exclude<Cell, null>): void {
   else writer.lengthEncodedBytes(value);
 }
 
-/** MySQL writes 1e100 as 1e100 and has no infinities; SQLite's become the largest double's neighbours in text. */
+/** MySQL writes 1e100 as 1e100 and has no infinities, so SQLite's become the largest double of that sign. */
 function realText(value: number): string {
   if (Number.isFinite(value)) return doubleText(value);
   return value > 0 ? '1.7976931348623157e308' : '-1.7976931348623157e308';

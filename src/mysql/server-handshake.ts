@@ -1,6 +1,7 @@
 /**
- * The server's side of the connection phase, up to the client's answer to a challenge: greeting, TLS and the choice of an
- * authentication method. The server and the proxy both use it; neither password checks nor timeouts happen here.
+ * The server's side of the connection phase, up to the client's answer to a challenge: greeting, TLS and the
+ * choice of an authentication method. The server and the proxy both use it; neither password checks nor
+ * timeouts happen here.
  */
 import type { SecureContext } from 'node:tls';
 import { ObError } from '../base/errors.ts';
@@ -26,10 +27,10 @@ export interface HandshakeOptions {
   readonly random: Random;
   readonly serverVersion: string;
   readonly plugin: AuthenticationPlugin;
-  /** null: no TLS here */
+  /** Null if TLS is not offered. */
   readonly secureContext: SecureContext | null;
   readonly tlsRequired: boolean;
-  /** Logins that name `proxyPlugin` are verified with this key. Without it they are asked for a password like any other. */
+  /** Verifies logins that name `proxyPlugin`. Without this key, they need a password like any other login. */
   readonly proxyKey?: string;
   readonly proxyTokens?: ProxyTokens | undefined;
 }
@@ -47,17 +48,17 @@ export interface LoginAttempt {
   readonly scramble: Buffer;
   /** `scramble` is a proxy's signed claim */
   readonly fromProxy: boolean;
-  /** of both sides */
+  /** The capabilities that both sides support. */
   readonly capabilities: number;
   /** COM_CHANGE_USER may omit it, and then keeps that of the connection */
   readonly collation?: number | undefined;
-  /** the driver's `_client_name`; only the first login has it */
+  /** The driver's `_client_name`. Only the first login has it. */
   readonly clientName?: string | undefined;
 }
 
 /**
- * The plugin to switch to, or undefined if the client's scramble answers the challenge as it stands. A client whose
- * own default we know is asked again in its way; any other is asked for the plugin that was offered.
+ * The plugin to switch to, or undefined if the client's scramble answers the challenge as it stands. A client
+ * whose own default we know is asked again in its way; any other is asked for the plugin that was offered.
  */
 export function pluginToSwitchTo(
   offered: AuthenticationPlugin,
@@ -91,7 +92,7 @@ export class ServerHandshake {
   readonly #writer: PacketWriter;
   readonly #options: HandshakeOptions;
   #bytesBefore = 0;
-  /** greeting 0, then one up from each packet of either side */
+  /** The greeting is number 0, and each packet from either side adds one. */
   #sequence = 1;
 
   constructor(channel: PacketChannel, writer: PacketWriter, options: HandshakeOptions) {
@@ -107,7 +108,7 @@ export class ServerHandshake {
   /** A new connection. Undefined: the client left. Throws what the client must be told. */
   async connect(connectionId: number): Promise<LoginAttempt | undefined> {
     const { plugin, proxyKey, random, serverVersion } = this.#options;
-    // Only the peer port hands over encrypted connections. It must not open to clients what `sql.host` keeps closed.
+    // Only the peer port hands over encrypted connections. It must not let clients bypass `sql.host`.
     const isPeerPort = this.#channel.encrypted;
     const secureContext = isPeerPort ? null : this.#options.secureContext;
     const challenge: Challenge = { plugin, bytes: challengeOf(random) };
@@ -147,8 +148,8 @@ export class ServerHandshake {
   }
 
   /**
-   * COM_CHANGE_USER. Which challenge a client scrambles with here differs between clients, so each that can is asked
-   * again with a new one.
+   * COM_CHANGE_USER. Which challenge a client scrambles with here differs between clients, so each that can
+   * is asked again with a new one.
    */
   async changeUser(
     change: ChangeUserPacket,

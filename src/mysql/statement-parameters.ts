@@ -1,6 +1,7 @@
 /**
- * Decodes the parameter values of COM_STMT_EXECUTE. Integers become numbers (bigints beyond 2^53), dates and decimals become
- * text, and byte strings become blobs or text according to their type. Values are copied out of the packet.
+ * Decodes the parameter values of COM_STMT_EXECUTE. Integers become numbers (bigints beyond 2^53), dates and
+ * decimals become text, and byte strings become blobs or text according to their type. Values are copied out
+ * of the packet.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';

@@ -1,7 +1,8 @@
 /**
- * Named API tokens. The sys tenant holds their hashes. Each server checks requests against its own copy, which it also keeps in a
- * file, so tokens work without a majority and across a restart. The server that creates or revokes a token asks all servers to
- * refresh their copies; a poll catches up those that missed the request.
+ * Named API tokens. The sys tenant holds their hashes. Each server checks requests against its own copy,
+ * which it also keeps in a file, so tokens work without a majority and across a restart. The server that
+ * creates or revokes a token asks all servers to refresh their copies; a poll catches up those that missed
+ * the request.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -30,11 +31,11 @@ import { tokenPollMs } from './limits.ts';
 
 export interface ApiTokensOptions {
   readonly clusterId: string;
-  /** the file for this server's copy */
+  /** The file that holds this server's copy. */
   readonly path: string;
   readonly store: Pick<SysStore, 'apiTokens' | 'addApiToken' | 'removeApiToken'>;
   readonly calls: NodeCalls;
-  /** all servers of the cluster, including this one */
+  /** All servers of the cluster, including this one. */
   readonly servers: () => Promise<readonly { readonly nodeId: NodeId; readonly address: string }[]>;
   readonly clock: Clock;
   readonly disk: Disk;
@@ -67,7 +68,7 @@ export class ApiTokens {
   readonly #options: ApiTokensOptions;
   readonly #saves = new SerialQueue();
   #tokens: readonly StoredToken[] = [];
-  /** the tokens that the file holds, as JSON */
+  /** The tokens that the file holds, as JSON. */
   #saved = '[]';
   #readsStarted = 0;
   #readApplied = 0;
@@ -110,7 +111,7 @@ export class ApiTokens {
     return (await this.#options.store.apiTokens()).map(infoOf);
   }
 
-  /** The secret never leaves this server, except in the response. Throws OBS_API_TOKEN_EXISTS, OBS_API_TOKENS_FULL. */
+  /** The secret leaves this server only in the response. Throws OBS_API_TOKEN_EXISTS, OBS_API_TOKENS_FULL. */
   async create(name: string, scope: TokenScope, expireTime?: number): Promise<CreatedToken> {
     const token = `obs_${Buffer.from(this.#options.random.bytes(32)).toString('base64url')}`;
     return { ...(await this.add(name, scope, withExpiry(hashToken(token), expireTime))), token };

@@ -1,4 +1,4 @@
-/** Listing, verification and purge of a tenant's archive. They run on the tenant's leader, alongside its archiver. */
+/** Lists, verifies and purges a tenant's archive. Runs on the tenant's leader, alongside its archiver. */
 import type { ArchiveListing } from '../api/cluster/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
@@ -88,8 +88,9 @@ export async function purgeTenantArchive(
   { keepMs, planOnly }: { readonly keepMs: number; readonly planOnly: boolean },
 ): Promise<PurgeOutcome> {
   const { clock, random, siteId } = host;
-  // A lagging standby may need the archive for log that was recycled here; while it reads the archive, it only
-  // reports its position periodically. Standbys not seen recently are ignored, or they would block purging forever.
+  // A lagging standby may need the archive for log that was recycled here; while it reads the archive, it
+  // only reports its position periodically. Standbys not seen recently are ignored, or they would block
+  // purging forever.
   const heardSince = earliestWall(clock) - followerHoldMs * 1_000;
   const behind = host
     .followers(userTenant.record.incarnation)

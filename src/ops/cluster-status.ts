@@ -1,6 +1,6 @@
 /**
- * Tenant and cluster status. Collects what every reachable server reports about its own replicas, and serves this server's
- * reports to the others, in pages.
+ * Tenant and cluster status. Collects what every reachable server reports about its own replicas, and serves
+ * this server's reports to the others, in pages.
  */
 import { z } from 'zod';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster/cluster-types.ts';
@@ -51,7 +51,7 @@ export interface TenantLags extends Pick<TenantInfo, 'tenantId' | 'name'> {
 const unknownLags: Lags = { atRisk: null, transport: null, flush: null, apply: null, archive: null };
 
 export interface LocalTenants {
-  /** Undefined if the tenant has no replica on this server, or if that is a follower and those are not wanted. */
+  /** Undefined if the tenant has no replica here, or if that is a follower and `withFollowers` is false. */
   tenantInfo(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
   columnstoreInfo?(id: TenantId): ColumnstoreInfo | undefined;
 }
@@ -79,7 +79,7 @@ export class ClusterStatus {
     );
   }
 
-  /** Call once all local replicas are known. A replica missing from an earlier report would be taken for lost. */
+  /** Call once all local replicas are known. A replica missing from an earlier report would count as lost. */
   reportReplicas(): void {
     this.#options.calls.onRequest('node.replicas', body =>
       Promise.resolve(this.#serveReplicas(parseBody(pageRequest, body))),
@@ -107,7 +107,7 @@ export class ClusterStatus {
     if (!first.withFollowers && only.length > 0)
       for (const [unled, report] of await this.#bestReports(topology, { withFollowers: true, only }, lost))
         best.set(unled, report);
-    // No server reports a tenant whose servers are all down. A tenant being created or dropped may have no replica.
+    // No server reports a tenant whose servers are all down. One being created or dropped may lack replicas.
     for (const entry of entries) {
       const { tenantId, status } = entry;
       if (tenantId === sysTenant.id || status !== 'NORMAL' || best.has(tenantId)) continue;
@@ -131,7 +131,7 @@ export class ClusterStatus {
     return best;
   }
 
-  /** The lag of every tenant; unknown if it has no leader, or one of release 0.1.0. Throws OBS_CLUSTER_NO_LEADER. */
+  /** Each tenant's lag, unknown with no leader or one on release 0.1.0. Throws OBS_CLUSTER_NO_LEADER. */
   async lags(): Promise<readonly TenantLags[]> {
     const { topology, problem } = this.#options.node;
     if (topology === null)
@@ -284,7 +284,7 @@ function pageOf<Info>(
   return { infos, isLast: true };
 }
 
-/** Lower is more complete: the leader's report, then a follower's, an unopened replica's, and that of one that failed to open. */
+/** Ranks reports, lowest for the most complete: leader, follower, unopened replica, then failed to open. */
 const rank = ({ failure, roleEpoch, dormant }: TenantInfo): number =>
   failure !== null ? 3 : dormant === 'unopened' ? 2 : roleEpoch > 0 ? 0 : 1;
 

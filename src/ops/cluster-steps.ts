@@ -85,7 +85,7 @@ function columnstoreSteps(cluster: ClusterInfo, name: string, present: readonly 
   });
 }
 
-/** Replicas that stay down until an operator acts. They reduce fault tolerance even while the tenant has a leader. */
+/** Replicas that stay down until an operator acts. They reduce fault tolerance even if there is a leader. */
 function lostSteps(
   cluster: ClusterInfo,
   tenant: ClusterInfo['tenants'][number],

@@ -1,11 +1,13 @@
 /**
- * The HTTP listener: the JSON API, metrics, probes and the dashboard. `http-access.ts` decides who may call what.
+ * The HTTP listener: the JSON API, metrics, probes and the dashboard. `http-access.ts` decides who may call
+ * what.
  *
- * `POST /api/v1/<operation>` responds with JSON lines: any number of `{kind:'progress'}` and `{kind:'alive'}`, then
- * exactly one `{kind:'result'}` or `{kind:'error'}`. An operation continues if its caller disconnects; role changes are
- * journaled and never abandoned.
+ * `POST /api/v1/<operation>` responds with JSON lines: any number of `{kind:'progress'}` and
+ * `{kind:'alive'}`, then exactly one `{kind:'result'}` or `{kind:'error'}`. An operation continues if its
+ * caller disconnects; role changes are journaled and never abandoned.
  *
- * The listener may start before the server is ready. It then reports that state, and `serve` replaces the backend later.
+ * The listener may start before the server is ready. It then reports that state, and `serve` replaces the
+ * backend later.
  */
 import type { Server } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
@@ -37,7 +39,7 @@ import { addTransferRoutes, type Transfers } from './transfer-routes.ts';
 /** The server state and operations that requests are served from. */
 export interface HttpApiBackend extends ProbeBackend {
   readonly operations: ServerOperations;
-  /** absent until the server is serving */
+  /** Absent until the server is serving. */
   readonly monitor?: Monitor;
   readonly configServer?: ConfigServer;
   readonly transfers?: Transfers;
@@ -48,21 +50,21 @@ export interface HttpApiBackend extends ProbeBackend {
   readonly pairedSites?: (name: string, hash: string, known: readonly string[]) => Promise<object>;
   /** Prometheus text */
   readonly metrics: () => Promise<string>;
-  /** server information for `status`: addresses, version, uptime */
+  /** Server information for `status`: addresses, version and uptime. */
   readonly serverInfo: () => object | Promise<object>;
 }
 
 export interface HttpApiOptions {
   readonly host: string;
   readonly port: number;
-  /** no client certificate is requested */
+  /** The listener requests no client certificate. */
   readonly tls?: Omit<ServerTls, 'authorities'>;
-  /** never logged */
+  /** The token is never logged. */
   readonly token: string;
   readonly backend: HttpApiBackend;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** a broken invariant ends the process */
+  /** Called when an invariant is violated, which ends the process. */
   readonly onFatal: (error: unknown) => void;
 }
 

@@ -9,10 +9,13 @@ export const httpHandshakeMs = 5_000;
 export const httpRequestMs = 60_000;
 /** Keep-alive interval of a long call. HTTP clients time out after a few idle minutes. */
 export const apiAliveMs = 30_000;
-/** Tenants and bytes in one page of a status report. The entry that crosses the byte limit is still included. */
+/** Tenants and bytes per page of a status report. The entry that crosses the byte limit is still included. */
 export const nodeTenantsMax = 200;
 export const nodeTenantsBytes = 262_144;
-/** Characters in one part of a large result; escaped, they still fit a message. Results that wait for their callers. */
+/**
+ * The characters per part of a large result, which still fit in a message when escaped, and the number of
+ * results that may wait for their callers.
+ */
 export const resultPartLength = 262_144;
 export const largeResultsMax = 16;
 /** Interval at which a restore or a new standby checks whether its other replicas are ready. */
@@ -20,15 +23,15 @@ export const copyPollMs = 100;
 
 /** Next steps in one overview. The others are on the pages of their tenants. */
 export const overviewStepsMax = 5;
-/** The minimum interval between lag samples while no dashboard is open. Twice the interval is a gap in the history. */
+/** The minimum interval between lag samples while no dashboard is open. Twice this is a gap in history. */
 export const idleSampleMs = 10_000;
 export const sampleMsWithoutViewers = (tenants: number): number => Math.max(idleSampleMs, tenants * 24);
 /** The interval while a dashboard is open: a minimum, and an amount per tenant. */
 export const watchedSampleMs = 1_000;
 export const watchedSampleMsPerTenant = 5;
 /**
- * The interval between saves of the lag history: a minimum, and an amount per tenant. A crash loses at most one
- * interval.
+ * The interval between saves of the lag history: a minimum, and an amount per tenant. A crash loses at most
+ * one interval.
  */
 export const historySaveMs = 60_000;
 export const historySaveMsPerTenant = 1_000;
@@ -49,7 +52,10 @@ export const sessionMs = 43_200_000;
 export const scrapeDiskWaitMs = 1_000;
 /** Leader changes that one role change command survives. */
 export const roleLeaderChangesMax = 3;
-/** Setting a protection mode: the wait for the standbys' reports, the lag that a standby may have, and the wait for the effect. */
+/**
+ * Limits for setting a protection mode: the wait for standby reports, the allowed standby lag, and the wait
+ * for the mode to take effect.
+ */
 export const protectionReportMs = 5_000;
 export const protectionStartLagMs = 5_000;
 export const protectionEffectMs = 12_000;

@@ -1,6 +1,6 @@
 /**
- * Prometheus metrics of this server's own replicas, from the same data that `status` prints. Every server must be
- * scraped. Metric names carry their unit, and the tenant is a label.
+ * Prometheus metrics of this server's own replicas, from the same data that `status` prints. Every server
+ * must be scraped. Metric names carry their unit, and the tenant is a label.
  */
 
 import type { Registry } from 'prom-client';
@@ -10,8 +10,8 @@ import { isSynchronous } from '../role/protection/record.ts';
 import { isBackupCurrent } from './jobs/idle-tenants.ts';
 
 /**
- * True for the leader, and for a sole replica that failed to open. Only such a replica reports the role, the standbys
- * and the archive. The failed replica reports because an alert does not fire on a missing series.
+ * True for the leader, and for a sole replica that failed to open. Only such a replica reports the role, the
+ * standbys and the archive. The failed replica reports because an alert does not fire on a missing series.
  */
 const knowsRole = (info: TenantInfo): boolean => info.roleEpoch > 0;
 const leads = (info: TenantInfo): boolean => knowsRole(info) && info.failure === null;
@@ -27,7 +27,7 @@ const ofRole = (info: TenantInfo, value: number): number | undefined => (knowsRo
 interface TenantGauge {
   readonly name: string;
   readonly help: string;
-  /** undefined: no sample for this tenant */
+  /** Returns undefined if there is no sample for this tenant. */
   readonly value: (info: TenantInfo) => number | undefined;
   /** The value is known before the replica is opened. */
   readonly isAlwaysKnown?: true;
@@ -241,7 +241,7 @@ function tenantText(tenants: readonly TenantInfo[]): string {
   return text;
 }
 
-/** Returns the function that renders `/metrics`: the gauges of this server's own replicas, then all metrics of `registry`. */
+/** Returns the renderer of `/metrics`: gauges of this server's replicas, then all metrics of `registry`. */
 export const createMetrics =
   (tenantsHere: () => Promise<readonly TenantInfo[]>, registry?: Registry) => async (): Promise<string> =>
     tenantText(await tenantsHere()) + ((await registry?.metrics()) ?? '');

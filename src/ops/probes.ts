@@ -1,6 +1,7 @@
 /**
- * Probes for supervisors and load balancers. They need no token. All but `/caught-up` look only at this server, so they
- * respond while the rest of the cluster does not. An unknown tenant gets the same 503 as any other that is not served here.
+ * Probes for supervisors and load balancers. They need no token. All but `/caught-up` look only at this
+ * server, so they respond while the rest of the cluster does not. An unknown tenant gets the same 503 as any
+ * other that is not served here.
  */
 import type { FastifyInstance } from 'fastify';
 import type { ServerOperations } from '../api/operations.ts';
@@ -19,9 +20,9 @@ export interface ProbeBackend {
   /** WAITING: not part of a cluster yet. STARTING: in a cluster, and opening its replicas. */
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
   readonly operations: Pick<ServerOperations, 'cluster'>;
-  /** how many tenants here did not open */
+  /** The number of tenants that failed to open on this server. */
   readonly tenantsNotOpen: () => number;
-  /** null if the tenant is not served here; absent until the server is serving */
+  /** Returns null if the tenant is not served here. Absent until the server is serving. */
   readonly servingRole?: (tenant: string) => ServingRole | null;
 }
 

@@ -1,4 +1,4 @@
-/** Operations that run on the leader of the root service. Validates their arguments and passes them to the root service. */
+/** Operations that run on the root service's leader. Validates their arguments and calls the root service. */
 import type { CatalogueOperations, DropOptions } from '../api/site/catalogue-types.ts';
 import type {
   ArbiterOutcome,
@@ -107,7 +107,7 @@ export class RootHandlers
     checkTenantName(name);
     await this.#root.tenants.clearName(name);
     if (ifNotExists && this.#exists(name)) {
-      // Reporting success for a primary of the same name would make the caller rely on a standby that does not exist.
+      // Reporting success for a primary of the same name would make the caller rely on a nonexistent standby.
       if ((await this.#root.tenants.roleOf(name)) === 'STANDBY') return;
       throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     }
@@ -148,8 +148,9 @@ export class RootHandlers
   }
 
   /**
-   * A copy starts with one replica, and the other servers cannot read it until they have theirs. The tenant exists by now,
-   * so a server that is down in one of its zones, or a change of the root service's leader, only ends the wait.
+   * A copy starts with one replica, and the other servers cannot read it until they have theirs. The tenant
+   * exists by now, so a server that is down in one of its zones, or a change of the root service's leader,
+   * only ends the wait.
    */
   async #untilReplicated(name: string, progress: Progress): Promise<void> {
     const { clock } = this.#options;

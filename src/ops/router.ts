@@ -1,11 +1,12 @@
 /**
- * Lets any server accept any operation. Each call is forwarded, as its row in `api/operations.ts` says, to the leader of the
- * root service or of the tenant; progress reports and errors are relayed unchanged.
+ * Lets any server accept any operation. Each call is forwarded, as its row in `api/operations.ts` says, to
+ * the leader of the root service or of the tenant; progress reports and errors are relayed unchanged.
  *
- * Must never run an operation twice. If the connection or the leadership is lost while it runs, the outcome is reported as
- * unknown. Another server is tried only if the operation has not started, if its route is marked repeatable, if it is a
- * role change, which the next leader continues from its journal, if it is a CREATE TENANT with an id by which the next
- * leader can tell what became of it, or if it is a server's removal.
+ * Must never run an operation twice. If the connection or the leadership is lost while it runs, the outcome
+ * is reported as unknown. Another server is tried only if the operation has not started, if its route is
+ * marked repeatable, if it is a role change, which the next leader continues from its journal, if it is a
+ * CREATE TENANT with an id by which the next leader can tell what became of it, or if it is a server's
+ * removal.
  */
 import { z } from 'zod';
 import type {
@@ -294,9 +295,9 @@ export class Router extends Forwarder implements ServerOperations {
   }
 
   /**
-   * Removing the root service's leader moves the root service, so a call that lost its leader is repeated once at the next
-   * one, which may already have finished. It is not repeated after a lost connection: that can be noticed so late that another
-   * server has the address.
+   * Removing the root service's leader moves the root service, so a call that lost its leader is repeated
+   * once at the next one, which may already have finished. It is not repeated after a lost connection: that
+   * can be noticed so late that another server has the address.
    */
   override readonly removeServer = async (address: string, progress?: Progress): Promise<void> => {
     const remove = (): Promise<unknown> => forward(this.#options, 'removeServer', [address, progress]);

@@ -1,4 +1,4 @@
-/** Takes a base backup on a tenant's leader, at the primary or at a standby, or finds an existing one that makes it unnecessary. */
+/** Takes a base backup on the leader of a primary or standby, or finds an existing one that suffices. */
 import type { BackupOutcome, BackupReuse } from '../api/cluster/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
@@ -58,7 +58,8 @@ async function backUp(
     if (isShared && !(await isWrittenElsewhere(archive, host.siteId)))
       throw new ObError('OBS_ARCHIVE_NOT_RUNNING', { tenant: name, why: 'only the primary archives' });
     const found = reuse === undefined ? undefined : await reusable(archive, host.siteId, reuse);
-    // A backup starts at the last checkpoint. A restore downloads all log after it, and retention deletes only the log before it.
+    // A backup starts at the last checkpoint. A restore downloads all later log, and retention deletes only
+    // earlier log.
     if (found === undefined) await userTenant.engine.checkpoint();
     const record = found ?? (await write(host, userTenant, archive, progress));
     if (isOwnDest) userTenant.leadership?.archive.noteBackup(record.wall);
@@ -82,7 +83,7 @@ async function isWrittenElsewhere(
   }
 }
 
-/** The primary defers to any standby. Among standbys the lowest site id wins, or two of them would defer to each other. */
+/** The primary defers to any standby. Among standbys the lowest site id wins, to avoid mutual deferral. */
 async function reusable(
   archive: InspectedArchive,
   siteId: string,

@@ -1,7 +1,7 @@
 /**
- * Operations that run on a tenant's leader. Each validates its arguments, finds the tenant, and delegates to the role
- * manager, log puller, archiver or engine. The handlers are stateless, and every operation can be issued again. On any
- * other server they throw OBS_TENANT_NOT_LEADER, which names the leader.
+ * Operations that run on a tenant's leader. Each validates its arguments, finds the tenant, and delegates to
+ * the role manager, log puller, archiver or engine. The handlers are stateless, and every operation can be
+ * issued again. On any other server they throw OBS_TENANT_NOT_LEADER, which names the leader.
  */
 
 import type { RewindOutcome, SqlOperations } from '../api/data-operations.ts';
@@ -142,7 +142,7 @@ export class TenantHandlers implements LocalOperations {
     return this.#registry.findClosed(name) !== undefined;
   }
 
-  /** Wakes a dormant tenant. If this server is taking over as its leader, waits until that has succeeded or failed. */
+  /** Wakes a dormant tenant. If this server is becoming its leader, waits until that succeeds or fails. */
   async settled(name: string): Promise<void> {
     await this.#registry.whenElected(name);
     const { clock } = this.#host;
@@ -206,7 +206,7 @@ export class TenantHandlers implements LocalOperations {
     await mustKeepConfirming(this.#host, userTenant, stored);
     await userTenant.pull.setSource(stored);
     const { row } = userTenant.role.view();
-    // During a role change the role manager controls pulling: a failover has set a bound that its rollback removes.
+    // The role manager controls pulling in a role change: a failover sets a bound that its rollback removes.
     if (row.role === 'STANDBY' && !isUnfinished(row)) await userTenant.pull.start();
   }
 
@@ -224,8 +224,8 @@ export class TenantHandlers implements LocalOperations {
     try {
       userTenant.pull.recoverUntil(bound);
     } catch (error) {
-      // Log beyond the bound was received but not yet durable. If the bound stayed in the row, it would stop the
-      // standby at its next start.
+      // Log beyond the bound was received but not yet durable. If the bound stayed in the row, it would stop
+      // the standby at its next start.
       await userTenant.role.command({ kind: 'set-recovery-until', until: previous });
       throw error;
     }
@@ -240,7 +240,7 @@ export class TenantHandlers implements LocalOperations {
       await waitUntil(this.#host, standbyReturnMs, isConnected);
       userTenant.lead();
     }
-    // A reachable standby can be promoted, so a primary that opened without asking it could become a second primary.
+    // A reachable standby can be promoted, so opening without contacting it could create a second primary.
     if (isConnected()) throw new ObError('OBS_SERVER_FOLLOWER_CONNECTED', { tenant: name, site });
     if (!(await this.#host.store.forgetFollower(userTenant.record.id, site))) {
       throw new ObError('OBS_SERVER_NO_SUCH_FOLLOWER', { tenant: name, site });
@@ -263,12 +263,12 @@ export class TenantHandlers implements LocalOperations {
     }
     const userTenant = this.#registry.get(name);
     const { row } = userTenant.role.view();
-    // This only completes a switch to primary that is already decided. The operator must choose how any other role
-    // change ends.
+    // This only completes a switch to primary that is already decided. The operator must choose how any other
+    // role change ends.
     if (row.switchoverStatus !== 'SWITCHING TO PRIMARY') refuseUnfinished(row);
     userTenant.role.openAnyway();
     await untilWritable(this.#host, userTenant);
-    // Do this even if the tenant was already open: `standby forget` lets an older copy pass its restart check.
+    // Do this even if the tenant was open: `standby forget` lets an older copy pass its restart check.
     if (row.switchoverStatus === 'NORMAL') await userTenant.lead().markOpened();
   }
 
@@ -387,7 +387,8 @@ export class TenantHandlers implements LocalOperations {
   }
 
   /**
-   * Refuses to close a primary that has no standby to take over. A standby that reads the archive is not known here.
+   * Refuses to close a primary that has no standby to take over. A standby that reads the archive is not
+   * known here.
    */
   async #mustHaveSuccessor({ role, archive, record }: UserTenant): Promise<void> {
     const { row } = role.view();

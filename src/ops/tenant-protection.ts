@@ -1,4 +1,7 @@
-/** Sets a tenant's protection mode at its leader: checks the standby and the cluster, stores the mode, and waits for its effect. */
+/**
+ * Sets a tenant's protection mode at its leader: checks the standby and the cluster, stores the mode, and
+ * waits for it to take effect.
+ */
 import type { ProtectionInfo, ProtectionOrder } from '../api/site/protection-types.ts';
 import { ObError } from '../base/errors.ts';
 import { admitPollMs } from '../base/limits.ts';

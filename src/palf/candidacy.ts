@@ -1,18 +1,20 @@
 /**
- * A candidate's prepare and log recovery phases: collect promises from a quorum, find the most recent log, and fetch it.
+ * A candidate's prepare and log recovery phases: collect promises from a quorum, find the most recent log,
+ * and fetch it.
  *
- * Logs are ordered by (accepted, end). Anything committed under a leader was acknowledged by a log quorum that had accepted
- * that leader, every vote quorum intersects that quorum, and a replica that accepted a later leader holds it too. So among the
- * responses of any vote quorum and this replica's own state, the greatest pair has everything that was ever committed (L3). An
- * arbiter's response has no log to compare. A response from a replica that has not applied the flashbacks in this replica's
- * record counts only up to their truncation points, and so does its committed end. The response of a voter that lost log is
- * only a promise, and counts only for a candidate that has accepted a later leader than that voter ever did.
+ * Logs are ordered by (accepted, end). Anything committed under a leader was acknowledged by a log quorum
+ * that had accepted that leader, every vote quorum intersects that quorum, and a replica that accepted a
+ * later leader holds it too. So among the responses of any vote quorum and this replica's own state, the
+ * greatest pair has everything that was ever committed (L3). An arbiter's response has no log to compare. A
+ * response from a replica that has not applied the flashbacks in this replica's record counts only up to
+ * their truncation points, and so does its committed end. The response of a voter that lost log is only a
+ * promise, and counts only for a candidate that has accepted a later leader than that voter ever did.
  *
- * Fetched log is compared with the local log group by group. A local suffix that the source does not have is durably truncated
- * before anything is written in its place.
+ * Fetched log is compared with the local log group by group. A local suffix that the source does not have is
+ * durably truncated before anything is written in its place.
  *
- * The lease counts from when the requests were sent, and is renewed while log is fetched. Log that is already committed
- * elsewhere is committed here as soon as it arrives.
+ * The lease counts from when the requests were sent, and is renewed while log is fetched. Log that is already
+ * committed elsewhere is committed here as soon as it arrives.
  */
 import type { LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, monoMs, type NodeId, type ProposalId } from '../base/scalars.ts';
@@ -167,8 +169,8 @@ export class Candidacy {
   }
 
   /**
-   * A voter that lost log acknowledged at most what leaders up to its last accepted one committed. A candidate that has
-   * durably accepted a later leader holds all of that, and needs only the voter's promise.
+   * A voter that lost log acknowledged at most what leaders up to its last accepted one committed. A
+   * candidate that has durably accepted a later leader holds all of that, and needs only the voter's promise.
    */
   #mayCount({ impaired, accepted }: Vote): boolean {
     return !impaired || accepted < this.#replica.meta.durable.accepted;
@@ -211,7 +213,7 @@ export class Candidacy {
       proposalId: this.proposal,
       stage: `fetch from ${best.node}`,
     });
-    // Logs of the same leader match as far as both reach. Otherwise only the committed part is certain to match.
+    // Logs from the same leader match as far as both reach. Otherwise only committed log is sure to match.
     const isShared = best.accepted === meta.durable.accepted && log.flushed.lsn < best.end.lsn;
     const from = log.holds(best.end) === true ? best.end : isShared ? log.flushed : log.committed;
     this.#fetch = { best, id: this.#replica.out.nextId(), from, isWriting: false };
@@ -220,7 +222,7 @@ export class Candidacy {
     this.#continue(this.#fetch);
   }
 
-  /** Limits a voter's position to the flashbacks that it has missed. Undefined if their truncation point is unknown. */
+  /** Caps a voter's position at the truncation point of missed flashbacks. Undefined if that is unknown. */
   #counted({ cutApplied }: Vote, at: LogPosition): LogPosition | undefined {
     const cut = missedCut(this.#replica.config, cutApplied);
     if (cut === 'unknown') return undefined;
@@ -302,7 +304,7 @@ export class Candidacy {
     }
     if (message.why === 'gone' && message.base.lsn > log.committed.lsn)
       out.push({ kind: 'rebuildFrom', peer: from, base: message.base });
-    // A failed read is retried at the next tick, until the deadline. Otherwise the replica that has the log may lead.
+    // A failed read is retried each tick until the deadline. Otherwise the replica that has the log may lead.
     if (message.why !== 'failed')
       this.#giveUp('the most recent log could not be fetched', this.#replica.settings.leaseMs);
   }

@@ -1,18 +1,20 @@
 /**
- * The consensus core of one replica of a log stream: `step(input, now) → effects`. Pure: no await, clock, randomness or IO. It
- * throws only for broken invariants, never because of a disk or another member.
+ * The consensus core of one replica of a log stream: `step(input, now) → effects`. Pure: no await, clock,
+ * randomness or IO. It throws only for broken invariants, never because of a disk or another member.
  *
- * A replica is a follower (`elector`: votes, leases and starting elections; `receiver`, `record-acceptor`: adopting the
- * leader's log and record), a candidate (`candidacy`), or the leader (`leadership`, with `leader-requests` and `hand-over` for
- * requests). `quiet-leader` and `quiet-follower` replace its renewals with the lease between servers. This file dispatches the inputs and finishes each step. Three values order everything: the promised proposal
- * (lower ones are rejected), the accepted proposal with the end of the log (which log is the most recent), and the version of
- * the record (membership, access mode and truncation points).
+ * A replica is a follower (`elector`: votes, leases and starting elections; `receiver`, `record-acceptor`:
+ * adopting the leader's log and record), a candidate (`candidacy`), or the leader (`leadership`, with
+ * `leader-requests` and `hand-over` for requests). `quiet-leader` and `quiet-follower` replace its renewals
+ * with the lease between servers. This file dispatches the inputs and finishes each step. Three values order
+ * everything: the promised proposal (lower ones are rejected), the accepted proposal with the end of the log
+ * (which log is the most recent), and the version of the record (membership, access mode and truncation
+ * points).
  *
- * A single member runs the same code: its promise, record and vote are one durable image, its own flush is the majority, its
- * lease never expires, and it needs no timer.
+ * A single member runs the same code: its promise, record and vote are one durable image, its own flush is
+ * the majority, its lease never expires, and it needs no timer.
  *
- * Must never: report anything as durable except through or after the write that makes it so (L8); use a proposal that is not
- * durable (E5); count anything from a term that has ended.
+ * Must never: report anything as durable except through or after the write that makes it so (L8); use a
+ * proposal that is not durable (E5); count anything from a term that has ended.
  */
 import { assert, unreachable } from '../base/assert.ts';
 import { lsn, type MonoMs, monoMs, type NodeId, type ProposalId } from '../base/scalars.ts';
@@ -68,7 +70,7 @@ export class PalfCore {
   #term: Term | undefined;
   /** The role last reported to the driver. */
   #isLeader = false;
-  /** The previous term's lease. It holds while the leader opens a new proposal, since voters granted it to the node. */
+  /** The last term's lease. Voters granted it to the node, so it holds while a new proposal is opened. */
   #heldUntil: MonoMs = monoMs(0);
   #closing: Token | undefined;
   #isClosed = false;
@@ -80,7 +82,7 @@ export class PalfCore {
   #isArbitrationDue = false;
   /** The time of the pending wake-up. */
   #armedAt: MonoMs | undefined;
-  /** A wake-up at the end of this turn is pending. A timer cannot replace it, since even a due one may be late. */
+  /** A wake-up is pending for the end of this turn. A timer cannot replace it: even a due one may be late. */
   #isTurnArmed = false;
 
   constructor(settings: PalfSettings = palfSettingsDefault) {
@@ -310,7 +312,7 @@ export class PalfCore {
     }
   }
 
-  /** Returns whether to follow the leader of this proposal. A higher proposal than the promised one is promised now. */
+  /** Returns whether to follow this proposal's leader. A proposal above the promised one is promised now. */
   #follow({ replica, elector, receiver }: Parts, from: NodeId, proposal: ProposalId): boolean {
     const { promised } = replica.meta.wanted;
     if (proposal < promised) {
@@ -436,7 +438,7 @@ export class PalfCore {
     this.#booted.elector.standStill(retryMs);
   }
 
-  /** Becomes a follower. Log that was ordered but not submitted is dropped, and accepted requests are abandoned. */
+  /** Becomes a follower. Drops log that was ordered but not submitted, and abandons accepted requests. */
   #stepDown(why: string): void {
     if (this.#isFollowing) return;
     const { replica, elector } = this.#booted;
@@ -647,7 +649,10 @@ export class PalfCore {
     return monoMs(Math.max(this.#heldUntil, leadership?.leaseUntil ?? 0));
   }
 
-  /** `due`: a `wake` now would start an election. `running`: there is no leader yet, and this replica has a timer for that. */
+  /**
+   * `due` means that a `wake` would start an election now. `running` means that there is no leader yet, and
+   * this replica has an election timer.
+   */
   election(now: MonoMs): 'due' | 'running' | 'none' {
     if (!this.#isFollowing) return this.#isLeader ? 'none' : 'running';
     const { elector, replica } = this.#booted;

@@ -1,15 +1,17 @@
 /**
  * The voter role, and how a voter becomes a candidate.
  *
- * A voter grants its lease to one node at a time, for the duration that node requests, and grants nothing to any other node
- * until it expires. A partitioned or removed node therefore cannot disturb replicas that are in contact with a leader (E11).
- * When the lease has expired, the voter first runs a pre-vote (`canvass`), which promises nothing and changes no state. A
- * voter objects hard if it has granted a lease, is in its silent period after a restart, or holds a newer record than the
- * candidate (E6). It objects softly if it is a better candidate itself, and then starts its own pre-vote at once. After some
- * rounds, a candidate overrides soft objections. With the support of a quorum, it starts the prepare phase (`candidacy`).
+ * A voter grants its lease to one node at a time, for the duration that node requests, and grants nothing to
+ * any other node until it expires. A partitioned or removed node therefore cannot disturb replicas that are
+ * in contact with a leader (E11). When the lease has expired, the voter first runs a pre-vote (`canvass`),
+ * which promises nothing and changes no state. A voter objects hard if it has granted a lease, is in its
+ * silent period after a restart, or holds a newer record than the candidate (E6). It objects softly if it is
+ * a better candidate itself, and then starts its own pre-vote at once. After some rounds, a candidate
+ * overrides soft objections. With the support of a quorum, it starts the prepare phase (`candidacy`).
  *
- * A prepare requests a vote, a promise and a lease at once. The voter responds when the promised proposal is durable and no
- * write of an older proposal is in flight, so the response covers everything it has ever acknowledged (E5, L8).
+ * A prepare requests a vote, a promise and a lease at once. The voter responds when the promised proposal is
+ * durable and no write of an older proposal is in flight, so the response covers everything it has ever
+ * acknowledged (E5, L8).
  *
  * There is no randomness: candidates are staggered by their position in the member list.
  */
@@ -109,8 +111,8 @@ export class Elector {
   }
 
   /**
-   * A degraded replica is never a candidate. If it hears no leader, one may have upgraded it and died before saying so.
-   * The arbiter has that record, and sends it on request. Round 0 makes any other response void.
+   * A degraded replica is never a candidate. If it hears no leader, one may have upgraded it and died before
+   * saying so. The arbiter has that record, and sends it on request. Round 0 makes any other response void.
    */
   #askArbiter(): void {
     const { config, out, meta } = this.#replica;
@@ -136,7 +138,7 @@ export class Elector {
     this.#canvassAt = monoMs(Math.max(this.#canvassAt, this.#replica.now + ms));
   }
 
-  /** Call when the lease that this replica granted itself ends. A sole voter had granted it without a limit. */
+  /** Call when the lease that this replica granted itself ends. A sole voter's grant has no time limit. */
   freed(): void {
     const { now, settings } = this.#replica;
     this.#canvassAt = monoMs(Math.min(this.#canvassAt, now + settings.leaseMs));
@@ -209,7 +211,7 @@ export class Elector {
       if (this.#host.isFollowing() && this.#round === 0 && !lease.isHeld(now)) this.#canvass();
       return;
     }
-    // A candidate that keeps asking is not receiving the responses, and waiting for it would block connected replicas.
+    // A candidate that keeps asking is missing the responses. Waiting for it would block connected replicas.
     if (round <= awaitedRounds) this.#standStill(roundMs(settings, rank));
     out.send(from, { kind: 'support', proposal: meta.wanted.promised, round });
   }

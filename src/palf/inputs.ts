@@ -1,6 +1,6 @@
 /**
- * The inputs of a palf core: one tagged union. The driver has already verified checksums and structure (codec); the core
- * checks the semantics.
+ * The inputs of a palf core: one tagged union. The driver has already verified checksums and structure
+ * (codec); the core checks the semantics.
  */
 import type { AccessMode, ConfigVersion, LogPosition, NewEntry, ProposalEra } from '../base/log-access.ts';
 import type { Lsn, MonoMs, NodeId, Scn } from '../base/scalars.ts';
@@ -14,22 +14,22 @@ import type { QuiesceOffer } from '../codec/server-lease-message.ts';
 export type Token = number;
 
 /**
- * The result of probing a node. `unknown` is inconclusive. Every value other than that and `alive` is a reason not to
- * wait for the node's log.
+ * The result of probing a node. `unknown` is inconclusive. Every value other than that and `alive` is a
+ * reason not to wait for the node's log.
  */
 export type Verdict = 'alive' | 'dead' | 'stopped' | 'disk-full' | 'rebuilding' | 'unknown';
 
-/** With `CLUSTER_POLICY`, only a leader that reaches the root service degrades others; one that cannot steps down. */
+/** With `CLUSTER_POLICY`, a leader that cannot reach the root service steps down and degrades no replica. */
 export type DegradationPolicy = 'LS_POLICY' | 'CLUSTER_POLICY';
 
-/** One step of membership, for one replica at a time. A replica joins as a learner, and is promoted when it has the log. */
+/** A membership step for one replica. A replica joins as a learner, and is promoted once it has the log. */
 export type ConfigChange =
   /** Adds or removes a voter without a log, for 2 or 4 F replicas. */
   | { readonly kind: 'set-arbiter' | 'remove-arbiter'; readonly node: NodeId }
   | { readonly kind: 'add-learner' | 'promote' | 'demote' | 'remove'; readonly node: NodeId }
   /**
-   * Promotes the learner `new`, then removes `old`. A degraded `old` is replaced in one step, and `new` starts
-   * degraded.
+   * Promotes the learner `new`, then removes `old`. A degraded `old` is replaced in one step, and `new`
+   * starts degraded.
    */
   | { readonly kind: 'replace'; readonly old: NodeId; readonly new: NodeId };
 
@@ -47,16 +47,19 @@ export type ArbitrationNews =
     };
 
 /**
- * Reports whether a higher layer has work in progress that a leader change would end. A leader that is asked to stay
- * still transfers on request, when its disk is slow and when it is unfit (`unfitPriority`), but not for the primary
- * zone.
+ * Reports whether a higher layer has work in progress that a leader change would end. A leader that is asked
+ * to stay still transfers on request, when its disk is slow and when it is unfit (`unfitPriority`), but not
+ * for the primary zone.
  */
 export type StayNews =
   | { readonly kind: 'stay'; readonly isAsked: boolean }
   /** A new leader does not go quiet while the layer above is taking over, for a few leases at most. */
   | { readonly kind: 'takeover'; readonly isRunning: boolean };
 
-/** How a leader treats a follower: it renews its lease, relies on the lease between their servers, or waits for its server. */
+/**
+ * How a leader treats a follower: it renews the follower's lease, relies on the lease between their servers,
+ * or waits for the follower's server.
+ */
 export type PeerRest = 'awake' | 'parked' | 'absent';
 
 export interface RestNews {
@@ -103,9 +106,10 @@ type QuiescenceInput =
 
 export type PalfInput =
   /**
-   * The first input, with the result of recovery. `end` is the end of the last valid group, and `history` the eras up
-   * to it. `committed` is the furthest end that is provably committed (at least the base). `tail` lists the ends of the
-   * later groups in ascending order, up to `end`. `corrupt` means that durable log after `end` is damaged or missing.
+   * The first input, with the result of recovery. `end` is the end of the last valid group, and `history` the
+   * eras up to it. `committed` is the furthest end that is provably committed (at least the base). `tail`
+   * lists the ends of the later groups in ascending order, up to `end`. `corrupt` means that durable log
+   * after `end` is damaged or missing.
    */
   | {
       readonly kind: 'boot';
@@ -116,14 +120,15 @@ export type PalfInput =
       readonly committed: LogPosition;
       readonly tail: readonly LogPosition[];
       readonly corrupt: boolean;
-      /** No process has run this replica since then, so its forgotten leases count from there. The default is now. */
+      /** When a process last ran this replica. Its forgotten leases count from then. The default is now. */
       readonly closedSince?: MonoMs | undefined;
     }
   /** The time of the last `wakeAt` has come. */
   | { readonly kind: 'wake' }
   /**
-   * The durable write with this id has finished. `given-up`: log that is being replaced found no disk space. A failed
-   * write is never reported: the disk's state is then unknown, and the driver sends this core no more inputs.
+   * The durable write with this id has finished. `given-up`: log that is being replaced found no disk space.
+   * A failed write is never reported: the disk's state is then unknown, and the driver sends this core no
+   * more inputs.
    */
   | { readonly kind: 'ioDone'; readonly ioId: number; readonly outcome: 'ok' | 'given-up' }
   /** Orders an entry. Its SCN is at least the wall clock `wall`. */
@@ -145,8 +150,9 @@ export type PalfInput =
   /** Truncates the log at a group boundary that the driver found. */
   | { readonly kind: 'flashback'; readonly cut: LogPosition; readonly token: Token }
   /**
-   * The database is durable up to `checkpointLsn`, and `base` is the group boundary at or before it. A database whose
-   * log may be flashed back sends this in advance, with the base unchanged, so that no truncation goes below it.
+   * The database is durable up to `checkpointLsn`, and `base` is the group boundary at or before it. A
+   * database whose log may be flashed back sends this in advance, with the base unchanged, so that no
+   * truncation goes below it.
    */
   | {
       readonly kind: 'advanceBase';
@@ -164,7 +170,8 @@ export type PalfInput =
   | StayNews
   | QuiescenceInput
   /**
-   * Transfers leadership to a member. With `isOptional` it must outrank the leader, which must not be asked to stay.
+   * Transfers leadership to a member. With `isOptional` it must outrank the leader, which must not be asked
+   * to stay.
    */
   | {
       readonly kind: 'transfer';
@@ -174,10 +181,11 @@ export type PalfInput =
     }
   /** Sets this replica's rank in the primary zone list. Lower is preferred. */
   | { readonly kind: 'setPriority'; readonly priority: number }
-  /** Prepares to replace this replica's log and database. After the reply it neither votes nor accepts log. */
+  /** Prepares to replace this replica's log and database. After replying it neither votes nor accepts log. */
   | { readonly kind: 'beginRebuild'; readonly token: Token }
   /**
-   * Ends a rebuild: no log is on disk, the database is durable up to `checkpointLsn`, and the log restarts at `base`.
+   * Ends a rebuild: no log is on disk, the database is durable up to `checkpointLsn`, and the log restarts at
+   * `base`.
    */
   | {
       readonly kind: 'finishRebuild';
@@ -191,7 +199,8 @@ export type PalfInput =
   /** A message from another replica of this log stream. The transport has authenticated the sender. */
   | { readonly kind: 'message'; readonly from: NodeId; readonly message: PalfMessage }
   /**
-   * The result of a `readLog`; results may come in any order. The groups are whole, consecutive and begin at `start`.
+   * The result of a `readLog`; results may come in any order. The groups are whole, consecutive and begin at
+   * `start`.
    */
   | { readonly kind: 'logRead'; readonly readId: number; readonly result: LogReadResult };
 

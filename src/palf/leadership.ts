@@ -1,22 +1,24 @@
 /**
  * A leader's term, from the end of log recovery until its proposal ends.
  *
- * The term starts with a record of its own proposal (the same content, or the change the term was opened for), made durable
- * locally together with the mark that this log is the leader's. Every replica that accepts that record has the log up to
- * `start`. The term is open once a vote quorum has accepted the record and a log quorum has `start` durable: all earlier log
- * is then committed, and every later leader has it.
+ * The term starts with a record of its own proposal (the same content, or the change the term was opened
+ * for), made durable locally together with the mark that this log is the leader's. Every replica that accepts
+ * that record has the log up to `start`. The term is open once a vote quorum has accepted the record and a
+ * log quorum has `start` durable: all earlier log is then committed, and every later leader has it.
  *
- * Commit counts only the flushed positions of members that accepted the leader's record (L4): a position that a quorum flushed
- * before that could still be overruled by a log with a later `accepted`. The leader's own disk is always part of the quorum.
+ * Commit counts only the flushed positions of members that accepted the leader's record (L4): a position that
+ * a quorum flushed before that could still be overruled by a log with a later `accepted`. The leader's own
+ * disk is always part of the quorum.
  *
- * One record change is in flight at a time (C3). Until it is agreed, every decision needs a quorum of both records, and only
- * voters of the new record receive it: if no other replica accepts it, a member being removed must not hold the newest record.
- * A change may start as soon as the term's first record is agreed, because from then on every candidate meets that record and
- * has the log up to `start` (a term may be unable to open until a dead member is degraded).
+ * One record change is in flight at a time (C3). Until it is agreed, every decision needs a quorum of both
+ * records, and only voters of the new record receive it: if no other replica accepts it, a member being
+ * removed must not hold the newest record. A change may start as soon as the term's first record is agreed,
+ * because from then on every candidate meets that record and has the log up to `start` (a term may be unable
+ * to open until a dead member is degraded).
  *
- * The leader orders entries and serves only while it holds its lease. When the lease expires, the term waits one more lease
- * period for a renewal, longer under overload, and then ends. It ends at once on seeing a higher proposal, or if the local disk is
- * unresponsive (E9, E10).
+ * The leader orders entries and serves only while it holds its lease. When the lease expires, the term waits
+ * one more lease period for a renewal, longer under overload, and then ends. It ends at once on seeing a
+ * higher proposal, or if the local disk is unresponsive (E9, E10).
  */
 import { assert } from '../base/assert.ts';
 import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
@@ -44,8 +46,9 @@ export interface Opening {
 }
 
 /**
- * Returns where the log is truncated as a term begins: for a new flashback, or again for the one in its record.
- * Followers treat log after a truncation point as proof that a quorum applied it. The checkpoint is never cut (L7).
+ * Returns where the log is truncated as a term begins: for a new flashback, or again for the one in its
+ * record. Followers treat log after a truncation point as proof that a quorum applied it. The checkpoint is
+ * never cut (L7).
  */
 function cutOfTerm({ config, log, meta }: Replica, opening: Opening | undefined): LogPosition | null {
   if (opening !== undefined) return opening.cut;
@@ -53,7 +56,7 @@ function cutOfTerm({ config, log, meta }: Replica, opening: Opening | undefined)
   return cut !== null && meta.wanted.checkpointLsn <= cut.lsn ? cut : null;
 }
 
-/** The committed end that may be announced while a term opens. It excludes log that the term will truncate. */
+/** The committed end that may be announced while a term starts. It excludes log the term will truncate. */
 export const committedBefore = (replica: Replica, opening: Opening | undefined): Lsn =>
   lsn(Math.min(replica.log.committed.lsn, cutOfTerm(replica, opening)?.lsn ?? Infinity));
 
@@ -286,9 +289,9 @@ export class Leadership {
   }
 
   /**
-   * True for a replica that grants the lease and has what was committed one renewal ago; both are needed as soon as it
-   * counts. Its log counts once it accepts the record that makes it a member. Only durable log is considered, because
-   * received log is silently lost in a crash.
+   * True for a replica that grants the lease and has what was committed one renewal ago; both are needed as
+   * soon as it counts. Its log counts once it accepts the record that makes it a member. Only durable log is
+   * considered, because received log is silently lost in a crash.
    */
   isCaughtUp(node: NodeId): boolean {
     const { self, now, settings, meta } = this.#replica;
@@ -311,7 +314,10 @@ export class Leadership {
     return flushed === end && next?.lsn === end;
   }
 
-  /** With parked followers, ticks only watch unfinished work: they resend lost log, and notice a stuck disk, or that the lease ends or returns. */
+  /**
+   * With parked followers, ticks only monitor unfinished work. They resend lost log, and detect a stuck disk
+   * or a lease that ends or resumes.
+   */
   get wakeAt(): MonoMs | undefined {
     for (const peer of this.#peers.values()) {
       const isWatched = peer.rest === 'parked' && !(this.holdsLease && this.isIdle && this.isLevel(peer));
@@ -352,8 +358,9 @@ export class Leadership {
   }
 
   /**
-   * Nothing commits before the term's first record is agreed: no other replica may ever have accepted the local member
-   * list, and they could elect another leader by theirs. A quorum must also have the log up to the term's start.
+   * Nothing commits before the term's first record is agreed: no other replica may ever have accepted the
+   * local member list, and they could elect another leader by theirs. A quorum must also have the log up to
+   * the term's start.
    */
   #advanceCommit(): void {
     const { log, meta } = this.#replica;
@@ -364,7 +371,7 @@ export class Leadership {
     if (this.#isStartAgreed && reached >= this.#start.lsn) log.commit(lsn(reached));
     if (log.committed.lsn > before) this.#tell();
     const isWhole = this.#isStartAgreed && log.committed.lsn >= this.#start.lsn;
-    // The acks may arrive after a long stall, during which others moved on. The lease proves that they have not (L3).
+    // Acks may arrive after a long stall, in which others could move on. The lease proves they have not (L3).
     if (this.#stage === 'starting' && isWhole && this.holdsLease) this.#lead();
   }
 
@@ -408,7 +415,7 @@ export class Leadership {
       patienceMs,
     } = this.#replica;
     const unstretched = leaseEnd(this.#records, self, leaseMs, voter => this.#peers.get(voter)?.grantedAt);
-    // After a longer gap another site may have been promoted, and only a new term runs the restart check (Q6).
+    // After a longer gap another site may have been promoted; only a new term runs the restart check (Q6).
     return Math.min(this.#leaseUntil + leaseMs + patienceMs, unstretched + serverLeaseGapMsMax - leaseMs);
   }
 
@@ -436,7 +443,7 @@ export class Leadership {
     const committed = committedBefore(this.#replica, this.opening);
     for (const peer of this.#peers.values()) {
       if (peer.rest === 'absent') continue;
-      // A renewal overtakes log. A follower told of a committed end beyond its log would request what is in flight.
+      // A renewal overtakes log. A follower given a committed end past its log would request in-flight log.
       const isBehind = peer.inFlightEnd !== undefined && peer.received < committed;
       if (peer.needsRenewals && now >= peer.renewsFrom)
         this.#replica.out.send(peer.node, {
@@ -610,8 +617,9 @@ export class Leadership {
       const peer = this.#peers.get(voter);
       return peer !== undefined && !peer.isImpaired && compareVersions(peer.version, record.version) >= 0;
     };
-    // The new record's quorum suffices: a removed member is not sent it, and cannot be elected without a voter that
-    // holds it. If the arbiter stays, no member is removed, and while members are degraded every live voter is needed.
+    // The new record's quorum suffices: a removed member is not sent it, and cannot be elected without a
+    // voter that holds it. If the arbiter stays, no member is removed, and while members are degraded every
+    // live voter is needed.
     const { previous } = change;
     const isArbitrated = previous !== null && record.arbiter !== null && previous.arbiter === record.arbiter;
     if (!hasVoteQuorum(isArbitrated ? [previous, record] : [record], hasTaken)) return;

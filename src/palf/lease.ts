@@ -1,15 +1,16 @@
 /**
  * Leader leases, on both the leader's and the voter's side.
  *
- * The leader chooses the lease duration and sends it in its requests. A voter grants the lease to one node for exactly that
- * long, counted from when it receives the request. Servers with different settings, as during a rolling change, therefore
- * never rely on different durations. The grant is held only in memory, so after a restart a voter stays silent until any
- * forgotten lease has expired. For that, the longest duration that may be in force is durable before a grant is sent. It is
- * stored in the same image as the promised proposal, which needs no separate file and only one write per new duration.
+ * The leader chooses the lease duration and sends it in its requests. A voter grants the lease to one node
+ * for exactly that long, counted from when it receives the request. Servers with different settings, as
+ * during a rolling change, therefore never rely on different durations. The grant is held only in memory, so
+ * after a restart a voter stays silent until any forgotten lease has expired. For that, the longest duration
+ * that may be in force is durable before a grant is sent. It is stored in the same image as the promised
+ * proposal, which needs no separate file and only one write per new duration.
  *
- * The leader counts from when it sent the request that a quorum answered, minus the drift of both clocks. Its lease therefore
- * ends before the grants do, and two leaders never hold a lease at the same time (E2, E4). The safety of the log does not
- * depend on leases (E3).
+ * The leader counts from when it sent the request that a quorum answered, minus the drift of both clocks. Its
+ * lease therefore ends before the grants do, and two leaders never hold a lease at the same time (E2, E4).
+ * The safety of the log does not depend on leases (E3).
  *
  * Under overload leases are stretched, up to `leaseMsMax`. A server's heartbeats ask for its patience in
  * addition to the lease, and the other server grants that once it has stored a ceiling for all its voters.
@@ -59,7 +60,7 @@ export class LeasePromise {
     this.#until = monoMs(Math.max(this.#until, until));
   }
 
-  /** Releases the lease if `holder` has it. Two candidates may have used one proposal, but only one got the lease. */
+  /** Releases the lease if `holder` has it. Two candidates may share a proposal, but not the lease. */
   release(holder: NodeId, proposal: ProposalId): void {
     if (this.#to === holder) this.releaseLeader(proposal);
   }
@@ -73,7 +74,7 @@ export class LeasePromise {
   }
 }
 
-/** Tracks the longest lease that a voter has granted and that may still hold, including from before its restart. */
+/** Tracks the longest lease that a voter has granted, even before a restart, and that may still be valid. */
 export class LongestWord {
   #allOutAt: MonoMs;
 
@@ -83,8 +84,8 @@ export class LongestWord {
   }
 
   /**
-   * Records a grant of `leaseMs`, and returns the duration that must be durable before it is sent; `noted` is the
-   * stored one. It falls below `noted` only if no other lease holds, which is mostly after a restart.
+   * Records a grant of `leaseMs`, and returns the duration that must be durable before it is sent; `noted` is
+   * the stored one. It falls below `noted` only if no other lease holds, which is mostly after a restart.
    */
   give(noted: number, leaseMs: number, now: MonoMs): number {
     const longest = now < this.#allOutAt ? Math.max(noted, leaseMs) : leaseMs;

@@ -27,12 +27,16 @@ export const serverLeaseOffersMax = 2_048;
 export const serverLeaseIdleLeases = 10;
 /** Quiet streams that are woken per heartbeat for a server that has returned. */
 export const absentWakesMax = 128;
-/** Quiet leaders that are told, per heartbeat, that the lease with a follower's server has expired; and by an overloaded server. */
+/**
+ * The number of quiet leaders notified per heartbeat that the lease with a follower's server has expired. The
+ * second limit applies to an overloaded server.
+ */
 export const expiredWithdrawalsMax = 32;
 export const lateWithdrawalsMax = 4;
 /**
- * Quiet leaders resume their terms only if the lease between two servers is renewed within this time. It is below `heardLeaderMs`:
- * after that another site may have been promoted, and only a new term runs the restart check.
+ * Quiet leaders resume their terms only if the lease between two servers is renewed within this time. It is
+ * below `heardLeaderMs`: after that another site may have been promoted, and only a new term runs the restart
+ * check.
  */
 export const serverLeaseGapMsMax = 8_000;
 /** Patience is this multiple of the longest recent delay. */

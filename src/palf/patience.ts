@@ -1,7 +1,7 @@
 /**
- * The time that a server adds to its liveness timeouts while it, or a server that it depends on, is overloaded (compare the local
- * health multiplier of Lifeguard). A leader change costs as much as hundreds of commits, so replacing leaders that are only late
- * would keep the overload going. Pure.
+ * The time that a server adds to its liveness timeouts while it, or a server that it depends on, is
+ * overloaded (compare the local health multiplier of Lifeguard). A leader change costs as much as hundreds of
+ * commits, so replacing leaders that are only late would keep the overload going. Pure.
  *
  * The server also asks for leases that are this much longer (`lease.ts`). Patience alone must never lengthen
  * one: a leader whose lease has expired serves nothing, however long it keeps its term.

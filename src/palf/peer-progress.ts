@@ -1,6 +1,6 @@
 /**
- * A leader's view of one other replica: its log position, what is in flight to it, and its last response. It makes no
- * decisions; `leadership` reads it to compute quorums.
+ * A leader's view of one other replica: its log position, what is in flight to it, and its last response. It
+ * makes no decisions; `leadership` reads it to compute quorums.
  */
 import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
@@ -14,7 +14,8 @@ export class PeerProgress {
   /** The replica has the leader's log durably up to this LSN. */
   flushed: Lsn = lsn(0);
   /**
-   * It has received the leader's log up to this LSN. The part that is not durable may be lost, so no quorum uses this.
+   * It has received the leader's log up to this LSN. The part that is not durable may be lost, so no quorum
+   * uses this.
    */
   received: Lsn = lsn(0);
   /** It has accepted a record of this leader as a member, so its log contains the leader's start. */
@@ -23,7 +24,7 @@ export class PeerProgress {
   version: ConfigVersion = noVersion;
   /** The end of the log sent to it. Undefined until the match point is known. */
   next: LogPosition | undefined;
-  /** Set while its claimed end is being checked by a read. If this log lacks that end, the search continues here. */
+  /** Set while a read verifies the follower's claimed end. If this log lacks it, the search resumes here. */
   fallback: LogPosition | undefined;
   /** Its last reported committed end. */
   committed: LogPosition | undefined;
@@ -77,7 +78,8 @@ export class PeerProgress {
   }
 
   /**
-   * Call for every response. Returns false, to ignore it, if it predates a loss of log. A new loss resets the progress.
+   * Call for every response. Returns false, to ignore it, if it predates a loss of log. A new loss resets the
+   * progress.
    */
   hear(health: LogHealth, now: MonoMs): boolean {
     if (health.mendings < this.#mendings) return false;
@@ -90,13 +92,14 @@ export class PeerProgress {
   }
 
   /**
-   * Notices a replica without a vote that was recreated, and so counts its losses from zero again. Call before `hear`,
-   * with the response to a request sent at `sentAt`. If that is after the last response arrived, a lower count cannot come from
-   * a delayed message.
+   * Notices a replica without a vote that was recreated, and so counts its losses from zero again. Call
+   * before `hear`, with the response to a request sent at `sentAt`. If that is after the last response
+   * arrived, a lower count cannot come from a delayed message.
    *
-   * This is safe for the same reasons as removing the replica and adding it again: all that is known of its log is discarded, it
-   * is in no quorum, and it accepts the record that promotes it only with the log up to the barrier (C5). A voter's count never
-   * falls (`Replica.health`), so a voter that reports a lower one has lost its promises too, and must stay ignored.
+   * This is safe for the same reasons as removing the replica and adding it again: all that is known of its
+   * log is discarded, it is in no quorum, and it accepts the record that promotes it only with the log up to
+   * the barrier (C5). A voter's count never falls (`Replica.health`), so a voter that reports a lower one has
+   * lost its promises too, and must stay ignored.
    */
   noticeRecreation({ mendings }: LogHealth, sentAt: MonoMs): void {
     if (mendings >= this.#mendings || sentAt <= this.answeredAt) return;
@@ -105,8 +108,9 @@ export class PeerProgress {
   }
 
   /**
-   * Notices a replica without a vote that was recreated with the same count of losses. It acknowledges none of the log that it
-   * receives until it has this leader's record again. A delayed ack costs only a resent record, since it is in no quorum.
+   * Notices a replica without a vote that was recreated with the same count of losses. It acknowledges none
+   * of the log that it receives until it has this leader's record again. A delayed ack costs only a resent
+   * record, since it is in no quorum.
    */
   noticeMissingRecord({ flushed, received }: PalfMessageOf<'ack'>): void {
     if (flushed === 0 && received > 0) this.#forgetAcks();

@@ -1,10 +1,12 @@
 /**
- * A follower whose grant rests on the lease between servers. A parked follower has granted its leader a lease without an end,
- * for one proposal and one record, and accepts log as usual. The lease between the two servers (`server-lease-grantor.ts`) wakes
- * it when the leader withdraws the offer, or has died. It needs a timer only while it has uncommitted log.
+ * A follower whose grant rests on the lease between servers. A parked follower has granted its leader a lease
+ * without an end, for one proposal and one record, and accepts log as usual. The lease between the two
+ * servers (`server-lease-grantor.ts`) wakes it when the leader withdraws the offer, or has died. It needs a
+ * timer only while it has uncommitted log.
  *
- * The follower wakes by itself when anything that the offer states stops being true. The leader may count on every grant that
- * this server has sent until then, so the follower honours the lease for one more period (E2, E11).
+ * The follower wakes by itself when anything that the offer states stops being true. The leader may count on
+ * every grant that this server has sent until then, so the follower honours the lease for one more period
+ * (E2, E11).
  */
 import { type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
@@ -49,7 +51,7 @@ export class QuietFollower {
     this.#receiver.onQuiet(this.#parked.leader, log.tail.lsn);
   }
 
-  /** Only a lease that it is honouring now may be extended. It honours none in its silence after a restart (E4). */
+  /** A follower may extend only a lease it honours now. It honours none in its post-restart silence (E4). */
   onOffer({ from, offer, leaseMs }: Extract<PalfInput, { kind: 'park' }>): void {
     const { lease, now, out } = this.#replica;
     const parking = { leader: from, offer, leaseMs, checkpoint: offer.checkpoint };

@@ -1,12 +1,14 @@
 /**
- * A leader whose lease rests on the leases between servers (`server-lease-holder.ts`). After `quiesceAfterMs` it makes each
- * follower that has its record an offer. A follower that accepts is `parked`: it gets log as usual but no renewals, and the grants
- * of its server count as its own. A follower whose server is down is `absent`, and gets no renewals either. When all followers
- * are parked or absent, an idle leader needs no timer.
+ * A leader whose lease rests on the leases between servers (`server-lease-holder.ts`). After `quiesceAfterMs`
+ * it makes each follower that has its record an offer. A follower that accepts is `parked`: it gets log as
+ * usual but no renewals, and the grants of its server count as its own. A follower whose server is down is
+ * `absent`, and gets no renewals either. When all followers are parked or absent, an idle leader needs no
+ * timer.
  *
- * Anything but the ordinary flow of log wakes all followers in the same step, and does not wait for them: the lease goes on from
- * the last grant. So no follower is parked while a record changes, during a transfer, or while the disk is slow (C3, E9). A
- * follower of release 0.2.0 does not ask for a lost commit notice, so any write wakes it (Q8).
+ * Anything but the ordinary flow of log wakes all followers in the same step, and does not wait for them: the
+ * lease goes on from the last grant. So no follower is parked while a record changes, during a transfer, or
+ * while the disk is slow (C3, E9). A follower of release 0.2.0 does not ask for a lost commit notice, so any
+ * write wakes it (Q8).
  *
  * A stream with an arbiter keeps its renewals: degrading a member relies on them.
  */
@@ -37,7 +39,7 @@ interface Place {
   isLasting: boolean;
 }
 
-/** The answer to an offer comes with the next grant. Renewals resume when the last one is this many intervals old. */
+/** The next grant carries an offer's response. Renewals resume when the last is this many intervals old. */
 const answerRenewals = 1.5;
 
 export class QuietLeader {
@@ -105,7 +107,10 @@ export class QuietLeader {
     for (const peer of this.#leadership.peers) if (peer.rest === 'awake') this.#offer(peer, false);
   }
 
-  /** Wakes the followers so that their higher layers notice. The same heartbeat parks them again, if their release allows. */
+  /**
+   * Wakes the followers so that their higher layers notice. The same heartbeat parks them again if their
+   * release supports it.
+   */
   stir(): void {
     for (const { peer, isLasting } of Array.from(this.#places.values())) {
       if (peer.rest === 'absent') continue;

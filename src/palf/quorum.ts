@@ -1,13 +1,13 @@
 /**
  * The two quorums of a config record.
  *
- * The log quorum is a majority of the members; log that it has flushed is committed. The vote quorum is a majority of the
- * members plus the arbiter; it elects a leader, grants the lease and agrees on records. With n members, every vote quorum
- * intersects every log quorum: the log quorum has ⌊n/2⌋+1 members, the vote quorum at least ⌊(n+1)/2⌋, and the sum exceeds n
- * (C2, A1).
+ * The log quorum is a majority of the members; log that it has flushed is committed. The vote quorum is a
+ * majority of the members plus the arbiter; it elects a leader, grants the lease and agrees on records. With
+ * n members, every vote quorum intersects every log quorum: the log quorum has ⌊n/2⌋+1 members, the vote
+ * quorum at least ⌊(n+1)/2⌋, and the sum exceeds n (C2, A1).
  *
- * The quorums of two records that differ by one change intersect. While a change is in flight, the leader still requires a
- * quorum of both: a list of records means "a quorum of each".
+ * The quorums of two records that differ by one change intersect. While a change is in flight, the leader
+ * still requires a quorum of both: a list of records means "a quorum of each".
  */
 import { assert } from '../base/assert.ts';
 import type { NodeId } from '../base/scalars.ts';
@@ -17,8 +17,8 @@ export const votersOf = (record: Pick<ConfigRecord, 'members' | 'arbiter'>): rea
   record.arbiter === null ? record.members : [...record.members, record.arbiter];
 
 /**
- * The furthest value that a majority has reached: element ⌊n/2⌋ counted from the highest (1st of 1, 2nd of 2, 2nd of 3,
- * 3rd of 4, 3rd of 5).
+ * The furthest value that a majority has reached: element ⌊n/2⌋ counted from the highest (1st of 1, 2nd of 2,
+ * 2nd of 3, 3rd of 4, 3rd of 5).
  */
 export function majorityValue(values: readonly number[]): number {
   assert(values.length > 0, 'a quorum has a voter');

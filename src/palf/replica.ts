@@ -1,6 +1,7 @@
 /**
- * The state of a replica in every role: its log, its meta image, the lease it has granted, and the current time. It is shared
- * by `elector`, `receiver`, `record-acceptor`, `candidacy` and `leadership`, which `core.ts` combines.
+ * The state of a replica in every role: its log, its meta image, the lease it has granted, and the current
+ * time. It is shared by `elector`, `receiver`, `record-acceptor`, `candidacy` and `leadership`, which
+ * `core.ts` combines.
  */
 import { assert, must } from '../base/assert.ts';
 import { leaseMsMax } from '../base/limits.ts';
@@ -87,7 +88,7 @@ export class Replica {
     return this.meta.wanted.config;
   }
 
-  /** The end that is committed whether or not an undecided flashback took effect. Later log may be another leader's. */
+  /** The end that is committed whatever an undecided flashback did. Later log may be another leader's. */
   get sureCommitted(): LogPosition {
     return overrunCut(this.config, this.log.committed) ?? this.log.committed;
   }
@@ -152,27 +153,32 @@ export class Replica {
     );
   }
 
-  /** How long the oldest durable write has waited for the disk. Load on the server is not a fault of the disk. */
+  /** How long the oldest durable write has waited for the disk. Server load is not a disk fault. */
   get ioAgeMs(): number {
     const ageMs = Math.max(0, this.now - this.writingSince);
     return Math.max(Math.min(ageMs, this.now - this.diskAliveAt), ageMs * stuckWriteShare);
   }
 
   /**
-   * True if this replica declines to be a candidate for lack of the root service. That applies only with an arbiter.
+   * True if this replica declines to be a candidate for lack of the root service. That applies only with an
+   * arbiter.
    */
   get standsAside(): boolean {
     return this.isMuted && this.config.arbiter !== null;
   }
 
-  /** True if the disk responds fast enough for a leader. Even under overload, this ends a renewal before the limit of E9. */
+  /**
+   * True if the disk responds fast enough for a leader. Even under overload, this becomes false one renewal
+   * before the limit of E9.
+   */
   get isHealthy(): boolean {
     return this.ioAgeMs <= (this.patienceMs > 0 ? 0.7 : 0.25) * this.settings.leaseMs;
   }
 
   /**
-   * Reports only a durable count of losses: a leader ignores lower counts for the rest of its term, and a crash would bring the
-   * lower one back. Until the new count is durable no log is removed, and `impaired` keeps this replica out of log quorums.
+   * Reports only a durable count of losses: a leader ignores lower counts for the rest of its term, and a
+   * crash would bring the lower one back. Until the new count is durable no log is removed, and `impaired`
+   * keeps this replica out of log quorums.
    */
   get health(): LogHealth {
     const { impaired, checkpointLsn } = this.meta.wanted;
@@ -202,7 +208,8 @@ export class Replica {
   }
 
   /**
-   * Returns a proposal above all that were seen or promised here, and above every era of the log, even inherited ones.
+   * Returns a proposal above all that were seen or promised here, and above every era of the log, even
+   * inherited ones.
    */
   nextProposal(): ProposalId {
     const { promised } = this.meta.wanted;
@@ -226,7 +233,8 @@ export class Replica {
 }
 
 /**
- * Raises the committed end to the checkpoint: what the database holds was committed, even if the log cannot prove it.
+ * Raises the committed end to the checkpoint: what the database holds was committed, even if the log cannot
+ * prove it.
  */
 function proven(boot: Boot): Pick<Boot, 'end' | 'committed' | 'tail' | 'history'> {
   const { end, committed, tail, history } = boot;

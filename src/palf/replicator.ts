@@ -1,11 +1,12 @@
 /**
- * Replicates the leader's log to the other replicas. New groups are sent when the local write begins, as the same bytes that
- * go to disk. Pushes are pipelined, bounded in groups and bytes. Log that a replica has missed is read from the leader's log.
+ * Replicates the leader's log to the other replicas. New groups are sent when the local write begins, as the
+ * same bytes that go to disk. Pushes are pipelined, bounded in groups and bytes. Log that a replica has
+ * missed is read from the leader's log.
  *
- * The match point is found by comparing full positions: the follower's end if this log contains it, and otherwise its
- * committed end, which this log must contain. The follower needs a rebuild if that position has been recycled here, or if the
- * logs differ there and no flashback explains it. Nothing is resent until the follower reports what it lacks. If it is silent
- * for one renewal interval, it is probed with an empty push.
+ * The match point is found by comparing full positions: the follower's end if this log contains it, and
+ * otherwise its committed end, which this log must contain. The follower needs a rebuild if that position has
+ * been recycled here, or if the logs differ there and no flashback explains it. Nothing is resent until the
+ * follower reports what it lacks. If it is silent for one renewal interval, it is probed with an empty push.
  */
 import type { LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type NodeId, type ProposalId } from '../base/scalars.ts';
@@ -90,7 +91,8 @@ export class Replicator {
   }
 
   /**
-   * Reports that this log lacks the replica's committed end. The replica knows whether a missed flashback explains it.
+   * Reports that this log lacks the replica's committed end. The replica knows whether a missed flashback
+   * explains it.
    */
   #tellParted({ node, committed: at }: PeerProgress): void {
     if (at === undefined) return;
@@ -117,8 +119,9 @@ export class Replicator {
   }
 
   /**
-   * Probes the replica's end with an empty push after the log in flight, or at the end of this log. On a slow network
-   * the response then confirms what was sent, instead of reporting log as missing that was not sent yet.
+   * Probes the replica's end with an empty push after the log in flight, or at the end of this log. On a slow
+   * network the response then confirms what was sent, instead of reporting log as missing that was not sent
+   * yet.
    */
   probe(peer: PeerProgress): void {
     this.#send(peer.node, peer.inFlightEnd ?? this.#replica.log.tail, []);
@@ -133,7 +136,7 @@ export class Replicator {
     else this.pump(peer);
   }
 
-  /** Tells the replica to rebuild. This repeats at each tick until it reports an end that this log still has. */
+  /** Tells the replica to rebuild, at every tick until it reports an end that this log still has. */
   #rebuild(peer: PeerProgress): void {
     peer.next = undefined;
     peer.fallback = undefined;
@@ -156,7 +159,8 @@ export class Replicator {
   }
 
   /**
-   * Skips ahead for a replica that has more log than assumed. A read in progress for it is obsolete, and is dropped.
+   * Skips ahead for a replica that has more log than assumed. A read in progress for it is obsolete, and is
+   * dropped.
    */
   #goOn(peer: PeerProgress, received: Lsn, flushed: Lsn): void {
     const { log } = this.#replica;
@@ -168,7 +172,8 @@ export class Replicator {
   }
 
   /**
-   * Handles a replica's report that its log ends at `end`, which may not match this log. Up to `committed` it should.
+   * Handles a replica's report that its log ends at `end`, which may not match this log. Up to `committed` it
+   * should.
    */
   onMismatch(peer: PeerProgress, { end, committed }: { end: LogPosition; committed: LogPosition }): void {
     const { log, now } = this.#replica;

@@ -1,14 +1,18 @@
 /**
- * The follower's side of the lease between two servers, for one session of the holder (`server-lease-holder.ts`). Pure.
+ * The follower's side of the lease between two servers, for one session of the holder
+ * (`server-lease-holder.ts`). Pure.
  *
- * An instance is one epoch. It holds the tickets of the parked followers here, and each heartbeat extends the lease that they have
- * granted. When the holder begins another session, the epoch ends and all of them wake. Nothing is durable: a follower accepts a
- * ticket only if a restart would keep it silent for a whole lease (E4).
+ * An instance is one epoch. It holds the tickets of the parked followers here, and each heartbeat extends the
+ * lease that they have granted. When the holder begins another session, the epoch ends and all of them wake.
+ * Nothing is durable: a follower accepts a ticket only if a restart would keep it silent for a whole lease
+ * (E4).
  *
- * When the lease expires, each follower stays parked until it can take part in an election, and then releases its ticket. If the
- * holder was only stalled, its next heartbeat renews the remaining tickets, and those streams keep their leader.
+ * When the lease expires, each follower stays parked until it can take part in an election, and then releases
+ * its ticket. If the holder was only stalled, its next heartbeat renews the remaining tickets, and those
+ * streams keep their leader.
  *
- * Must never send a grant that omits a release, or wake a follower with an earlier time than the last grant promised.
+ * Must never send a grant that omits a release, or wake a follower with an earlier time than the last grant
+ * promised.
  */
 import { leaseMsMax } from '../base/limits.ts';
 import { type MonoMs, monoMs, type WallMicros } from '../base/scalars.ts';
@@ -59,7 +63,7 @@ export interface TicketEnd {
   readonly key: QuietStream;
   /** The follower honours the lease until this time. */
   readonly until: MonoMs;
-  /** The last `confirmed` that covers this ticket. The heartbeat that withdraws it confirms only the others (Q5). */
+  /** The last `confirmed` covering this ticket. The heartbeat that withdraws it confirms only others (Q5). */
   readonly confirmed: LeaseStamp | null;
 }
 

@@ -1,20 +1,24 @@
 /**
- * The leader's side of the lease between two servers: one heartbeat renews the leases of all log streams that this server
- * leads and the other follows (compare CockroachDB's store liveness). Pure. `server-lease-grantor.ts` is the other side.
+ * The leader's side of the lease between two servers: one heartbeat renews the leases of all log streams that
+ * this server leads and the other follows (compare CockroachDB's store liveness). Pure.
+ * `server-lease-grantor.ts` is the other side.
  *
- * A session is named by this side, and an epoch by the other; neither name is ever used again. Within one session and epoch,
- * heartbeats carry an ordered list of orders (park a follower, wake it) and grants an ordered list of answers (accepted,
- * released), each repeated until it is acknowledged. So the two sides cannot disagree for long about a stream, whatever is lost.
+ * A session is named by this side, and an epoch by the other; neither name is ever used again. Within one
+ * session and epoch, heartbeats carry an ordered list of orders (park a follower, wake it) and grants an
+ * ordered list of answers (accepted, released), each repeated until it is acknowledged. So the two sides
+ * cannot disagree for long about a stream, whatever is lost.
  *
- * Safety (E2): a grant lists every release made before it, and they are applied before the grant counts. A stream is therefore
- * credited only with grants that its follower honours. When either side restarts, the session ends, and with it all tickets.
+ * Safety (E2): a grant lists every release made before it, and they are applied before the grant counts. A
+ * stream is therefore credited only with grants that its follower honours. When either side restarts, the
+ * session ends, and with it all tickets.
  *
- * While the lease has expired, a few tickets are withdrawn at each heartbeat, and the session ends with the last. A server cannot
- * afford to wake thousands of streams at once, and after a mere stall the next grant renews those that remain. A grant after
- * a longer outage than `serverLeaseGapMsMax` ends the session instead (Q6). Withdrawals cost work, so an overloaded
- * server makes them later, and fewer (`patience.ts`).
+ * While the lease has expired, a few tickets are withdrawn at each heartbeat, and the session ends with the
+ * last. A server cannot afford to wake thousands of streams at once, and after a mere stall the next grant
+ * renews those that remain. A grant after a longer outage than `serverLeaseGapMsMax` ends the session instead
+ * (Q6). Withdrawals cost work, so an overloaded server makes them later, and fewer (`patience.ts`).
  *
- * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with release 0.1.0.
+ * Offers are made only to a server that answers heartbeats, so streams keep their own renewals with release
+ * 0.1.0.
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 import { serverLeaseOrdersMax } from '../codec/limits.ts';
@@ -101,7 +105,10 @@ export class ServerLeaseHolder<S> {
     return this.#wakeAt;
   }
 
-  /** When the newest granted heartbeat was sent. It counts for a stream that was told `parked`, as long as it has its ticket. */
+  /**
+   * When the newest granted heartbeat was sent. It applies to a stream that was notified of `parked`, as long
+   * as the stream holds its ticket.
+   */
   grantedAt(stream: S): MonoMs | undefined {
     return this.#tickets.has(stream) ? this.#grantedAt : undefined;
   }

@@ -6,7 +6,7 @@
 import { type Lsn, type NodeId, proposalId } from '../base/scalars.ts';
 import type { MetaImage } from '../codec/meta-image.ts';
 
-/** The lost members may have held elections that the survivor missed, and proxies prefer the higher proposal. */
+/** Lost members may have held elections that the survivor missed, and proxies prefer the higher proposal. */
 const missedElectionsMax = 1_000;
 
 /** Returns why a replica whose valid log ends at `end` holds no consistent state, or null if it does. */

@@ -76,7 +76,7 @@ export interface PalfView {
   readonly writingSince: MonoMs | null;
 }
 
-/** The part of a view whose changes higher layers are notified of. Cheap enough to compare after every step. */
+/** The part of a view whose changes are reported to higher layers. It is cheap to compare after each step. */
 export interface PalfOutline
   extends Pick<PalfView, 'isActive' | 'isParked' | 'leader' | 'proposalId' | 'impaired'> {
   readonly isLeader: boolean;

@@ -1,4 +1,4 @@
-/** Parses schedules and computes their occurrences. It never reads the clock. Times are milliseconds since the Unix epoch. */
+/** Parses schedules and computes occurrences, in milliseconds since the Unix epoch. Never reads the clock. */
 import { Cron } from 'croner';
 import { parseDuration } from '../base/duration.ts';
 import { ObError } from '../base/errors.ts';

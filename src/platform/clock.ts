@@ -7,15 +7,15 @@ export interface Timer {
 }
 
 export interface Clock {
-  /** monotonic, never goes back; fractions allowed */
+  /** The monotonic time, which never decreases and may be fractional. */
   now(): MonoMs;
   /** The time of day in microseconds, to the millisecond. It can jump forward and back; see `steady`. */
   wall(): WallMicros;
   /** Runs `callback` once after `delayMs`. A pending timer does not keep the process alive. */
   after(delayMs: number, callback: () => void): Timer;
-  /** Runs `callback` when the I/O events that are ready now have been handled. Absent on a simulated clock. */
+  /** Runs `callback` after the currently ready I/O events are handled. Absent on a simulated clock. */
   readonly afterEvents?: (callback: () => void) => void;
-  /** Present on a server's clock, whose `wall` follows a step of the system clock only once it is accepted. */
+  /** Present on a server's clock, whose `wall` follows a system clock step only once the step is accepted. */
   readonly steady?: {
     readonly system: Clock;
     time(): Pick<SteadyTime, 'state' | 'step' | 'earliestMs' | 'doubtfulSpans'>;
@@ -46,6 +46,6 @@ export function afterEvents(clock: Clock, callback: () => void): void {
   else clock.afterEvents(callback);
 }
 
-/** Resolves after `ms` on the given clock. Like any timer of that clock, it does not keep the process alive. */
+/** Resolves after `ms` on the given clock. Like all its timers, this does not keep the process alive. */
 export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise(resolve => clock.after(ms, resolve));

@@ -1,14 +1,15 @@
 /**
- * The disk port for all durable data outside SQLite: clog blocks, meta images and journals. It is asynchronous, so a stalled
- * disk is visible to the caller and does not freeze the process.
+ * The disk port for all durable data outside SQLite: clog blocks, meta images and journals. It is
+ * asynchronous, so a stalled disk is visible to the caller and does not freeze the process.
  *
- * A failed durable write poisons its file: the owner must stop the process (error kind `disk`) and never retry. The kernel
- * may still return those bytes to the next process with their pages marked clean, so a sync there proves nothing; only
- * rewriting them does. The code that opens a file written in place must therefore rewrite the range that the last write may
- * have covered. A replaced file needs no rewrite, because it was renamed only after its sync.
+ * A failed durable write poisons its file: the owner must stop the process (error kind `disk`) and never
+ * retry. The kernel may still return those bytes to the next process with their pages marked clean, so a sync
+ * there proves nothing; only rewriting them does. The code that opens a file written in place must therefore
+ * rewrite the range that the last write may have covered. A replaced file needs no rewrite, because it was
+ * renamed only after its sync.
  *
- * Clients can temporarily exhaust the file descriptors. That is not a disk failure: a call that needs a descriptor waits for
- * one, as it would for a stalled disk.
+ * Clients can temporarily exhaust the file descriptors. That is not a disk failure: a call that needs a
+ * descriptor waits for one, as it would for a stalled disk.
  */
 import * as fs from 'node:fs';
 import { constants } from 'node:fs';
@@ -19,7 +20,7 @@ import { descriptorRetryMs, writeFragmentsMax } from '../base/limits.ts';
 
 export interface DiskFile {
   readonly path: string;
-  /** The bytes at `position`; fewer than `length` only at the end of the file. They may be returned in `into`. */
+  /** Reads at `position`, possibly into `into`. Returns fewer than `length` bytes only at the file's end. */
   read(position: number, length: number, into?: Uint8Array): Promise<Uint8Array>;
   /** Resolves when the bytes are on stable storage. At most one at a time. */
   writeDurable(position: number, parts: readonly Uint8Array[]): Promise<void>;
@@ -32,10 +33,16 @@ export interface DiskFile {
 }
 
 export interface Disk {
-  /** Opens; if asked, creates with mode 0600 what is not there, and its directory entry is durable when this resolves. */
+  /**
+   * Opens a file. With `create`, a missing file is created with mode 0600, and the directory entry is durable
+   * when this resolves.
+   */
   open(path: string, options: { create: boolean }): Promise<DiskFile>;
   readFile(path: string): Promise<Uint8Array | undefined>;
-  /** tmp + fsync + rename + fsync of the directory: old or new content after any crash, never a mixture. */
+  /**
+   * Writes a temporary file, fsyncs and renames it, then fsyncs the directory. A crash leaves the old or the
+   * new content, never a mixture.
+   */
   replaceFile(path: string, bytes: Uint8Array): Promise<void>;
   /** Names in a directory, sorted; empty if there is no such directory. */
   list(directory: string): Promise<string[]>;
@@ -43,7 +50,7 @@ export interface Disk {
   remove(path: string): Promise<void>;
   /** Durable rename inside one directory. */
   rename(from: string, to: string): Promise<void>;
-  /** mkdir -p with mode 0700, durable. */
+  /** A durable `mkdir -p` with mode 0700. */
   makeDirectory(path: string): Promise<void>;
   removeDirectory(path: string): Promise<void>;
   freeBytes(path: string): Promise<number>;
@@ -53,14 +60,14 @@ export interface Disk {
   fileBytes?(path: string): Promise<number>;
 }
 
-/** Files of the operating system. Durable writes go through an O_DSYNC descriptor: one hop to the thread pool each. */
+/** Operating system files. Durable writes use an O_DSYNC descriptor, so each takes one thread pool call. */
 export const nodeDisk: Disk = {
   async open(path, { create }) {
     if (create) {
       // One descriptor at a time: calls that hold one while they wait for another could wait for each other.
       const made = await openFile(path, constants.O_RDWR | constants.O_CREAT);
       await done(callback => fs.close(made, callback));
-      // Also of a file that was there: whoever made it may have got no further.
+      // Sync for an existing file too, since its creator may have stopped before this step.
       await syncDirectory(dirname(path));
     }
     return new NodeFile(path, await openFile(path, durableFlags));
@@ -135,10 +142,10 @@ export const nodeDisk: Disk = {
 const durableFlags = constants.O_RDWR | constants.O_DSYNC;
 const smallReadBytes = 131_072;
 
-/** On macOS, O_DSYNC leaves the bytes in the drive's cache. Node's `fdatasync` flushes that with F_FULLFSYNC. */
+/** On macOS, O_DSYNC leaves data in the drive's cache. Node's `fdatasync` flushes it with F_FULLFSYNC. */
 export const needsFlushAfterWrite = (): boolean => process.platform === 'darwin';
 
-/** libuv has no names for these, so Node gives them codes such as "Unknown system error -116". */
+/** These errors have no names in libuv, so Node gives them codes such as "Unknown system error -116". */
 const unnamedCodes: ReadonlyMap<unknown, string> = new Map([
   [-osConstants.errno.EDQUOT, 'EDQUOT'],
   [-osConstants.errno.ESTALE, 'ESTALE'],
@@ -162,7 +169,7 @@ export const lacksDescriptor = (error: unknown): boolean =>
 class NodeFile implements DiskFile {
   readonly path: string;
   readonly #durable: number;
-  /** opened at the first ordinary write */
+  /** The descriptor for ordinary writes, opened on first use. */
   #plain: number | undefined;
 
   constructor(path: string, descriptor: number) {
@@ -202,8 +209,9 @@ class NodeFile implements DiskFile {
   }
 
   /**
-   * Flushes the file whichever descriptor wrote it. Linux tells each descriptor once of a flush that failed: by the one of the durable
-   * writes this would take the error of a write that is under way, which would then be called durable.
+   * Flushes the file whichever descriptor wrote it. Linux tells each descriptor once of a flush that failed:
+   * by the one of the durable writes this would take the error of a write that is under way, which would then
+   * be called durable.
    */
   sync(): Promise<void> {
     return flush(this.#plain ?? this.#durable);
@@ -241,10 +249,10 @@ const openFile = (path: string, flags: number): Promise<number> =>
       ),
   );
 
-/** calls that wait for a descriptor */
+/** The number of calls waiting for a descriptor. */
 let waiting = 0;
 
-/** Makes a call again until the system has a descriptor for it. What it did before it needed one, it must do again. */
+/** Retries `call` until a descriptor is available. It must repeat any work done before it needed one. */
 export async function withDescriptor<T>(call: () => T | Promise<T>): Promise<T> {
   const attempt = async (): Promise<{ readonly result: T } | undefined> => {
     try {

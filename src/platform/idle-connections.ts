@@ -1,4 +1,4 @@
-/** Tracks the HTTP connections that have no request in progress, so that their descriptors can be reclaimed. */
+/** Tracks HTTP connections with no request in progress, so that their descriptors can be reclaimed. */
 import type { Server } from 'node:http';
 import type { Socket } from 'node:net';
 import { idleConnectionsKept } from '../base/limits.ts';

@@ -1,7 +1,7 @@
 /**
- * Holds back new work while the event loop is so late that it endangers leases. A trickle is still admitted, so that a server
- * which other programs starve keeps working. Statements are spread over turns of the event loop, so that heartbeats
- * pass between them. Replication and elections never wait here.
+ * Holds back new work while the event loop is so late that it endangers leases. A trickle is still admitted,
+ * so that a server which other programs starve keeps working. Statements are spread over turns of the event
+ * loop, so that heartbeats pass between them. Replication and elections never wait here.
  */
 import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
@@ -13,14 +13,14 @@ const sampleMs = 100;
 const smoothing = 0.2;
 /** The server is saturated while the average delay exceeds this share of a lease. */
 const leaseShare = 0.1;
-/** Of each kind, admitted at one sample once the saturation is over. The whole queue at once would bring it back. */
+/** Admissions per kind and sample after saturation ends. Admitting the whole queue would bring it back. */
 const drainPerSample = 32;
 const statementsPerTurn = 8;
 const waitingMax = 1_024;
-/** Work that was cut back stays so for this long, since resuming it at once would bring the saturation back. */
+/** Throttled work stays throttled this long, since resuming it at once would saturate the server again. */
 const recoveryMs = 5_000;
 
-/** `perSample` are admitted while the server is saturated. A login must end before the client's usual timeout of 10 s. */
+/** `perSample` are admitted during saturation. A login must finish within the client's usual 10 s timeout. */
 const kinds = {
   logins: { perSample: 4, waitMs: 5_000 },
   'new tenants': { perSample: 0.25, waitMs: 60_000 },
@@ -72,7 +72,7 @@ export class LoadShedder {
     return entry.promise;
   }
 
-  /** Returns undefined if a statement may begin at once. Otherwise it waits its turn, and is never refused. */
+  /** Returns undefined if a statement may start at once. Otherwise it is queued, and never refused. */
   pace(): Promise<void> | undefined {
     if (!this.wasSaturated) return undefined;
     if (this.#statements.length === 0) afterEvents(this.#clock, this.#beginStatements);

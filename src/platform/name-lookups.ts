@@ -12,7 +12,7 @@ import { nodeClock } from './clock.ts';
 import { lookupError, lookupMsMax, type NameQuery, names, type Resolve, resolveWith } from './name-cache.ts';
 import { moduleBeside } from './thread.ts';
 
-/** libuv gives lookups half of its threads, of which it has four by default. */
+/** Lookups get half of libuv's threads, of which there are four by default. */
 const localLookupsMax = 2;
 const childThreads = 128;
 /** How long a lookup waits for its turn in this process. */
@@ -25,8 +25,8 @@ export interface LookupAnswer {
 }
 
 /**
- * Replaces `dns.lookup`, the default of every socket, because `fetch` has no option for it. The client library
- * must not call this: it runs in other people's programs.
+ * Replaces `dns.lookup`, the default of every socket, because `fetch` has no option for it. The client
+ * library must not call this: it runs in other people's programs.
  */
 export function shareLookups(): void {
   const system = dns.lookup;
@@ -77,7 +77,7 @@ class LookupProcess {
     return new Promise((resolve, reject) => {
       const child = (this.#child ??= this.#start());
       const id = this.#serial++;
-      // Only the end of the child frees a thread that hangs. Like a lookup, this timer keeps the process alive.
+      // Only the child's exit frees a hung thread. Like a lookup, this timer keeps the process alive.
       const timer = setTimeout(() => this.#stop(child), 2 * lookupMsMax);
       this.#pending.set(id, ({ found, code }) => {
         clearTimeout(timer);

@@ -1,5 +1,6 @@
 /**
- * The network port: byte streams between processes. Callers are responsible for framing, limits and authentication.
+ * The network port: byte streams between processes. Callers are responsible for framing, limits and
+ * authentication.
  *
  * An established connection never throws. Any failure is reported once, through `onClose`.
  */
@@ -18,7 +19,10 @@ import type { PinnedKey } from './pinned-key.ts';
 import { currentPin, hasPin, type PeerService, pinnedOptions, wrongKeyText } from './pinned-tls.ts';
 import { onChunk } from './socket-reading.ts';
 
-/** PEM texts. With `authorities` a server takes only clients that they have signed; without, a client trusts the system's. */
+/**
+ * PEM texts. With `authorities`, a server accepts only clients that they have signed. Without them, a client
+ * trusts the system's authorities.
+ */
 export interface ServerTls {
   readonly certificate: string;
   readonly key: string;
@@ -32,24 +36,24 @@ export interface ClientTls {
   readonly authorities?: string;
   /** The server must have one of these keys. Its name, its dates and `authorities` do not count then. */
   readonly pins?: readonly string[];
-  /** for servers that want to know who connects: those that have authorities themselves */
+  /** The client certificate, for servers that verify clients against their own authorities. */
   readonly own?: { readonly certificate: string; readonly key: string };
 }
 
-/** Options of `tls.connect` that verify `host` and send it as the server name, which must not be an IP address. */
+/** `tls.connect` options that verify `host` and send it as the server name, which cannot be an IP address. */
 export const tlsNames = (host: string): { readonly host: string; readonly servername?: string } =>
   isIP(host) === 0 ? { host, servername: host } : { host };
 
 export interface Connection {
-  /** the other end as `host:port` */
+  /** The remote end, as `host:port`. */
   readonly remoteAddress: string;
   readonly loopback: boolean;
-  /** the other end is on this machine, whatever address it was reached at */
+  /** Whether the remote end is on this machine, regardless of the address used to reach it. */
   readonly sameMachine: boolean;
   readonly isEncrypted?: boolean;
-  /** this end's IP address */
+  /** The local IP address. */
   readonly localHost?: string | undefined;
-  /** bytes the kernel has not taken yet */
+  /** The bytes that the kernel has not accepted yet. */
   readonly queuedBytes: number;
   /** Hands the parts to the kernel within this call, as one write, when nothing is queued before them. */
   write(parts: readonly Uint8Array[]): void;
@@ -68,7 +72,7 @@ export interface Listener {
   close(): Promise<void>;
 }
 
-/** The other end answers, but no TLS comes about: one refuses the other's certificate, or what came is no TLS. */
+/** The remote end responds, but TLS fails: one side rejects a certificate, or the response is not TLS. */
 export class TlsRefusal extends Error {
   readonly code: string | undefined;
 
@@ -82,7 +86,7 @@ export class TlsRefusal extends Error {
 export interface ListenOptions {
   readonly connectionsMax: number;
   readonly tls?: ServerTls;
-  /** A client that pins one of these keys gets it. Without `tls`, other clients may still connect in plain text. */
+  /** A client that pins one of these keys gets it. Without `tls`, others may still connect in plain text. */
   readonly keys?: readonly PinnedKey[];
   /** These take the TLS connections that ask for them, which do not count towards `connectionsMax`. */
   readonly services?: Readonly<Record<PeerService, (socket: TLSSocket) => void>>;
@@ -230,12 +234,12 @@ function connect(address: NetAddress, options: { timeoutMs: number; tls?: Client
 }
 
 /**
- * Connections whose TLS handshake is not through. It takes milliseconds: under a flood of connections that say nothing the one that
- * has waited longest goes, and those who speak get through.
+ * Connections whose TLS handshake is not through. It takes milliseconds: under a flood of connections that
+ * say nothing the one that has waited longest goes, and those who speak get through.
  */
 class TlsStrangers {
   readonly #max: number;
-  /** by the other end's address, oldest first */
+  /** The sockets by remote address, oldest first. */
   readonly #sockets = new Map<string, Socket>();
 
   constructor(connectionsMax: number) {
@@ -270,9 +274,12 @@ class TlsStrangers {
 /** The first byte of a TLS connection. A frame begins with another. */
 const tlsHandshakeRecord = 0x16;
 
-/** Tells TLS from plain connections. One that stays silent counts as plain, so that the limits of the listener's owner apply to it. */
+/**
+ * Distinguishes TLS from plain connections. One that sends nothing counts as plain, so that the limits of the
+ * listener's owner apply to it.
+ */
 class FirstBytes {
-  /** oldest first */
+  /** The waiting sockets, oldest first. */
   readonly #waiting = new Map<Socket, () => void>();
 
   await(socket: Socket, onKnown: (isTls: boolean) => void): void {

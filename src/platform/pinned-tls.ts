@@ -1,6 +1,6 @@
 /**
- * The client's side of TLS with a pinned key. A stored pin never changes: after a site has rotated its key, this process
- * replaces the pin with its successor whenever it connects.
+ * The client's side of TLS with a pinned key. A stored pin never changes: after a site has rotated its key,
+ * this process replaces the pin with its successor whenever it connects.
  */
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
 import type { NetAddress } from '../base/address.ts';

@@ -1,4 +1,4 @@
-/** Child processes. Like a worker thread, each runs a module located next to the caller's. It exits when this process does. */
+/** Child processes. Like a worker thread, each runs a module beside the caller's and ends with its parent. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
@@ -10,8 +10,8 @@ import { moduleBeside, startThread } from './thread.ts';
 const variablesPassedOn = ['LD_LIBRARY_PATH', 'SQLITE_TMPDIR', 'TMPDIR', 'TZ'];
 
 /**
- * `module`: './worker-process', without its extension; `beside`: the caller's `import.meta.url`. The module must exit on
- * 'disconnect', because its parent may be killed. Messages are structured clones.
+ * `module`: './worker-process', without its extension; `beside`: the caller's `import.meta.url`. The module
+ * must exit on 'disconnect', because its parent may be killed. Messages are structured clones.
  */
 export function startProcess(module: string, beside: string, more: NodeJS.ProcessEnv = {}): ChildProcess {
   const variables = Object.entries(process.env).filter(([name]) => variablesPassedOn.includes(name));
@@ -48,8 +48,8 @@ export function processRunner<Reply>(
 }
 
 /**
- * The body of a child whose work cannot be interrupted, such as a SQLite statement. A thread does the work, so
- * that the child can exit at once when its parent is gone.
+ * The body of a child whose work cannot be interrupted, such as a SQLite statement. A thread does the work,
+ * so that the child can exit at once when its parent is gone.
  */
 export function workInThread(module: string, beside: string): void {
   const thread = startThread(module, beside);

@@ -1,6 +1,6 @@
 /**
- * Driver of `base/resource-plan.ts`. It closes the databases that were used least recently when descriptors or
- * memory run short, and makes others wait to open, in order and for a bounded time.
+ * Driver of `base/resource-plan.ts`. It closes the databases that were used least recently when descriptors
+ * or memory run short, and makes others wait to open, in order and for a bounded time.
  */
 import type { Server } from 'node:http';
 import { ObError } from '../base/errors.ts';

@@ -1,4 +1,4 @@
-/** Measures the file descriptors and the memory of this process against its limits, which may change at any time. */
+/** Measures this process's file descriptors and memory against its limits, which may change at any time. */
 import { closeSync, openSync, readdirSync, readFileSync, readSync, statSync } from 'node:fs';
 import { devNull, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -43,7 +43,7 @@ export function cgroupMemory(read: (path: string) => string, machineBytes: numbe
   }
 }
 
-/** Whether a database would find too few descriptors now. SQLite does not say why it could not open a file. */
+/** Whether too few descriptors remain for a database. SQLite does not report why it failed to open a file. */
 export function isOutOfDescriptors(): boolean {
   const opened = Array.from({ length: databaseDescriptors }, () => attempt(() => openSync(devNull, 'r')));
   for (const descriptor of opened) if (descriptor !== undefined) closeSync(descriptor);
@@ -73,7 +73,7 @@ export class ResourceGauge {
     return cgroupMemory(textOf, limit) ?? { used: attempt(() => process.memoryUsage.rss()) ?? 0, limit };
   }
 
-  /** A database needs a descriptor in order to close. These are kept for a limit that is lowered below the use. */
+  /** A database needs a descriptor to close. Spares are held in case the limit drops below current usage. */
   holdSpares(): void {
     while (this.#spares.length < spareDescriptors) {
       const spare = attempt(() => openSync(devNull, 'r'));

@@ -1,11 +1,11 @@
 /**
- * Worker threads. Each runs a module located next to the caller's: the source file in a checkout, the compiled file in the
- * package.
+ * Worker threads. Each runs a module located next to the caller's: the source file in a checkout, the
+ * compiled file in the package.
  *
- * Node uses WebAssembly in every thread, to strip types and to parse CommonJS. When several threads compile native wrappers
- * for WebAssembly imports at the same time, V8 can free one twice and abort with "Check failed: jit_page.has_value()". V8
- * compiles a wrapper after a threshold number of calls, so the threshold is set too high to be reached. The generic wrappers
- * stay in use; nothing here depends on their speed.
+ * Node uses WebAssembly in every thread, to strip types and to parse CommonJS. When several threads compile
+ * native wrappers for WebAssembly imports at the same time, V8 can free one twice and abort with "Check
+ * failed: jit_page.has_value()". V8 compiles a wrapper after a threshold number of calls, so the threshold is
+ * set too high to be reached. The generic wrappers stay in use; nothing here depends on their speed.
  */
 import { Worker, type WorkerOptions } from 'node:worker_threads';
 import { setV8Flag } from './runtime-settings.ts';

@@ -1,6 +1,7 @@
 /**
- * One connection from the proxy to a server: logs in as a proxy, then sends one command at a time and passes the frames of
- * its response to the owner. Whatever goes wrong, the link closes and says why; nothing here throws.
+ * One connection from the proxy to a server: logs in as a proxy, then sends one command at a time and passes
+ * the frames of its response to the owner. Whatever goes wrong, the link closes and says why; nothing here
+ * throws.
  */
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -35,11 +36,11 @@ import { connectService } from '../platform/pinned-tls.ts';
 import { copyingTo, onChunk } from '../platform/socket-reading.ts';
 
 export interface LinkOptions {
-  /** proxy keys, by site id, or by `site id/identity` for the key of one tenant */
+  /** The proxy keys, by site id, or by `site id/identity` for the key of one tenant. */
   readonly siteKeys: ReadonlyMap<string, string>;
   /** The hash of the proxy's API token, by site id. */
   readonly tokenHashes?: ReadonlyMap<string, string>;
-  /** not null: every link uses TLS */
+  /** If set, every link uses TLS. */
   readonly serverTls: ClientTls | null;
   readonly writer: PacketWriter;
 }
@@ -48,7 +49,7 @@ export interface LinkOwner {
   /** A frame of a response that is not a refusal; see `FrameSink`. */
   frame(link: ServerLink, frame: Frame, body: Buffer): void;
   body(link: ServerLink, bytes: Buffer): void;
-  /** The link closed between commands. `last` is the error packet with which the server ended the session for good. */
+  /** The link closed between commands. `last` is the server error packet that ended the session for good. */
   closed(link: ServerLink, last: Buffer | null): void;
 }
 
@@ -59,7 +60,7 @@ export type Outcome =
       readonly why: string;
       readonly leader: string | null;
       readonly wasBound: boolean;
-      /** the command to send instead, if part of this one has run */
+      /** The command to send instead, if part of this one has run. */
       readonly rest: Buffer;
     }
   | {
@@ -74,22 +75,22 @@ export const isSuccess = (outcome: Outcome): boolean =>
 
 export class ServerLink implements FrameSink {
   readonly member: Member;
-  /** the server's limit, known after the login */
+  /** The server's limit, which is known after the login. */
   statementBytesMax = 0;
-  /** the session state that the server has, by identity */
+  /** The session state that the server has, compared by identity. */
   state: Buffer | null = null;
-  /** the SCN that the server requires for a read */
+  /** The SCN that the server requires for a read. */
   scnMin = 0;
-  /** the prepared statements that the server has, with the parameter types that it knows */
+  /** The prepared statements that the server has, with the parameter types that it knows. */
   readonly statements = new Map<number, Uint8Array>();
   readonly #owner: LinkOwner;
   readonly #frames = new FrameReader(this);
   #socket: Socket | undefined;
-  /** takes the bytes that precede the first frame */
+  /** Receives the bytes that precede the first frame. */
   #handshake: ((chunk: Buffer) => void) | undefined;
   #settle: ((outcome: Outcome) => void) | undefined;
   #isClosed = false;
-  /** the client has been sent the first frames of a response */
+  /** True once the first frames of a response have been sent to the client. */
   #isPartial = false;
 
   constructor(member: Member, owner: LinkOwner) {

@@ -1,11 +1,13 @@
 /**
  * Runs the proxy's worker processes, hands them accepted connections and replaces those that die or hang.
  *
- * The supervisor keeps its copy of a connection until the worker confirms it, and gives a worker one at a time. So no connection
- * is lost with a worker that never saw it, and connections wait here while no worker runs.
+ * The supervisor keeps its copy of a connection until the worker confirms it, and gives a worker one at a
+ * time. So no connection is lost with a worker that never saw it, and connections wait here while no worker
+ * runs.
  *
- * A restart starts candidates beside the serving workers. Only when they have passed a check do they serve, and the old workers
- * hand their sessions over through this process. Workers may be of another version, so messages may only be added.
+ * A restart starts candidates beside the serving workers. Only when they have passed a check do they serve,
+ * and the old workers hand their sessions over through this process. Workers may be of another version, so
+ * messages may only be added.
  */
 import type { ChildProcess } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -16,7 +18,7 @@ import { stopReading } from '../platform/socket-reading.ts';
 import type { Logger } from '../platform/logger.ts';
 import { HangDetector, type ProcessSample, starvedMs, tickMs } from './supervisor-core.ts';
 
-/** A worker that ends sooner than this after its start makes its successor wait longer. The first restart is immediate. */
+/** A worker that exits within this time increases the restart backoff. The first restart is immediate. */
 const stableMs = 10_000;
 const restartMsMin = 100;
 const restartMsMax = 5_000;
@@ -27,10 +29,10 @@ const exitMs = 2_000;
 
 export type ToWorker<Update> =
   | { readonly kind: 'update'; readonly update: Update }
-  /** comes with a socket; `snapshot` is what its previous worker sent */
+  /** This message carries a socket. `snapshot` is the state that its previous worker sent. */
   | { readonly kind: 'connection'; readonly snapshot?: unknown }
   | { readonly kind: 'check' }
-  /** hand the sessions over, then exit */
+  /** The worker must hand over its sessions and then exit. */
   | { readonly kind: 'retire' }
   | { readonly kind: 'stop' };
 
@@ -41,18 +43,18 @@ type CheckResult = Readonly<Record<string, boolean>>;
 export type FromWorker<Report> =
   | { readonly kind: 'heartbeat'; readonly report?: Report }
   | { readonly kind: 'accepted' }
-  /** comes with a socket */
+  /** This message carries a socket. */
   | { readonly kind: 'session'; readonly snapshot: unknown }
   | { readonly kind: 'checked'; readonly result: CheckResult }
-  /** its routes seem stale */
+  /** The worker's routes appear to be stale. */
   | { readonly kind: 'refresh' };
 
 export interface SupervisorOptions<Update, Report> {
   readonly workers: number;
   readonly spawn: () => ChildProcess;
-  /** the first message for a new worker */
+  /** Returns the first message for a new worker. */
   readonly firstUpdate: () => Update;
-  /** a worker has ended; this was its last report */
+  /** Called with a worker's last report after the worker exits. */
   readonly onEnded: (report: Report) => void;
   readonly onReport?: (report: Report) => void;
   readonly onRefresh: () => void;
@@ -79,7 +81,7 @@ interface Worker<Report> {
   readonly child: ChildProcess;
   readonly startedAt: number;
   readonly detector: HangDetector;
-  /** resolves with its exit status */
+  /** Resolves with the worker's exit status. */
   readonly ended: PromiseWithResolvers<string>;
   readonly ready: PromiseWithResolvers<void>;
   checked: PromiseWithResolvers<CheckResult> | null;
@@ -90,12 +92,12 @@ interface Worker<Report> {
 }
 
 export class Supervisor<Update, Report> {
-  /** workers that were replaced */
+  /** The number of workers that were replaced. */
   restarts = 0;
-  /** resolves when all workers have become ready for the first time */
+  /** Resolves when all workers have become ready for the first time. */
   readonly ready: Promise<void>;
   readonly #options: SupervisorOptions<Update, Report>;
-  /** the next to get a connection first */
+  /** The first worker in this set gets the next connection. */
   readonly #workers = new Set<Worker<Report>>();
   readonly #waiting: Waiting[] = [];
   readonly #ready = Promise.withResolvers<void>();
@@ -135,8 +137,8 @@ export class Supervisor<Update, Report> {
   }
 
   /**
-   * Replaces all workers by ones from `spawn`, and resolves when the old ones have ended. If a candidate ends or `verify` rejects,
-   * this rejects and the old workers continue. Calls must not overlap.
+   * Replaces all workers by ones from `spawn`, and resolves when the old ones have ended. If a candidate ends
+   * or `verify` rejects, this rejects and the old workers continue. Calls must not overlap.
    */
   async replace(
     spawn: () => ChildProcess,
@@ -350,7 +352,7 @@ export class Supervisor<Update, Report> {
 
 /** From Linux's /proc; null elsewhere. */
 function sampleProcess(pid: number | undefined): ProcessSample | null {
-  // The fields after the command name: the state, and at 11 and 12 the user and system time in hundredths of a second.
+  // The fields after the command name: the state and, at 11 and 12, user and system time in units of 10 ms.
   const stat = (path: string): string[] =>
     readFileSync(`${path}/stat`, 'latin1')
       .replace(/^.*\) /s, '')

@@ -1,6 +1,6 @@
 /**
- * Follows one tenant, at all its sites, while sessions use it. Feeds the route table, probe results and refusals to the routing
- * core, and holds requests in a bounded FIFO queue until the core names a leader.
+ * Follows one tenant, at all its sites, while sessions use it. Feeds the route table, probe results and
+ * refusals to the routing core, and holds requests in a bounded FIFO queue until the core names a leader.
  */
 import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
@@ -27,7 +27,7 @@ import type { ProxyCounters } from './settings.ts';
 export interface WatchOptions extends ProbeOptions {
   readonly routes: RouteSource;
   readonly counters: ProxyCounters;
-  /** of all watches, by site and address */
+  /** The probes of all watches, by site and address. */
   readonly probes: Map<string, ServerProbe>;
 }
 
@@ -43,14 +43,14 @@ export interface WatchingSession {
 /** A statement or a login on its way to a leader. */
 export interface Hold {
   readonly target: Target;
-  /** as the client named it */
+  /** The tenant name that the client gave. */
   readonly tenant: string;
   readonly isLogin: boolean;
-  /** set when the request first has to wait or be sent again */
+  /** Set when the request first has to wait or be resent. */
   deadline: number | undefined;
-  /** a leader that refuses writes has refused it */
+  /** True if a leader that accepts no writes has refused the request. */
   needsWrites: boolean;
-  /** the last refusal or failure */
+  /** The last refusal or failure. */
   why: string | undefined;
 }
 
@@ -58,10 +58,10 @@ export interface BlockedServer {
   readonly cluster: string;
   readonly zone: string;
   readonly address: string;
-  /** null: the server is blocklisted for all tenants */
+  /** Null if the server is blocklisted for all tenants. */
   readonly tenant: string | null;
   readonly reason: BlockReason;
-  /** milliseconds since 1970 */
+  /** Milliseconds since the Unix epoch. */
   readonly sinceMs: number;
 }
 
@@ -76,23 +76,23 @@ export class TenantWatch {
   members: readonly Member[] = [];
   routing: Routing;
   twoPrimaries = false;
-  /** stops it when it has had no session for a while */
+  /** Stops the watch when it has had no session for a while. */
   expiry: Timer | undefined;
   readonly #options: WatchOptions;
   readonly #listeners = new Map<string, { readonly member: Member; readonly listener: ProbeListener }>();
   readonly #observations = new Map<string, Observation>();
-  /** each member's last report, which outlasts a failed probe */
+  /** Each member's last report, which is kept after a failed probe. */
   readonly #reports = new Map<string, Observation>();
   readonly #hints = new Map<string, string>();
   readonly #waiters = new Map<WatchingSession, Waiter>();
   readonly #blockedSince = new Map<string, { readonly now: MonoMs; readonly wallMs: number }>();
-  /** sessions that may have no connection at the leader */
+  /** The sessions that may have no connection to the leader. */
   readonly #detached = new Set<WatchingSession>();
   #isAttaching = false;
-  /** the copies in the route table, and those that have left it only just now */
+  /** The tenant's copies that are in the route table or have only just left it. */
   #copies = new Set<string>();
   #copiesTimer: Timer | undefined;
-  /** the records of the route table that were read last */
+  /** The most recently read records of the route table. */
   #records: readonly object[] = [];
   #conflictSince: MonoMs | undefined;
   #lastFailure: string | undefined;
@@ -133,7 +133,7 @@ export class TenantWatch {
     return copy === null ? this.#copies.size === 0 : !this.#copies.has(copy);
   }
 
-  /** Attaches sessions one at a time, so that idle ones do not delay those that have work for a new leader. */
+  /** Attaches sessions one at a time, so that idle ones do not delay those with work for a new leader. */
   async attach(sessions: Iterable<WatchingSession>): Promise<void> {
     for (const session of sessions) this.#detached.add(session);
     if (this.#isAttaching) return;
@@ -156,7 +156,10 @@ export class TenantWatch {
     return leader === null || (needsWrites && !leader.answersWrites) ? undefined : leader.member;
   }
 
-  /** Waits for a leader. Throws OBS_PROXY_NO_LEADER, OBS_PROXY_STANDBY_ONLY, OBS_PROXY_TENANT_DROPPED, OBS_PROXY_QUEUE_FULL. */
+  /**
+   * Waits for a leader. Throws OBS_PROXY_NO_LEADER, OBS_PROXY_STANDBY_ONLY, OBS_PROXY_TENANT_DROPPED or
+   * OBS_PROXY_QUEUE_FULL.
+   */
   async leader(session: WatchingSession, hold: Hold): Promise<Member> {
     const { clock, counters, routes, settings } = this.#options;
     if (this.isDropped(hold.target)) throw dropped(hold);

@@ -1,11 +1,13 @@
 /**
  * Decides when a write or a strong read may run on a replica.
  *
- * - On a primary only the leader runs them, inside its lease and with all committed log applied, so reads are linearizable.
- * - On a standby any replica answers a strong read once it has applied the log up to a read index, so reads never go backwards.
+ * - On a primary only the leader runs them, inside its lease and with all committed log applied, so reads are
+ *   linearizable.
+ * - On a standby any replica answers a strong read once it has applied the log up to a read index, so reads
+ *   never go backwards.
  *
- * Must never admit by the local access mode alone: a replica that was down or cut off has an outdated one. It is current on a
- * leader inside its lease, and on a follower whose log has reached a read index.
+ * Must never admit by the local access mode alone: a replica that was down or cut off has an outdated one. It
+ * is current on a leader inside its lease, and on a follower whose log has reached a read index.
  */
 import type { ObError } from '../base/errors.ts';
 import { admitPollMs, admitWaitMs, tenantOpenMs } from '../base/limits.ts';
@@ -41,9 +43,9 @@ export interface AdmissionOptions {
 
 export class Admission {
   readonly #options: AdmissionOptions;
-  /** On a single server, an engine that has replayed its log once shows at least what any earlier engine showed. */
+  /** On a single server, an engine that has replayed its log is at least as current as any earlier one. */
   #replayed: TenantEngine | null = null;
-  /** The time since which no read index was available. Statements wait out an election, but not a longer outage. */
+  /** When the read index became unavailable. Statements wait out an election, but not a longer outage. */
   #leaderlessSince: MonoMs | null = null;
 
   constructor(options: AdmissionOptions) {
@@ -96,7 +98,7 @@ export class Admission {
     return replica.leads ? null : readIndex();
   }
 
-  /** A leader that is not open for writes still has every commit of its site. A write is refused by its engine. */
+  /** A leader that is not open for writes still has every commit of its site. Its engine refuses writes. */
   #admitsAtPrimary({ isActive, end }: LogState, isLate: boolean): boolean {
     const { replica, notLeader } = this.#options;
     if (!replica.leads) throw notLeader();

@@ -1,6 +1,6 @@
 /**
- * The `expire-cells` job: removes the expired cells of all column families of a tenant, on its leader. It reopens an idle
- * database only if a cell may have expired.
+ * The `expire-cells` job: removes the expired cells of all column families of a tenant, on its leader. It
+ * reopens an idle database only if a cell may have expired.
  */
 import type { Lsn } from '../base/scalars.ts';
 import { type Clock, earliestWall } from '../platform/clock.ts';
@@ -8,7 +8,7 @@ import { expireCells, listFamilies } from '../tenant/column-families.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { TenantReplica } from './tenant-replica.ts';
 
-/** Where the last complete run began, if no family has a time to live: only a later write can then make a cell expire. */
+/** The start of the last complete run, if no family has a TTL. Only a later write can then expire a cell. */
 const cleaned = new WeakMap<TenantEngine, { readonly lsn: Lsn; readonly families: number }>();
 
 export async function expireTenantCells(

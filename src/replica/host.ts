@@ -1,6 +1,6 @@
 /**
- * The dependencies that a server provides to each tenant: the platform, links to the other cluster members, the site
- * identity, the settings and the sys tenant's tables.
+ * The dependencies that a server provides to each tenant: the platform, links to the other cluster members,
+ * the site identity, the settings and the sys tenant's tables.
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { InlineLog } from '../archive/inline-log.ts';
@@ -121,7 +121,7 @@ export interface ReplicaHost {
   readonly logger: Logger;
   readonly observer?: ReplicaObserver;
   readonly pool: WorkerPool;
-  /** These bound the work when a server fails or returns, and thousands of leaders move. Without them there is no bound. */
+  /** Optional limits on the work done when a server fails or returns and thousands of leaders move. */
   readonly takeovers?: TaskLimiter;
   readonly returns?: TaskLimiter;
   readonly forkCopies?: TaskLimiter;

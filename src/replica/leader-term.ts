@@ -1,6 +1,6 @@
 /**
- * One uninterrupted period in which this node leads a log stream. Work started for a term checks after every await that the
- * term has not ended.
+ * One uninterrupted period in which this node leads a log stream. Work started for a term checks after every
+ * await that the term has not ended.
  */
 import { ObError } from '../base/errors.ts';
 import type { Scn } from '../base/scalars.ts';
@@ -20,13 +20,16 @@ export interface Leadership {
   readonly applyBound?: ApplyBound | undefined;
   /** The tenant takes writes here. */
   readonly serves: boolean;
-  /** The tenant has synchronous protection or unshipped log, so its next election must not wait behind idle tenants. */
+  /** The tenant has synchronous protection or unshipped log, so its next election precedes idle tenants'. */
   readonly owes?: boolean;
   /** The error that a closed primary returns for writes. Null if it accepts them, and on a standby. */
   readonly closedBy: ObError | null;
-  /** Set if the local data may lack acknowledged commits, as it may until the restart check has passed: strong reads are refused with it. */
+  /**
+   * The error for strong reads while the local data may lack acknowledged commits, as it may until the
+   * restart check has passed.
+   */
   readonly outdated: ObError | null;
-  /** The closed SCN of the committed end, if it is not simply the log's. It may be below the SCN of that end. */
+  /** The closed SCN of the committed end, if it differs from the log's. It may be below that end's SCN. */
   closedScn?(): Scn;
   /** Called when the term ends or the replica closes. The engine is demoted afterwards. */
   close(): Promise<void>;
@@ -63,7 +66,7 @@ export class LeaderTerm {
     return this.#waiting.size;
   }
 
-  /** Settles as `work` does, or rejects with OBS_ROLE_STOPPED as soon as the term ends and ignores its outcome. */
+  /** Settles like `work`, but ignores it and rejects with OBS_ROLE_STOPPED as soon as the term ends. */
   race<Value>(work: Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       if (this.#over) {

@@ -1,4 +1,4 @@
-/** A time on both clocks of this node. The monotonic one stops during a suspend, and the wall clock can be set. */
+/** A time on both local clocks. The monotonic clock stops during a suspend, and the wall clock can be set. */
 import { type Clock, systemWall } from '../platform/clock.ts';
 import { elapsedMs, type Instant } from '../role/observer/protocol.ts';
 

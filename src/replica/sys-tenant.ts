@@ -1,7 +1,7 @@
 /**
- * The sys tenant on one server: its replica and, while that replica is leader, the root service and its tables. The sys
- * tenant is always primary and has no role changes. Its tables open before leadership is announced and close after the loss
- * of leadership is announced.
+ * The sys tenant on one server: its replica and, while that replica is leader, the root service and its
+ * tables. The sys tenant is always primary and has no role changes. Its tables open before leadership is
+ * announced and close after the loss of leadership is announced.
  */
 import { isSurvivable } from '../base/errors.ts';
 import { sleep } from '../platform/clock.ts';
@@ -36,7 +36,7 @@ export interface SysTenantOptions {
     readonly store: SysTables;
     /** The proposal of this term. */
     readonly epoch: number;
-    /** The root service waits for this, because it begins with this server's replicas. Rejects if the term ends. */
+    /** The root service awaits this, as it starts from this server's replicas. Rejects if the term ends. */
     readonly replicasOpened: () => Promise<void>;
   }) => Promise<SysWork>;
 }

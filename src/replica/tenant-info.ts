@@ -1,4 +1,4 @@
-/** Collects a tenant's status from its components, without blocking, for `status`, the views and the metrics. */
+/** Collects a tenant's status from its components, without blocking, for `status`, views and metrics. */
 import type { Obstacle } from '../api/status/readiness.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { locationToRepeat } from '../archive/store/location.ts';

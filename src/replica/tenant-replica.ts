@@ -1,10 +1,11 @@
 /**
- * One replica of a tenant on this server: its log stream and its engine. As a follower, the engine applies the local log. As
- * leader, the replica starts the tenant's leader-only services and stops them when the term ends.
+ * One replica of a tenant on this server: its log stream and its engine. As a follower, the engine applies
+ * the local log. As leader, the replica starts the tenant's leader-only services and stops them when the term
+ * ends.
  *
- * All state changes (leadership gained or lost, a rebuild, reopening the engine) run in one serial queue and move towards
- * the log's current state, so terms that have already ended are skipped. One change is immediate: an engine whose term has
- * ended appends nothing more. Makes no role decisions.
+ * All state changes (leadership gained or lost, a rebuild, reopening the engine) run in one serial queue and
+ * move towards the log's current state, so terms that have already ended are skipped. One change is
+ * immediate: an engine whose term has ended appends nothing more. Makes no role decisions.
  */
 
 import type { ReplicaFailure } from '../api/tenant-types.ts';
@@ -41,9 +42,9 @@ export interface ReplicaOptions {
   readonly tenant: ReplicaIdentity;
   readonly stream: LogStreamId;
   readonly birth?: ReplicaBirth;
-  /** A follower applies log with this delay. By default it applies nothing until its leader has reported the delay. */
+  /** A follower's apply delay. By default a follower applies nothing until its leader reports the delay. */
   readonly delayMs?: number;
-  /** Archives and standbys may need the log, so the replica retains all of it while their positions are unknown. */
+  /** Archives and standbys may need the log, so the replica keeps it all until their positions are known. */
   readonly isArchived?: boolean;
   /** Starts the leader-only services. Every wait in it must end with the term. */
   readonly lead: (replica: TenantReplica, term: LeaderTerm) => Promise<Leadership>;
@@ -54,14 +55,14 @@ export class TenantReplica {
   readonly apply: FollowerApply;
   readonly tap: ReplayTap;
   readonly scns: ReplicaScns;
-  /** Each leadership sets this before it promotes the engine. It stays in place for the commits that outlive the term. */
+  /** Each leader term sets this before promoting the engine. It remains for commits that outlive the term. */
   replyHold: ReplyHold | null = null;
   readonly #options: ReplicaOptions;
   readonly #engine: ReplicaEngine;
   readonly #recovery: ReplicaRecovery;
   readonly #admission: Admission;
   #log: LogStream | null = null;
-  /** This hold retains the whole log until a leader, here or elsewhere, knows what archives and standbys need. */
+  /** Retains the whole log until a local or remote leader knows what archives and standbys need. */
   #hold: LogHold | null = null;
   #engineOpening: Promise<void> = Promise.resolve();
   #term: LeaderTerm | null = null;
@@ -210,7 +211,10 @@ export class TenantReplica {
     return this.#recovery.damagesFound;
   }
 
-  /** A client or an operator has just asked for the tenant. This outlasts an election, so that the takeover goes first too. */
+  /**
+   * True if a client or an operator recently requested the tenant. This outlasts an election, so that the
+   * takeover also gets priority.
+   */
   get isWanted(): boolean {
     return this.#options.host.clock.now() < this.#wantedUntil;
   }
@@ -234,12 +238,12 @@ export class TenantReplica {
     return this.#served === null ? null : ageMs(this.#options.host.clock, this.#served);
   }
 
-  /** A leader of this log served as primary so recently that no failover can have taken this site for dead. */
+  /** A leader of this log served as primary too recently for any failover to have presumed this site dead. */
   get wasServedRecently(): boolean {
     return (this.servedAgoMs ?? Number.POSITIVE_INFINITY) <= heardLeaderMs;
   }
 
-  /** Asks the other members if this replica knows of no recent serving leader: it may have been down or cut off. */
+  /** Asks other members if this replica knows no recent serving leader. It may have been down or isolated. */
   async learnLastServed(): Promise<void> {
     const { host, tenant } = this.#options;
     if (host.cluster === null || this.wasServedRecently) return;
@@ -272,7 +276,7 @@ export class TenantReplica {
     this.#reviewTakeover();
   }
 
-  /** A leader serves only inside its lease, because a suspended process does not know yet that its term is over. */
+  /** A leader serves only within its lease, as a suspended process does not yet know that its term ended. */
   #policy(): LeaderPolicy | null {
     const { leadership, log } = this;
     if (leadership === null) return null;
@@ -308,14 +312,14 @@ export class TenantReplica {
     return leadsElsewhere(host, tenant.name, leader === host.self ? null : leader);
   }
 
-  /** Returns undefined if a write or a strong read may run at once, and otherwise a promise (see `Admission`). */
+  /** Returns undefined if a write or strong read may run now, and otherwise a promise (see `Admission`). */
   admit(): Promise<void> | undefined {
     if (this.#engine.current?.leads === true && this.log.holdsLease()) return undefined;
     this.log.want();
     return this.#admission.wait();
   }
 
-  /** Applies the rest of the log and makes the engine writable. Throws OBS_ROLE_STOPPED when the term is over. */
+  /** Applies the remaining log and makes the engine writable. Throws OBS_ROLE_STOPPED if the term is over. */
   async promote(term: LeaderTerm): Promise<void> {
     await this.#engine.promote(term);
     this.policyMayChange();
@@ -408,7 +412,7 @@ export class TenantReplica {
   }
 
   #releaseLog(): void {
-    // The archiver and the standbys release their holds during a close, and still need the log at the next start.
+    // The archiver and the standbys release their holds on close, but still need the log at the next start.
     if (this.#closed) return;
     this.#hold?.release();
     this.#hold = null;
@@ -452,7 +456,7 @@ export class TenantReplica {
       if (!engine.mayOpen) return false;
       await this.#tryOpenEngine();
     } else if (engine.isTruncated) await engine.close();
-    // Leadership comes before recovery, so that an operator can deal with damage where no other replica can lead.
+    // Leadership precedes recovery, so that an operator can handle damage when no other replica can lead.
     else if (term !== null && this.#led === null) await this.#tryStepUp(term);
     else if (engine.failure !== null) await recovery.afterFailedApply(term);
     else return false;

@@ -1,6 +1,6 @@
 /**
- * One user tenant on one server: its replica and, while that replica is leader, its leader-only services. This is the
- * registry's entry, through which the rest of the server reaches the tenant's components.
+ * One user tenant on one server: its replica and, while that replica is leader, its leader-only services.
+ * This is the registry's entry, through which the rest of the server reaches the tenant's components.
  */
 import { ObError } from '../base/errors.ts';
 import { admitPollMs, admitWaitMs, tenantOpenMs } from '../base/limits.ts';
@@ -42,7 +42,7 @@ export class UserTenant {
    * Throws what the log, the engine and the store throw.
    */
   static async open(host: TenantHost, record: StoredTenant, birth?: ReplicaBirth): Promise<UserTenant> {
-    // Alone, nobody else can say it.
+    // A standalone server has no remote leader to report the delay.
     const delayMs = host.cluster === null ? await delayOf(host, record) : null;
     const forkState = new ForkState(host, record);
     const replica = await TenantReplica.open({
@@ -104,7 +104,10 @@ export class UserTenant {
     return this.log.isDormant || (this.#isNew && this.log.state().leader === null);
   }
 
-  /** The time without demand, sessions, operations or new log. The last three are sampled, so read it regularly. */
+  /**
+   * The time without demand, sessions, operations or new log. Read it regularly, because the last three are
+   * sampled.
+   */
   get idleMs(): number {
     const now = this.#host.clock.now();
     const { maxLsn } = this.log.state();
@@ -128,8 +131,9 @@ export class UserTenant {
   }
 
   /**
-   * The tenant is in demand: its election, its takeover and its retries do not wait behind others. Other sites may ask for all
-   * tenants together, so their requests only go before the tenants that nobody asks for.
+   * The tenant is in demand: its election, its takeover and its retries do not wait behind others. Other
+   * sites may ask for all tenants together, so their requests only go before the tenants that nobody asks
+   * for.
    */
   want(asker: Asker = 'client'): void {
     this.#usedAt = this.#host.clock.now();
@@ -139,9 +143,9 @@ export class UserTenant {
   }
 
   /**
-   * Wants the tenant. If it was dormant, waits for a bounded time until it has a leader and has applied its log: a request would
-   * otherwise be refused, or be checked against the users of the last checkpoint. Requests share one wait, and do not wait out
-   * a longer outage.
+   * Wants the tenant. If it was dormant, waits for a bounded time until it has a leader and has applied its
+   * log: a request would otherwise be refused, or be checked against the users of the last checkpoint.
+   * Requests share one wait, and do not wait out a longer outage.
    */
   whenElected(): Promise<void> {
     const now = this.#host.clock.now();
@@ -171,7 +175,7 @@ export class UserTenant {
     }
   }
 
-  /** Waits for a leadership that is being begun here. Throws what `lead` throws when there is none to wait for. */
+  /** Waits for a leader term that is starting here. If there is none, it throws the same errors as `lead`. */
   async whenLed(): Promise<TenantLeader> {
     const { clock } = this.#host;
     const deadline = clock.now() + tenantOpenMs;

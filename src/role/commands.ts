@@ -1,6 +1,6 @@
 /**
- * The operator's role commands. Each starts an operation or continues the existing one, and returns the same result when
- * repeated (W7).
+ * The operator's role commands. Each starts an operation or continues the existing one, and returns the same
+ * result when repeated (W7).
  */
 
 import { ObError } from '../base/errors.ts';
@@ -45,7 +45,7 @@ type Command =
       readonly kind: 'switchover';
       readonly operationId: string;
       readonly planOnly: boolean;
-      /** The plan also waits for the standby to catch up, so that no member of a group is sealed long before the others. */
+      /** The plan also waits for the standby to catch up, so no group member seals long before the rest. */
       readonly catchesUp?: boolean;
     }
   | {
@@ -64,7 +64,7 @@ type Command =
   | { readonly kind: 'rollback' }
   | { readonly kind: 'set-recovery-until'; readonly until: Scn | 'cancel' }
   | { readonly kind: 'protection'; readonly change: ProtectionChange }
-  /** Stores the group that a standby was told of. Without `told`, reads the members' rows, which have changed. */
+  /** Stores the group that was reported to a standby. Without `told`, it reads the members' changed rows. */
   | {
       readonly kind: 'membership';
       readonly told?: GroupDefinition | null;
@@ -99,7 +99,7 @@ export interface CommandResult {
   readonly operationId: string | null;
   /** This site's steps in the order they ran, or the planned steps of a dry run. */
   readonly steps: readonly StepReport[];
-  /** From a member of a group: what its planned failover has found, or the change that would decide its promotion. */
+  /** A group member's findings from its planned failover, or the change that would decide its promotion. */
   readonly reach?: Reach;
   readonly proposal?: RowChange;
 }
@@ -267,8 +267,8 @@ function* rollback(context: RoleContext, row: RoleRow): Procedure<CommandResult>
 }
 
 /**
- * Returns a late claim to the sealed primary. A claim that reached the archive after this site rolled back its
- * switchover would keep that primary closed. The report says that the primary must be rolled back too.
+ * Returns a late claim to the sealed primary. A claim that reached the archive after this site rolled back
+ * its switchover would keep that primary closed. The report says that the primary must be rolled back too.
  */
 function* handLateClaimBack(context: RoleContext, row: RoleRow): Procedure<StepReport | null> {
   if (row.role !== 'STANDBY' || (yield* call('archive', 'configured')) === null) return null;
@@ -284,7 +284,7 @@ function* handLateClaimBack(context: RoleContext, row: RoleRow): Procedure<StepR
   return { step: 'U2', title: roleSteps.U2.title, site: row.site, state: 'failed', detail, ms: 0 };
 }
 
-/** Implements RECOVER STANDBY UNTIL for a standby with no role change. `cancel` stops it at its current SCN. */
+/** Runs RECOVER STANDBY UNTIL on a standby with no role change. `cancel` stops it at its current SCN. */
 function* setRecoveryUntil(context: RoleContext, until: Scn | 'cancel'): Procedure<RoleRow> {
   const { end } = yield* call('local', 'observe');
   const target = until === 'cancel' ? end.scn : until;

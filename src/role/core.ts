@@ -1,9 +1,11 @@
 /**
- * The role manager of one tenant on one site, as a pure state machine: inputs in, effects out. It holds the role row, the
- * procedures in progress (each waits for exactly one effect) and the lane, a serial queue of role changes.
+ * The role manager of one tenant on one site, as a pure state machine: inputs in, effects out. It holds the
+ * role row, the procedures in progress (each waits for exactly one effect) and the lane, a serial queue of
+ * role changes.
  *
- * Decides which role change may start, how to react to a newer epoch, when a restarted primary may serve, and why writes are
- * refused. Must never await, read a clock, or run two role changes at once. Maintains W1 to W9.
+ * Decides which role change may start, how to react to a newer epoch, when a restarted primary may serve, and
+ * why writes are refused. Must never await, read a clock, or run two role changes at once. Maintains W1 to
+ * W9.
  */
 import { assert, must, unreachable } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
@@ -141,7 +143,8 @@ export class RoleCore {
   /** The restart check is waiting for a site that did not respond. */
   #silent = false;
   /**
-   * The waiver of the commands that wait to finish an interrupted failover. It lasts one round of the restart check.
+   * The waiver of the commands that wait to finish an interrupted failover. It lasts one round of the restart
+   * check.
    */
   #waiver: Waiver = noWaiver;
   readonly #waiting = new Map<number, Running>();
@@ -266,7 +269,7 @@ export class RoleCore {
     return row.role === 'PRIMARY' ? this.#unconfirmed : null;
   }
 
-  /** A command that repeats an interrupted failover waits for the next round of the restart check, which it relaxes. */
+  /** A retry of an interrupted failover relaxes the restart check and waits for its next round. */
   #command(token: number, command: RoleCommand): void {
     if (command.group !== undefined)
       this.#recovery.isGroupIdle = command.kind === 'membership' && command.isGroupIdle === true;
@@ -320,7 +323,7 @@ export class RoleCore {
     else this.#start(request.op, procedure, token);
   }
 
-  /** A notice applies to each new row until it is answered, because a standby may decide to open meanwhile. */
+  /** A notice applies to each new row until it is answered, since a standby may decide to open meanwhile. */
   *#answerNotice(notice: Notice): Procedure<ControlReply> {
     this.#notices.add(notice);
     try {
@@ -342,10 +345,10 @@ export class RoleCore {
   }
 
   /**
-   * Runs one role change at a time. A repeated request joins the running one, and a different one is refused. Requests
-   * wait for a restarted site's own work (its restart check, or a promotion that it finishes), unless that work is
-   * blocked on an unresponsive site. Commands also wait for a recovery. Remote requests do not, because two sites
-   * could then wait for each other.
+   * Runs one role change at a time. A repeated request joins the running one, and a different one is refused.
+   * Requests wait for a restarted site's own work (its restart check, or a promotion that it finishes),
+   * unless that work is blocked on an unresponsive site. Commands also wait for a recovery. Remote requests
+   * do not, because two sites could then wait for each other.
    */
   #enterLane(entrant: Entrant): void {
     const { name, token, procedure } = entrant;
@@ -371,7 +374,7 @@ export class RoleCore {
     });
   }
 
-  /** If the restart check blocks a promotion, waiting would not help, so the error gives the check's cause. */
+  /** If the restart check blocks a promotion, waiting cannot help, so the error gives the check's cause. */
   #laneRefusal(command: RoleCommand | undefined): ObError {
     const { tenant, step } = this.#row;
     const operation = this.#row.operation?.id ?? this.#lane?.name;
@@ -512,7 +515,7 @@ export class RoleCore {
         return undefined;
       } catch (error) {
         if (!(error instanceof ObError) || error.code === 'OBS_ROLE_STOPPED') throw error;
-        // Another program may hold the database's lock, or the engine may be reopening. Only this loop retries.
+        // Another program may hold the database lock, or the engine may be reopening. Only this loop retries.
         this.#wait(error);
       }
       yield* call('timer', 'sleep', this.#context.settings.fenceRetryMs);

@@ -1,5 +1,6 @@
 /**
- * What a tenant's leader does about the role changes that were stored while the tenant was cold (`deferred.ts`).
+ * What a tenant's leader does about the role changes that were stored while the tenant was cold
+ * (`deferred.ts`).
  *
  * Must never open over another site's claim, or below the end of an archive that it can read (Z4).
  */
@@ -35,7 +36,10 @@ const clear = (
     journal,
   );
 
-/** Runs before anything else in a leadership. A giver becomes a follower, and a taker's restart check will ask it. */
+/**
+ * Runs first in a leader term. After a handover the old primary becomes a standby, and the new primary's
+ * restart check will query it.
+ */
 export function* meetOtherSite(context: RoleContext): Procedure<void> {
   const { unfollowed, unopened } = context.row();
   if (unopened !== undefined && unopened.address !== null)
@@ -47,7 +51,7 @@ export function* meetOtherSite(context: RoleContext): Procedure<void> {
   yield* clear(context, 'unfollowed');
 }
 
-/** Opens the log of a primary that took the tenant over while it was cold. Can be run again from any point. */
+/** Opens the log of a primary that took over a cold tenant. It can be rerun from any point. */
 export function* openTakenLog(context: RoleContext): Procedure<void> {
   const row = context.row();
   if (row.unopened === undefined || !holdsWrites(row)) return;
@@ -61,7 +65,7 @@ export function* openTakenLog(context: RoleContext): Procedure<void> {
   ]);
 }
 
-/** An unusable archive does not keep the tenant closed: it may have been lost with the giver, which has consented. */
+/** An unusable archive does not block opening: it may have been lost with the consenting old primary. */
 function* claimArchive(context: RoleContext, primary: RoleRow): Procedure<void> {
   const { epoch, operationId, cut } = must(primary.opening, 'the opening of a primary');
   yield* refuseShorterLog(context, cut);
@@ -76,7 +80,7 @@ function* claimArchive(context: RoleContext, primary: RoleRow): Procedure<void> 
   }
 }
 
-/** Whether the archive has this primary's claim. Throws if it shows a history that the handover did not know of. */
+/** Whether the archive has this primary's claim. Throws if it shows a history unknown to the handover. */
 function* isClaimed(context: RoleContext, primary: RoleRow, archive: string): Procedure<boolean> {
   const head = yield* call('archive', 'head');
   if (head.epoch === primary.epoch && head.site === primary.site) return true;
@@ -103,7 +107,7 @@ export const isOwed = (row: RoleRow): boolean =>
   (row.handover !== undefined && row.operation === null) ||
   (row.unopened !== undefined && !holdsWrites(row));
 
-/** One attempt to carry out the row's order or request, or to remove one that no longer applies. Runs in the lane. */
+/** Tries once to carry out the row's command or request, or to remove an obsolete one. Runs in the lane. */
 export function* finishDeferred(context: RoleContext): Procedure<CommandResult> {
   const row = yield* load(context);
   if (row.order !== undefined) yield* carryOutOrder(context, row);
@@ -132,8 +136,8 @@ function* carryOutOrder(context: RoleContext, row: RoleRow): Procedure<void> {
 }
 
 /**
- * The restart check of an order. While this site was down, the old one may have taken back a tenant that it had
- * given for the order. As after any failover, that site is asked but not waited for.
+ * The restart check of an order. While this site was down, the old one may have taken back a tenant that it
+ * had given for the order. As after any failover, that site is asked but not waited for.
  */
 function* stillStands(context: RoleContext, order: FailoverOrder): Procedure<boolean> {
   if (order.run === context.settings.coldRun) return true;

@@ -1,9 +1,9 @@
 /**
- * Role changes of a cold tenant, as changes of its role row alone. Pure. The root service stores them while the
- * tenant is cold, and its next leader does the work on the log and the archive (`deferred-steps.ts`).
+ * Role changes of a cold tenant, as changes of its role row alone. Pure. The root service stores them while
+ * the tenant is cold, and its next leader does the work on the log and the archive (`deferred-steps.ts`).
  *
- * A handover requires equal logs. The giver becomes a standby first, so a crash leaves no primary rather than two
- * (Z2). A failover only stores an order, because the archive may have more log than the standby (Z4).
+ * A handover requires equal logs. The giver becomes a standby first, so a crash leaves no primary rather than
+ * two (Z2). A failover only stores an order, because the archive may have more log than the standby (Z4).
  */
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, scnUnlimited, type WallMicros } from '../base/scalars.ts';
@@ -34,7 +34,7 @@ export interface Handover {
   readonly from: SiteAddress;
 }
 
-/** A cold standby's part in the failover of its site. It also serves as the request to a primary that returns. */
+/** A cold standby's part in its site's failover. It also serves as the request to a returning primary. */
 export interface FailoverOrder extends Handover {
   /** False while the primary's site is probed. A decided order neither lapses nor probes again. */
   readonly isDecided: boolean;
@@ -60,7 +60,10 @@ const isPlain = (row: RoleRow): boolean =>
   row.recoveryUntilScn === scnUnlimited &&
   (row.siblings ?? []).length + possibleHeirs(row).length === 0;
 
-/** The request of a standby whose log ends at `cut`, to the primary at `site`. Null if it must be woken instead. */
+/**
+ * The request to the primary at `site` from a standby whose log ends at `cut`. Null if the standby must be
+ * woken instead.
+ */
 export function requestOf(
   row: RoleRow,
   site: string | null,
@@ -94,7 +97,7 @@ export function ordered(
 const withoutOldPromise = (row: RoleRow): Pick<RoleRow, 'protection'> =>
   row.protection === undefined ? {} : { protection: { ...withoutPromise(protectionOf(row)), lease: null } };
 
-/** The row of a primary that gives the tenant to the site at `address`. Null if it cannot do so while cold. */
+/** The row of a primary that hands the tenant to the site at `address`. Null if it cannot while cold. */
 export function given(row: RoleRow, oldEpoch: RoleEpoch, start: EpochStart, address: string): RoleRow | null {
   const { epoch, site } = start;
   if (row.role !== 'PRIMARY' || row.epoch !== oldEpoch || epoch <= oldEpoch) return null;
@@ -147,8 +150,8 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
 }
 
 /**
- * The order's archive is readable, so an override of it is spent: it may hold commits that the standby lacks (Z4).
- * It holds no acknowledged ones if the primary was bound to wait for this standby.
+ * The order's archive is readable, so an override of it is spent: it may hold commits that the standby lacks
+ * (Z4). It holds no acknowledged ones if the primary was bound to wait for this standby.
  */
 export function withArchiveFound(row: RoleRow): RoleRow | null {
   const order = decidedOrder(row);

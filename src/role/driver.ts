@@ -1,9 +1,10 @@
 /**
- * Driver of one tenant's role core. Executes the core's effects against the ports, and turns commands, requests from remote
- * sites and reports of newer epochs into inputs.
+ * Driver of one tenant's role core. Executes the core's effects against the ports, and turns commands,
+ * requests from remote sites and reports of newer epochs into inputs.
  *
- * Must never make decisions. Calls that change the local tenant run serially, in the order that the core issued them, so the
- * last call of a fence determines the final state. A call to refuse writes bypasses that queue.
+ * Must never make decisions. Calls that change the local tenant run serially, in the order that the core
+ * issued them, so the last call of a fence determines the final state. A call to refuse writes bypasses that
+ * queue.
  */
 import { must } from '../base/assert.ts';
 import { refuseEpochLeap } from '../base/epoch-leap.ts';
@@ -70,7 +71,7 @@ export class RoleDriver {
     return this.#core.view();
   }
 
-  /** Runs an operator's command; rejects with its refusal. `progress` gets each step as it begins and ends. */
+  /** Runs an operator's command, or rejects with its refusal. `progress` gets each step's start and end. */
   command(command: RoleCommand, progress?: (report: StepReport) => void): Promise<CommandResult> {
     return this.#ask(token => ({ kind: 'command', token, command }), progress) as Promise<CommandResult>;
   }
@@ -84,7 +85,7 @@ export class RoleDriver {
     return (await this.#ask(token => ({ kind: 'control', token, request }))) as ControlReply;
   }
 
-  /** Reports an epoch seen in a remote site's handshake, in a role entry of the log, or by a fenced archiver. */
+  /** Reports an epoch seen in a remote site's handshake, in a logged role entry, or by a fenced archiver. */
   epochSeen(sign: EpochSign): void {
     this.#step({ kind: 'epoch-seen', sign });
   }

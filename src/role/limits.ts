@@ -15,15 +15,15 @@ export const roleProbesMax = 64;
 /** Sites listed in a restart check request, which standbys forward to their downstream standbys. */
 export const roleSitesMax = 256;
 /**
- * How long a role change waits for a reachable site to elect a leader. Longer than an election, because messages from the
- * previous leader may still be in flight.
+ * How long a role change waits for a reachable site to elect a leader. Longer than an election, because
+ * messages from the previous leader may still be in flight.
  */
 export const leaderAwaitedMs = 15_000;
 /** A sign of life may arrive this long after its sender died. */
 export const signInFlightMs = 1_000;
 /** The longest expected gap between two logins of a paired site, or two of its renewals at the observer. */
 export const siteSignPeriodMs = 7_000;
-/** The longest interval of an archive's writes that a failover waits for, and the time allowed for one write. */
+/** The longest archive write interval that a failover waits for, and the time allowed for one write. */
 export const archiveSignMsMax = 30_000;
 export const archiveSignSlackMs = 3_000;
 /** How often a failover looks for signs of life on the network, and in an archive. */
@@ -37,7 +37,7 @@ export const protectionTimeoutDefaultMs = 10_000;
 export const armingLagMs = 1_000;
 /** A gap of this length between two beats of a paired site does not count as silence. */
 export const beatSlackMs = 2_000;
-/** A reply waits for the standby for two timeouts (one to degrade, one for the lease to expire) and this much longer. */
+/** A reply awaits the standby for two timeouts (one to degrade, one for lease expiry) plus this margin. */
 export const standbyWaitSlackMs = 10_000;
 /** Longest delay of a commit whose standby is within its lag bound. */
 export const slowdownMsMax = 100;
@@ -48,13 +48,13 @@ export const leaseEndPollMs = 5;
 export const leaseEndSlackMs = 5_000;
 /** A site counts only this share of its lease, in case its clock is slower than a grantor's. */
 export const siteLeaseShare = 0.9;
-/** How often a manual failover asks whether the lease is revoked, and the time that it allows for the revocation. */
+/** How often a manual failover polls for the lease's revocation, and how long it allows for it. */
 export const revocationPollMs = 250;
 export const revocationSlackMs = 15_000;
 /** Waivers in one renewal of a site's lease, and at one grantor. */
 export const waiversPerRenewalMax = 500;
 export const waiversMax = 200_000;
-/** Rounds in which a group's members are asked for their proposals. A failover needs two, and a changed row costs one. */
+/** The maximum rounds of proposals from group members. A failover needs two, and a changed row adds one. */
 export const groupRoundsMax = 8;
 /** The role changes in a row that a tenant may spend cold. */
 export const unwrittenEpochsMax = 16;

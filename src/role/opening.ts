@@ -1,9 +1,9 @@
 /**
- * Promotion, the final steps of every way to become primary. Once the new role epoch is durable in the row, the log enters
- * APPEND mode, the role entry is appended and the engine accepts writes.
+ * Promotion, the final steps of every way to become primary. Once the new role epoch is durable in the row,
+ * the log enters APPEND mode, the role entry is appended and the engine accepts writes.
  *
- * Must never promote before the row says SWITCHING TO PRIMARY under the new epoch (W5), after a newer epoch was seen (W6),
- * or with less log than the row recorded.
+ * Must never promote before the row says SWITCHING TO PRIMARY under the new epoch (W5), after a newer epoch
+ * was seen (W6), or with less log than the row recorded.
  */
 import { assert, must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
@@ -25,9 +25,9 @@ import type { StepId } from './steps.ts';
 import { advance, current, finish, propose, refuseFenced, rowChanged } from './transition.ts';
 
 /**
- * Returns the log's end, or throws if it is before `had`. The log is stored apart from the row and may have been
- * replaced by an older copy, which would lose acknowledged commits. Only the LSN is compared, because the log at `had`
- * may be recycled.
+ * Returns the log's end, or throws if it is before `had`. The log is stored apart from the row and may have
+ * been replaced by an older copy, which would lose acknowledged commits. Only the LSN is compared, because
+ * the log at `had` may be recycled.
  */
 export function* refuseShorterLog(context: RoleContext, had: LogPosition): Procedure<LogPosition> {
   const { end } = yield* call('local', 'observe');
@@ -36,7 +36,7 @@ export function* refuseShorterLog(context: RoleContext, had: LogPosition): Proce
   throw new ObError('OBS_ROLE_LOG_SHORTER', { tenant, site, had: had.lsn, end: end.lsn });
 }
 
-/** Stores the decision to open. From here on the operation cannot be rolled back. A member of a group only proposes it. */
+/** Stores the decision to open, after which no rollback is possible. A group member only proposes it. */
 export function* decide(
   context: RoleContext,
   row: RoleRow,
@@ -124,8 +124,8 @@ export function* openLog(context: RoleContext, row: RoleRow, next: StepId): Proc
 }
 
 /**
- * Opens the engine and stores role PRIMARY, status NORMAL. A site that crashed after opening repeats both. The
- * operation continues with `next`, or ends if that is null.
+ * Opens the engine and stores role PRIMARY, status NORMAL. A site that crashed after opening repeats both.
+ * The operation continues with `next`, or ends if that is null.
  */
 export function* enterPrimary(
   context: RoleContext,

@@ -1,9 +1,10 @@
 /**
- * The interfaces through which the role manager uses the rest of a site. The composition root implements them over the sys
- * tenant, the tenant's engine and log, the peer transport and the archive; the simulator implements them over a model.
+ * The interfaces through which the role manager uses the rest of a site. The composition root implements them
+ * over the sys tenant, the tenant's engine and log, the peer transport and the archive; the simulator
+ * implements them over a model.
  *
- * Every method may reject with an `ObError`, and an implementation must not retry past its own deadline. Methods are
- * idempotent as documented on each, because an interrupted step is rerun from its start.
+ * Every method may reject with an `ObError`, and an implementation must not retry past its own deadline.
+ * Methods are idempotent as documented on each, because an interrupted step is rerun from its start.
  */
 
 import type { AccessMode, LogPosition } from '../base/log-access.ts';
@@ -21,8 +22,9 @@ import type { JournalEntry } from './steps.ts';
 export interface RoleStore {
   load(): Promise<RoleRow>;
   /**
-   * Stores `next` and the journal entries in one transaction if the stored row still has `expected`'s revision, role,
-   * status, epoch and step. Resolves once that is committed. With `stored: false`, `row` is the stored row.
+   * Stores `next` and the journal entries in one transaction if the stored row still has `expected`'s
+   * revision, role, status, epoch and step. Resolves once that is committed. With `stored: false`, `row` is
+   * the stored row.
    */
   compareAndSet(
     expected: RoleRow,
@@ -64,9 +66,9 @@ export interface LocalTenant {
   observe(): Promise<LocalObservation>;
   /** Refuses writes from this moment on, in memory only; nothing is awaited before it takes effect. */
   refuseWrites(why: string): Promise<void>;
-  /** Refuses new writes, lets running ones finish within `drainMs`, rolls back the rest. Nothing to do when not writable. */
+  /** Refuses new writes, gives running ones `drainMs` and rolls back the rest. A no-op unless writable. */
   drainWrites(why: string, drainMs: number): Promise<void>;
-  /** Appends a role entry and resolves with the committed end after it. A repeat appends a second, equal entry. */
+  /** Appends a role entry and resolves with the committed end after it. A retry appends a duplicate. */
   appendRoleEntry(entry: RoleEntry): Promise<LogPosition>;
   /** No effect when the log is in that mode already. */
   changeMode(to: AccessMode, referenceScn: Scn): Promise<void>;
@@ -78,18 +80,18 @@ export interface LocalTenant {
   demote(): Promise<void>;
   /** Resolves when no more log will be taken from the source. */
   stopPulling(): Promise<void>;
-  /** Pulls from the restore source, if one is set. Throws OBS_ROLE_NOT_STANDBY while the engine is open for writes. */
+  /** Pulls from the restore source, if any. Throws OBS_ROLE_NOT_STANDBY while the engine is writable. */
   startPulling(): Promise<void>;
-  /** Makes that site the restore source (durably), with the credential of its last handshake, and starts pulling. */
+  /** Durably makes that site the restore source, with its last handshake's credential, and starts pulling. */
   follow(address: string): Promise<void>;
-  /** Applies the received log up to `scn`, whatever the apply delay or the other members of its group hold back. */
+  /** Applies the received log up to `scn`, regardless of the apply delay and the other group members. */
   applyUntil(scn: Scn): Promise<void>;
   /**
-   * Resolves when log up to `end` is here, and applied as far as the tenant's group allows. Rejects with OBS_ROLE_NOT_SYNCED
-   * after `waitMs`.
+   * Resolves when log up to `end` is here, and applied as far as the tenant's group allows. Rejects with
+   * OBS_ROLE_NOT_SYNCED after `waitMs`.
    */
   caughtUpTo(end: Lsn, waitMs: number): Promise<void>;
-  /** True if the log passes through the position, checksum included. False if that part is no longer readable. */
+  /** True if the log contains the position, checksum included. False if that part is no longer readable. */
   holds(position: LogPosition): Promise<boolean>;
   /** The seal, if it is the last entry of the log apart from keep-alives. */
   finalSeal(): Promise<RoleEntry | null>;
@@ -103,15 +105,15 @@ export interface Follower {
 }
 
 export interface Peers {
-  /** Addresses of the restore source, each of which stands for its whole site; empty when there is none or it is an archive. */
+  /** The restore source's addresses, each standing for its whole site. Empty for an archive or no source. */
   sourceAddresses(): Promise<readonly string[]>;
   /** Every site that pulls from this tenant, or ever did and was not forgotten. */
   followers(): Promise<readonly Follower[]>;
   /** Durably adds the restore source to `followers`, before it has pulled. The call is idempotent. */
   expectFollower(follower: Follower): Promise<void>;
-  /** Sends one authenticated request. After an error of kind `unavailable` it may still have been executed. */
+  /** Sends one authenticated request. It may have run even after an error of kind `unavailable`. */
   control(address: string, request: ControlRequest): Promise<ControlReply>;
-  /** Requests a description without being listed as a standby there, which its restart check would wait for. */
+  /** Requests a description without registering as a standby, which that site's restart check would await. */
   probe(address: string): Promise<ControlReply>;
   /** Whether the tenant is primary at that site, and belongs to no group there. */
   isPrimaryAlone(address: string): Promise<boolean>;
@@ -147,7 +149,7 @@ export interface ChainHead extends EpochClaim {
   readonly aliveScn?: Scn;
 }
 
-/** The chain this site can claim an epoch in: that of its restore source's LOCATION, else of its own archive dest. */
+/** The chain where this site can claim an epoch: its restore source's LOCATION, or else its own archive. */
 export interface ArchiveFence {
   /** Returns the chain's name without secrets, or null if there is none. Does not access the storage. */
   configured(): Promise<string | null>;
@@ -157,22 +159,23 @@ export interface ArchiveFence {
    */
   head(mayBeKnown?: boolean): Promise<ChainHead>;
   /**
-   * Claims an epoch if it is above the head's. `lost` names the head that was there. Claiming again what is the head is
-   * `claimed`. After a rejection the claim may or may not be there: claim again. Unless `mayStartChain`, an empty location is
-   * rejected with OBS_ARCHIVE_NO_TENANT: a claim in an empty mount point would fence nothing.
+   * Claims an epoch if it is above the head's. `lost` names the head that was there. Claiming again what is
+   * the head is `claimed`. After a rejection the claim may or may not be there: claim again. Unless
+   * `mayStartChain`, an empty location is rejected with OBS_ARCHIVE_NO_TENANT: a claim in an empty mount
+   * point would fence nothing.
    */
   claim(
     claim: EpochClaim,
     mayStartChain?: boolean,
   ): Promise<{ readonly kind: 'claimed' } | { readonly kind: 'lost'; readonly to: EpochClaim }>;
   /**
-   * Rejects if the chain could not accept a seal from this site now: it refuses writes, or the current log. Also
-   * archives the backlog, so that little is left for `seal`. Takes a few seconds at most.
+   * Rejects if the chain could not accept a seal from this site now: it refuses writes, or the current log.
+   * Also archives the backlog, so that little is left for `seal`. Takes a few seconds at most.
    */
   mustTakeSeal(): Promise<void>;
   /**
-   * Flushes the archiver to the sealed end and writes the seal into the chain. A seal of that operation that is there
-   * already is enough, even when the next epoch has been claimed since.
+   * Flushes the archiver to the sealed end and writes the seal into the chain. A seal of that operation that
+   * is there already is enough, even when the next epoch has been claimed since.
    */
   seal(record: SealRecord): Promise<void>;
   /** The newest seal in the chain, if no newer epoch has been opened after it. */
@@ -192,11 +195,17 @@ export interface KnownArchive {
 
 /** Every archive that may hold this tenant's log, addressed by name. */
 export interface KnownArchives {
-  /** The restore source's LOCATION, this site's destination, and those that its primaries reported. Does no I/O. */
+  /**
+   * Lists the restore source's LOCATION, this site's destination, and those that its primaries reported. Does
+   * no I/O.
+   */
   list(): Promise<readonly KnownArchive[]>;
-  /** Needs only read access. Rejects with OBS_ARCHIVE_NO_TENANT or OBS_ARCHIVE_FOREIGN if the tenant has no chain there. */
+  /**
+   * Needs only read access. Rejects with OBS_ARCHIVE_NO_TENANT or OBS_ARCHIVE_FOREIGN if the archive has no
+   * chain for the tenant.
+   */
   inspect(name: string, needsClosedScn?: boolean): Promise<ChainHead>;
-  /** Appends the archived log that continues the local log, up to `until`, and applies it. Pulling must be stopped. */
+  /** Appends and applies archived log that continues the local log up to `until`. Pulling must be stopped. */
   copyLog(name: string, until: Scn): Promise<void>;
   /** Claims an epoch that began at `cut`, unless the archive has that epoch or a later one. */
   claim(name: string, claim: EpochClaim, cut: LogPosition): Promise<void>;
@@ -230,7 +239,7 @@ export interface SiteLeasePort {
   waiveEpoch(epoch: RoleEpoch): Promise<void>;
   /** Whether promotions under this revocation may still begin. */
   confirm(revocation: Revocation): Promise<boolean>;
-  /** Reports a manual failover that the row records, or plans one. Resolves with the lease that it must wait for. */
+  /** Reports a manual failover that the row records, or plans one. Resolves with the lease to wait for. */
   revoke(request: RevokeRequest): Promise<PeerLease | null>;
 }
 

@@ -1,7 +1,7 @@
 /**
- * The building blocks of role changes. A procedure is a generator that yields one effect at a time and is resumed with the
- * effect's result or error. It reads like a runbook but does no I/O, awaits nothing and reads no clock. The caller decides
- * when each effect runs, and can simulate a crash before or after it.
+ * The building blocks of role changes. A procedure is a generator that yields one effect at a time and is
+ * resumed with the effect's result or error. It reads like a runbook but does no I/O, awaits nothing and
+ * reads no clock. The caller decides when each effect runs, and can simulate a crash before or after it.
  */
 import type { ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
@@ -63,14 +63,17 @@ export interface RoleSettings {
   readonly drainMs: number;
   readonly catchUpMs: number;
   readonly fenceRetryMs: number;
-  /** How long an interrupted role change waits for a command before the site ends it. 0 or absent: for ever. */
+  /**
+   * How long an interrupted role change waits for a command before the site ends it. If this is 0 or absent,
+   * it waits indefinitely.
+   */
   readonly recoverMs?: number;
   readonly restartFencing: 'strict' | 'off';
-  /** A standby that confirmed the tenant while it was cold. The first round of the restart check does not ask it. */
+  /** A standby that confirmed the tenant while it was cold. The restart check's first round skips it. */
   readonly confirmedBy?: string | null;
   /** The site's current run (`ColdSite`), if the tenant has ever been cold. */
   readonly coldRun?: number | undefined;
-  /** The source may be dormant, and background requests should not wake it. `source-awake` follows when this ends. */
+  /** The source may be dormant, and background requests should not wake it. `source-awake` ends this. */
   readonly awaitsSource?: boolean;
   /** The site is enrolled for automatic failover. */
   readonly isEnrolled?: boolean;
@@ -78,7 +81,7 @@ export interface RoleSettings {
   readonly heldLease?: Pick<ServerGrant, 'peer' | 'isAssured'> | null;
 }
 
-/** The state that a procedure can read besides its arguments. The core owns it, and a site's procedures share it. */
+/** The state that a site's procedures share and can read besides their arguments. The core owns it. */
 export interface RoleContext {
   readonly settings: RoleSettings;
   /** The time of the step that resumed this procedure. */
@@ -92,8 +95,8 @@ export interface RoleContext {
   /** Why the restart check blocks a primary. Null once it has passed, or if it was not needed. */
   unconfirmed(): ObError | null;
   /**
-   * True if this site restarted in its current epoch as primary or during a role change, and has not yet confirmed that
-   * no other site was promoted.
+   * True if this site restarted in its current epoch as primary or during a role change, and has not yet
+   * confirmed that no other site was promoted.
    */
   owesRestartCheck(): boolean;
   restartCheckPassed(): void;

@@ -1,9 +1,9 @@
 /**
- * The role row: a site's durable record of one tenant's role, and the only state that a role change compares and sets. A
- * change that is not recorded in this row did not happen.
+ * The role row: a site's durable record of one tenant's role, and the only state that a role change compares
+ * and sets. A change that is not recorded in this row did not happen.
  *
- * Invariants: the epoch never decreases (W5). `revision` grows by one with every change, so a compare-and-set on it covers
- * role, status, epoch and step together.
+ * Invariants: the epoch never decreases (W5). `revision` grows by one with every change, so a compare-and-set
+ * on it covers role, status, epoch and step together.
  */
 
 import type { LogPosition } from '../base/log-access.ts';
@@ -47,7 +47,7 @@ export interface Heir {
   readonly sealEpoch: RoleEpoch;
 }
 
-/** The authority that decides which site opens after a seal: the sealing site, by one grant, or the archive chain. */
+/** The arbiter of which site opens after a seal: the sealing site, by one grant, or the archive chain. */
 type SealArbiter = 'network' | 'archive';
 
 /** The exact end of a primary's history, and the right to continue it. */
@@ -90,7 +90,7 @@ export interface FencedRecord {
   readonly time: WallMicros;
 }
 
-/** The fence of this site's log, also while a failover that was forced past it has not reached its decision. */
+/** The fence of this site's log, even while a failover that was forced past it is still undecided. */
 export const fenceOf = (row: RoleRow): FencedRecord | null =>
   row.fenced ?? (holdsWrites(row) ? null : (row.operation?.fenced ?? null));
 
@@ -106,7 +106,7 @@ export function handedTo({ sealed, fenced }: RoleRow, asking: string): SiteAddre
   return heir?.site === asking ? null : heir;
 }
 
-/** A switchover target that a failover bypassed. It may still have opened, so the failover needs its response. */
+/** A switchover target that a failover bypassed. It may have opened, so the failover needs its response. */
 export interface PassedOver extends SiteAddress {
   readonly sealEpoch: RoleEpoch;
 }
@@ -120,8 +120,8 @@ export interface EpochStart {
 }
 
 /**
- * Where the history left the one that `ownEpoch` wrote: the start of the first epoch after it. Null when the list does not
- * reach back to that epoch, so that an epoch between may be missing from it.
+ * Where the history left the one that `ownEpoch` wrote: the start of the first epoch after it. Null when the
+ * list does not reach back to that epoch, so that an epoch between may be missing from it.
  */
 export function forkPoint(openings: readonly EpochStart[], ownEpoch: RoleEpoch): LogPosition | null {
   if (!openings.some(({ epoch }) => epoch <= ownEpoch)) return null;
@@ -129,8 +129,8 @@ export function forkPoint(openings: readonly EpochStart[], ownEpoch: RoleEpoch):
 }
 
 /**
- * Returns where another history forked from the one that this site wrote since it last opened, or null if `theirs` does
- * not reach back that far.
+ * Returns where another history forked from the one that this site wrote since it last opened, or null if
+ * `theirs` does not reach back that far.
  */
 export function forkFromOwn(row: RoleRow, theirs: readonly EpochStart[]): LogPosition | null {
   const { opening } = row;
@@ -153,8 +153,8 @@ export function withOpening(openings: readonly EpochStart[], start: EpochStart):
 }
 
 /**
- * Merges a standby's epoch starts with the reported ones when it learns of `epoch`. If neither list has that epoch's
- * start, others may be missing too, so the result is empty.
+ * Merges a standby's epoch starts with the reported ones when it learns of `epoch`. If neither list has that
+ * epoch's start, others may be missing too, so the result is empty.
  */
 export function learnedOpenings(
   known: readonly EpochStart[],
@@ -198,7 +198,7 @@ export interface LossCertificate {
 
 /** The site that a failover has to notify. */
 interface OldPrimary extends SiteAddress {
-  /** The failover overrode this site's own seal, so the loss of an earlier primary does not count towards it. */
+  /** The failover overrode this site's own seal, so an earlier primary's loss does not count towards it. */
   readonly isPastOwnSeal?: true;
   /** The certificate says `forced` because of other overrides alone. */
   readonly keptPrimaryGuard?: true;
@@ -216,8 +216,8 @@ export interface UnfencedArchive {
 }
 
 /**
- * A failover guard that an operator can skip without `--force`. `primary`: that no primary is alive. `archive`: that the
- * archive can be read and fenced. `unapplied`: that all received log could be applied.
+ * A failover guard that an operator can skip without `--force`. `primary`: that no primary is alive.
+ * `archive`: that the archive can be read and fenced. `unapplied`: that all received log could be applied.
  */
 export type FailoverOverride = 'primary' | 'archive' | 'unapplied';
 
@@ -235,7 +235,7 @@ export interface RoleOperation {
   readonly contact: SourceContact | null;
   /** What a failover's checks could prove in a synchronous mode. */
   readonly protection?: ProtectionVerdict;
-  /** In the failover of a group: what this member had received, and where the group cuts once that is stored. */
+  /** In a group failover, the log this member had received and, once stored, the group's truncation point. */
   readonly reach?: Reach;
   readonly groupCut?: GroupCut;
   readonly forced: boolean;
@@ -251,7 +251,7 @@ export interface RoleOperation {
   readonly fenced?: FencedRecord;
   /** The value that a failover's rollback restores. */
   readonly previousRecoveryUntilScn: Scn;
-  /** For a reopen: the first half had finished, so a lost claim leaves a sealed standby with no role change. */
+  /** In a reopen, the first half was done, so a lost claim leaves a sealed standby with no role change. */
   readonly sealComplete: boolean;
   /** For a reopen: why no other site can open on this seal, or `archive` if the chain must decide. */
   readonly consent: 'unpublished' | 'not-granted' | 'target' | 'archive' | null;
@@ -284,7 +284,7 @@ export interface RoleRow {
   readonly fenced: FencedRecord | null;
   /** The latest operations that may never open or seal here, newest last. */
   readonly cancelled: readonly string[];
-  /** Epochs up to this one are reserved for a site that this one let open or reopen. A failover goes above them. */
+  /** The highest epoch reserved for a site that this one let open or reopen. A failover uses a higher one. */
   readonly ceded: RoleEpoch;
   readonly recoveryUntilScn: Scn;
   readonly certificate: LossCertificate | null;
@@ -298,7 +298,7 @@ export interface RoleRow {
   readonly unfencedArchive?: UnfencedArchive | null;
   /** The last primary reported to this standby. It need not be the standby's source. */
   readonly primary: KnownPrimary | null;
-  /** The source that switched over, until this standby has moved to the new primary. Older rows lack this field. */
+  /** The source that switched over, until this standby moves to the new primary. Absent in older rows. */
   readonly leaving?: string | null;
   /** Older rows lack this field. */
   readonly passedOver?: PassedOver | null;
@@ -371,7 +371,7 @@ export function newPrimaryRow(identity: TenantIdentity, now: WallMicros): RoleRo
   };
 }
 
-/** The row of a tenant that is created as a standby in `epoch`, with the `openings` that its source reports. */
+/** The row of a tenant created as a standby in `epoch`, with the `openings` that its source reports. */
 export function newStandbyRow(
   identity: TenantIdentity,
   epoch: RoleEpoch,
@@ -417,15 +417,15 @@ export const withCancelled = (row: RoleRow, operationId: string): readonly strin
     : [...row.cancelled, operationId].slice(-roleCancelledMax);
 
 /**
- * Returns the highest epoch ceded by consenting to a reopen after a seal of `epoch`: the next epoch, and the one after
- * it in case the next was claimed for the cancelled operation.
+ * Returns the highest epoch ceded by consenting to a reopen after a seal of `epoch`: the next epoch, and the
+ * one after it in case the next was claimed for the cancelled operation.
  */
 export const cededAfter = (row: RoleRow, epoch: RoleEpoch): RoleEpoch =>
   roleEpoch(Math.max(row.ceded, epoch + 2));
 
 /**
- * Whether an epoch opened by another site supersedes ours. Equal epochs of two sites can only come from two forced
- * failovers; the site ids break the tie, so that both sides agree on who stops.
+ * Whether an epoch opened by another site supersedes ours. Equal epochs of two sites can only come from two
+ * forced failovers; the site ids break the tie, so that both sides agree on who stops.
  */
 export function supersedes(
   theirs: { readonly epoch: RoleEpoch; readonly site: string },

@@ -1,13 +1,14 @@
 /**
  * The link to another node, which carries log stream messages and requests in both directions.
  *
- * The node with the lower id connects. The other only asks it to connect (a "knock"), so that a restarted node need not wait
- * for the next attempt. A lost link is reconnected with bounded backoff. Nothing sent on a lost connection is resent: the log
- * protocol repeats its own messages, and requests fail with an unknown outcome.
+ * The node with the lower id connects. The other only asks it to connect (a "knock"), so that a restarted
+ * node need not wait for the next attempt. A lost link is reconnected with bounded backoff. Nothing sent on a
+ * lost connection is resent: the log protocol repeats its own messages, and requests fail with an unknown
+ * outcome.
  *
- * Log data has its own connection from the start: on a slow network the kernel buffers megabytes of it, and a lease would
- * expire while its renewal waits in that queue. The sender opens that connection, so each direction has one. Until it exists,
- * log goes over the link.
+ * Log data has its own connection from the start: on a slow network the kernel buffers megabytes of it, and a
+ * lease would expire while its renewal waits in that queue. The sender opens that connection, so each
+ * direction has one. Until it exists, log goes over the link.
  */
 import type { NetAddress } from '../base/address.ts';
 import { backoffMs } from '../base/backoff.ts';
@@ -140,8 +141,8 @@ export class NodeLink {
   }
 
   /**
-   * Batches a message with the others of this turn, or a notice with those within `nodeNoticeWaitMs`. It may be
-   * dropped.
+   * Batches a message with the others of this turn, or a notice with those within `nodeNoticeWaitMs`. It may
+   * be dropped.
    */
   send(key: StreamKey, parts: readonly Uint8Array[], lane: Lane): void {
     if (lane !== 'control' && this.#purpose === 'link') {
@@ -171,8 +172,9 @@ export class NodeLink {
   }
 
   /**
-   * A frame costs a MAC and a system call at both ends. While several tenants send, their messages wait for the other events of
-   * this round of the event loop, and share one. A tenant that sends alone has nothing to wait for.
+   * A frame costs a MAC and a system call at both ends. While several tenants send, their messages wait for
+   * the other events of this round of the event loop, and share one. A tenant that sends alone has nothing to
+   * wait for.
    */
   #add(key: StreamKey, parts: readonly Uint8Array[], bytes: number): void {
     this.#batch.add(key, parts, bytes);
@@ -245,7 +247,7 @@ export class NodeLink {
     return link;
   }
 
-  /** The timer is not cancelled if the notice leaves with other log. Under load that would cost more than it saves. */
+  /** The timer stays set if the notice goes with other log. Under load, cancelling it would cost more. */
   #flushSoon(): void {
     this.#noticeTimer ??= this.#ports.clock.after(nodeNoticeWaitMs, () => {
       this.#noticeTimer = null;

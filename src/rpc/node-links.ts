@@ -1,9 +1,9 @@
 /**
- * All connections of this process to the other nodes of its cluster: log messages, requests and byte streams. It listens,
- * knows the other nodes' addresses, and decides which connections to admit.
+ * All connections of this process to the other nodes of its cluster: log messages, requests and byte streams.
+ * It listens, knows the other nodes' addresses, and decides which connections to admit.
  *
- * A node that has the cluster secret is trusted to state its own id. If two processes claim the same id, the one already
- * connected stays. Invalid data closes only the connection it arrived on.
+ * A node that has the cluster secret is trusted to state its own id. If two processes claim the same id, the
+ * one already connected stays. Invalid data closes only the connection it arrived on.
  */
 import type { NetAddress } from '../base/address.ts';
 import { assert } from '../base/assert.ts';
@@ -122,7 +122,8 @@ export class NodeLinks implements MemberNet {
   }
 
   /**
-   * Listens, and resolves with the bound address or rejects with the system's error. A shared listener replaces this.
+   * Listens, and resolves with the bound address or rejects with the system's error. A shared listener
+   * replaces this.
    */
   start(): Promise<NetAddress> {
     return this.#listener.open();
@@ -209,8 +210,9 @@ export class NodeLinks implements MemberNet {
   }
 
   /**
-   * Asks a node and resolves with its answer. Throws what its handler threw; OBS_NODE_UNREACHABLE, OBS_NODE_UNKNOWN and
-   * OBS_NODE_BUSY when nothing was asked; OBS_NODE_TIMEOUT and OBS_NODE_LOST when it may have been done.
+   * Asks a node and resolves with its answer. Throws what its handler threw; OBS_NODE_UNREACHABLE,
+   * OBS_NODE_UNKNOWN and OBS_NODE_BUSY when nothing was asked; OBS_NODE_TIMEOUT and OBS_NODE_LOST when it may
+   * have been done.
    */
   async request(to: NodeId, op: string, body: unknown, options: RequestOptions = {}): Promise<unknown> {
     if (to === this.#options.self) return askHere(this.#ports, this.#requests, op, body, options);

@@ -1,6 +1,6 @@
 /**
- * Requests in both directions over one channel. Every request ends with a response, a timeout or the loss of the connection.
- * In the last two cases it may have been executed (OBS_NODE_TIMEOUT, OBS_NODE_LOST).
+ * Requests in both directions over one channel. Every request ends with a response, a timeout or the loss of
+ * the connection. In the last two cases it may have been executed (OBS_NODE_TIMEOUT, OBS_NODE_LOST).
  */
 import { assert } from '../base/assert.ts';
 import { isFatal, ObError } from '../base/errors.ts';
@@ -26,7 +26,7 @@ export interface RequestOrigin {
   readonly address: string;
 }
 
-/** Bodies are unvalidated JSON of up to 1 MiB, which the handler must check. A thrown error becomes the response. */
+/** The handler must validate the body, which is JSON of up to 1 MiB. A thrown error becomes the response. */
 export type RequestHandler = (
   body: unknown,
   from: RequestOrigin,
@@ -37,8 +37,9 @@ export type RequestHandler = (
 const progressBacklogBytes = 1_048_576;
 
 /**
- * Maps request names to handlers. Callers take OBS_NODE_BAD_REQUEST for an earlier release and do not retry, so a handler that
- * is missing only because this server is starting or stopping gives OBS_NODE_CLOSED, which every release retries elsewhere.
+ * Maps request names to handlers. Callers take OBS_NODE_BAD_REQUEST for an earlier release and do not retry,
+ * so a handler that is missing only because this server is starting or stopping gives OBS_NODE_CLOSED, which
+ * every release retries elsewhere.
  */
 export class HandlerTable<Handler> {
   /** A removed handler leaves null. */

@@ -24,7 +24,7 @@ export class ArchiveLocation implements AsyncDisposable {
   /** The name or the incarnation in the `tenant` parameter of the URI. */
   readonly tenant: string | null;
   readonly #store: ObjectStore;
-  /** The clock's timers let a process exit, and a command has nothing else open while it waits for a primary. */
+  /** The clock's timers let a process exit, and a command that waits for a primary has nothing else open. */
   readonly #keepAlive = setInterval(() => {}, 60_000);
 
   private constructor(store: ObjectStore, tenant: string | null) {

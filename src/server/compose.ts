@@ -1,9 +1,10 @@
 /**
- * Composition root of the server: the only place that creates platform objects and wires the layers. Components open from
- * the bottom up (data directory, cluster connections, workers, sys tenant, tenants, listeners) and close in reverse order.
+ * Composition root of the server: the only place that creates platform objects and wires the layers.
+ * Components open from the bottom up (data directory, cluster connections, workers, sys tenant, tenants,
+ * listeners) and close in reverse order.
  *
- * A fatal error (a disk failure, a broken invariant) terminates the process at once. Every acknowledged commit is in the
- * log, and a restart recovers from it.
+ * A fatal error (a disk failure, a broken invariant) terminates the process at once. Every acknowledged
+ * commit is in the log, and a restart recovers from it.
  */
 import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
@@ -90,7 +91,7 @@ export interface StartOptions {
   readonly config: ServerConfig;
   /** The server watches this file for changes of reloadable keys. */
   readonly configPath: string | null;
-  /** Called when the server starts to wait for a cluster. Only the HTTP API is open then. `giveUp` ends that wait. */
+  /** Called as the server starts waiting for a cluster, with only the HTTP API open. `giveUp` aborts that. */
   readonly onWaiting?: (addresses: { readonly httpAddress: string }, giveUp: () => void) => void;
 }
 
@@ -286,7 +287,7 @@ async function openLinks(context: Context): Promise<Cluster | null> {
   return { identity, links };
 }
 
-/** Returns null if the server is stopped before it belongs to a cluster. A server that had to wait has its HTTP API open. */
+/** Returns null if the server stops before joining a cluster. If it had to wait, its HTTP API is open. */
 async function join(
   context: Context,
   { identity, links }: Cluster,

@@ -15,7 +15,10 @@ export const clusterSecret = (hasTls = false): string => drawClusterSecret(nodeR
 
 // Imported lazily: `obstandby status` must not wait for SQLite and the S3 client.
 
-/** Starts a server in this process; null if it was stopped before it became ready. Throws OBS_SERVER_*, OBS_LOG_*, OBS_TENANT_*. */
+/**
+ * Starts a server in this process. Returns null if it is stopped before it is ready. Throws OBS_SERVER_*,
+ * OBS_LOG_* or OBS_TENANT_*.
+ */
 export async function startServer(options: StartOptions): Promise<RunningServer | null> {
   return (await import('./compose.ts')).startServer(options);
 }

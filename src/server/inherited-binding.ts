@@ -1,6 +1,7 @@
 /**
- * Finds the rule of `sql/whole-doubles.ts` for tenants that have not stored one. At a site that never ran release 0.3.0, it also
- * stores the rule in each open primary, so that the rule reaches standbys and archives.
+ * Finds the rule of `sql/whole-doubles.ts` for tenants that have not stored one. At a site that never ran
+ * release 0.3.0, it also stores the rule in each open primary, so that the rule reaches standbys and
+ * archives.
  */
 import { isSurvivable } from '../base/errors.ts';
 import { runsOlderRelease, type Topology } from '../cluster/topology.ts';
@@ -23,7 +24,7 @@ export class BindingRecorder {
     this.#tenants = tenants;
   }
 
-  /** Call after each heartbeat. It writes to one tenant at a time, and a later call repeats a write that failed. */
+  /** Call after each heartbeat. Writes to one tenant at a time, and a later call retries a failed write. */
   async follow(topology: Topology): Promise<void> {
     if (this.#isRunning || inheritedRule(topology) === 'real') return;
     this.#isRunning = true;

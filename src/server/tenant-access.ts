@@ -1,6 +1,7 @@
 /**
- * Tenant lookup by name for the server's listeners. The MySQL front-end sees all tenants, including `sys`; remote sites see
- * only user tenants. If another server leads the tenant, or it has no replica here, the error says where to find it.
+ * Tenant lookup by name for the server's listeners. The MySQL front-end sees all tenants, including `sys`;
+ * remote sites see only user tenants. If another server leads the tenant, or it has no replica here, the
+ * error says where to find it.
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError } from '../base/errors.ts';
@@ -187,8 +188,8 @@ export function peerDirectory(parts: Parts): PeerDirectory {
 }
 
 /**
- * Where to ask for a tenant that has no replica here: its leader if that is known. Whoever led last may be down since, and nobody here
- * is told who leads now; any server with a replica that is up knows.
+ * Where to ask for a tenant that has no replica here: its leader if that is known. Whoever led last may be
+ * down since, and nobody here is told who leads now; any server with a replica that is up knows.
  */
 function nodesFor({ host, control }: Parts, name: string): readonly NodeId[] {
   const { topology, leaders } = control.node;
@@ -223,7 +224,7 @@ const endpointsOf = (host: TenantHost, node: NodeId | null): NodeEndpoints | nul
 
 const notReady = (tenant: string, why: string): ObError => new ObError('OBS_PEER_NOT_READY', { tenant, why });
 
-/** The response is immediate, because a site that lets a login time out looks dead. `isWaking` makes the caller ask again. */
+/** Responds at once, since a login timeout makes a site look dead. `isWaking` makes the caller retry. */
 const waking = (tenant: string): ObError =>
   new ObError('OBS_PEER_NOT_READY', { tenant, why: 'it is being opened', isWaking: true });
 

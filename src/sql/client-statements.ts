@@ -1,4 +1,4 @@
-/** Translates and runs the clauses and procedures that the client library uses (`api/client-protocol.ts`), in either dialect. */
+/** Translates and runs client library clauses and procedures (`api/client-protocol.ts`) in either dialect. */
 import { type ProcedureName, readBoundClause, requestIdClause } from '../api/client-protocol.ts';
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
@@ -74,7 +74,10 @@ function requestIdOf(value: Cell | undefined): RequestId {
   return { slot, nonce, sequence };
 }
 
-/** Applies a plan's clause to its last parameter. Returns the request id, if any. Throws OBS_REQUEST_REPLICA_BEHIND. */
+/**
+ * Applies a plan's clause to its last parameter and returns the request id, if any. Throws
+ * OBS_REQUEST_REPLICA_BEHIND.
+ */
 export function applyClause(
   plan: EnginePlan,
   parameters: readonly Cell[],
@@ -108,7 +111,7 @@ const procedures: Readonly<Record<ProcedureName, Procedure>> = {
   routing_status: ({ state }) =>
     rowsAnswer(['report'], [[JSON.stringify({ ...state.owner.tenant.status(), stalledMs: 0 })]]),
 
-  /** From here on the session is refused wherever a proxy's would be: a standby does not answer for the primary. */
+  /** The session is now refused wherever a proxy's would be, so a standby never responds for the primary. */
   require_primary({ state }) {
     const { owner } = state;
     if (owner.purpose === undefined)

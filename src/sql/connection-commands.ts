@@ -1,6 +1,7 @@
 /**
- * Handles the command packets of an authenticated connection: decodes each, runs it in the session and sends the response: in
- * one socket write, or batch by batch as the client reads it. Any client input results in a response, an error packet or a closed connection.
+ * Handles the command packets of an authenticated connection: decodes each, runs it in the session and sends
+ * the response: in one socket write, or batch by batch as the client reads it. Any client input results in a
+ * response, an error packet or a closed connection.
  */
 import { isUtf8 } from 'node:buffer';
 import { setImmediate } from 'node:timers/promises';
@@ -48,11 +49,11 @@ interface CommandOptions {
   readonly channel: ResponseChannel;
   readonly writer: PacketWriter;
   readonly session: Session;
-  /** set if the user is a tenant token */
+  /** Set if the user is a tenant token. */
   readonly token?: TokenSession | undefined;
   readonly capabilities: number;
   readonly resultBytesMax: number;
-  /** one line of text for COM_STATISTICS */
+  /** Returns one line of text for COM_STATISTICS. */
   readonly statistics: () => string;
 }
 
@@ -79,7 +80,10 @@ export class ConnectionCommands {
     options.session.parts.multiStatements = (options.capabilities & capability.multiStatements) !== 0;
   }
 
-  /** Serves one command but COM_QUIT and COM_CHANGE_USER, which are the connection's. Throws what to tell the client. */
+  /**
+   * Serves any command except COM_QUIT and COM_CHANGE_USER, which the connection handles. Throws the error to
+   * send to the client.
+   */
   serve(packet: Packet): Promise<void> {
     const { payload } = packet;
     const sequence = packet.sequence + 1;
@@ -208,7 +212,10 @@ export class ConnectionCommands {
     }
   }
 
-  /** Runs a transaction whole, and sends all its responses. Returns the next packet's number, or false if nothing has run. */
+  /**
+   * Runs a whole transaction and sends all its responses. Returns the next packet number, or false if nothing
+   * has run.
+   */
   async #whole(
     texts: readonly string[],
     from: number,
@@ -230,7 +237,7 @@ export class ConnectionCommands {
     return next;
   }
 
-  /** Sends a large result, and fetches each batch only when the client has room for it. Returns the next packet's number. */
+  /** Sends a large result, fetching each batch once the client is ready. Returns the next packet number. */
   async #stream(
     answer: StreamedAnswer,
     protocol: 'text' | 'binary',
@@ -318,7 +325,7 @@ export class ConnectionCommands {
     return this.#session.settings.dialect === 'duckdb' && !isAboutSession(text);
   }
 
-  /** Takes over a statement that the session prepared on another server. An error in it shows at its execution. */
+  /** Takes over a statement that the session prepared on another server. Errors surface on execution. */
   async define(id: number, types: readonly number[], text: Buffer): Promise<void> {
     const source = textOf(text);
     const { schemaVersion } = this.#session;
@@ -404,8 +411,9 @@ export class ConnectionCommands {
   }
 
   /**
-   * A server may answer a request for a cursor with the rows themselves, and this one does. With CLIENT_DEPRECATE_EOF, though, an
-   * empty result has a single terminator, which some drivers take for the cursor's status. So that result does get a cursor.
+   * A server may answer a request for a cursor with the rows themselves, and this one does. With
+   * CLIENT_DEPRECATE_EOF, though, an empty result has a single terminator, which some drivers take for the
+   * cursor's status. So that result does get a cursor.
    */
   #encodeEmptyCursor({ columns }: RowsAnswer, sequence: number): void {
     const frame = this.#frame();
@@ -455,7 +463,7 @@ export class ConnectionCommands {
 export class NumberedError extends Error {
   override readonly name = 'NumberedError';
   readonly sequence: number;
-  /** the statement that failed, and those after it */
+  /** The failed statement and those after it. */
   readonly statements: readonly string[];
   readonly textIsBytes: boolean;
 

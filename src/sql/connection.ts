@@ -1,6 +1,6 @@
 /**
- * Life cycle of one client connection: login, then one command at a time. Whenever the client disconnects, its session is
- * closed (which rolls back) and its share of every connection counter is released.
+ * Life cycle of one client connection: login, then one command at a time. Whenever the client disconnects,
+ * its session is closed (which rolls back) and its share of every connection counter is released.
  */
 import type { Socket } from 'node:net';
 import { must } from '../base/assert.ts';
@@ -38,7 +38,7 @@ export interface ConnectionHost extends SessionHost {
   readonly writer: PacketWriter;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Called after authentication: takes one of the tenant's connection slots, or throws OBS_SQL_TENANT_CONNECTIONS. */
+  /** Takes one of the tenant's connection slots after authentication. Throws OBS_SQL_TENANT_CONNECTIONS. */
   admit(connection: Connection, tenant: TenantAccess): void;
   /** Called when a proxy has authenticated. */
   trust(connection: Connection): void;
@@ -47,7 +47,7 @@ export interface ConnectionHost extends SessionHost {
   leave(tenant: TenantAccess): void;
   closed(connection: Connection): void;
   statistics(): string;
-  /** an invariant broke: the process must end */
+  /** Called when an invariant is violated. The process must exit. */
   onFatal(error: unknown): void;
 }
 
@@ -61,7 +61,7 @@ export class Connection {
   #proxy: ProxyConnection | undefined;
   #tenant: TenantAccess | undefined;
   #draining = false;
-  /** set to the reason when the session can no longer be used */
+  /** Set to the reason when the session can no longer be used. */
   #over: ObError | undefined;
   #lastActive: MonoMs;
   #command = 'Connect';
@@ -129,7 +129,7 @@ export class Connection {
     return this.#expireTime !== undefined && this.#host.clock.wall() >= this.#expireTime;
   }
 
-  /** Closes the connection between transactions: now if none is open, otherwise after the command that ends it. */
+  /** Closes the connection now if no transaction is open, and otherwise after the command that ends it. */
   drain(): void {
     this.#draining = true;
     if (this.#channel.idle) this.#endIfDrained();
@@ -166,14 +166,14 @@ export class Connection {
     if (this.#draining && this.#betweenTransactions) this.#endWith(new ObError('OBS_SQL_SERVER_SHUTDOWN'));
   }
 
-  /** Sends an unsolicited error packet between commands. Clients read it as the response to their next command. */
+  /** Sends an unsolicited error packet between commands. Clients read it as their next command's response. */
   #endWith(error: ObError): void {
     if (this.#proxy !== undefined) return this.#proxy.end(error);
     encodeError(this.#host.writer.start(0), error);
     this.#channel.end(this.#host.writer.take());
   }
 
-  /** `begin` is the handshake of a new connection or of COM_CHANGE_USER. Returns false if the connection must close. */
+  /** `begin` is the initial or COM_CHANGE_USER handshake. Returns false if the connection must close. */
   async #login(begin: (handshake: ServerHandshake) => Promise<LoginAttempt | undefined>): Promise<boolean> {
     const { clock, login, writer } = this.#host;
     const disconnect = (): void => this.#channel.destroy();
@@ -230,8 +230,8 @@ export class Connection {
       ? this.#host.replace(claim.firstChallenge ?? claim.challenge, this)
       : undefined;
     if (previous !== undefined) {
-      // The proxy abandoned that connection, perhaps during a write. That write must not commit after the client has
-      // read back.
+      // The proxy abandoned that connection, perhaps during a write. That write must not commit after the
+      // client has read back.
       previous.destroy();
       previous.#leave();
       await previous.finished;
@@ -241,8 +241,8 @@ export class Connection {
   }
 
   /**
-   * Opens the session and responds to the login. The connection counters are incremented before, and decremented in
-   * `#leave`.
+   * Opens the session and responds to the login. The connection counters are incremented before, and
+   * decremented in `#leave`.
    */
   async #enter(
     loggedIn: LoggedIn,

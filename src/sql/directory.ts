@@ -1,6 +1,7 @@
 /**
- * The interface through which the front-end looks up tenants, implemented by the composition root. A tenant that is being
- * dropped is not found. A tenant that is still opening is found, and its engine reports why it cannot serve yet.
+ * The interface through which the front-end looks up tenants, implemented by the composition root. A tenant
+ * that is being dropped is not found. A tenant that is still opening is found, and its engine reports why it
+ * cannot serve yet.
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { Cell } from '../base/cell.ts';
@@ -15,19 +16,19 @@ export interface TenantAccess {
   readonly name: string;
   readonly engine: TenantEngine;
   info(): TenantInfo;
-  /** what a proxy routes by */
+  /** Returns the status that a proxy uses for routing. */
   status(): Omit<ReplicaReport, 'stalledMs'>;
-  /** the SCN of the last entry that readers see, where `status` has a closed SCN; 0 without a database */
+  /** The SCN of the last entry visible to readers, or 0 without a database. `status` has a closed SCN. */
   entryScn?(): number;
-  /** primary, in APPEND, not draining: false makes transactions read-only from their start */
+  /** True for a primary in APPEND that is not draining. Otherwise transactions start as read-only. */
   writable(): boolean;
   /** The site has no lease for automatic failover, so a write would be committed but not acknowledged. */
   lacksLease?(): boolean;
-  /** The rule of a tenant that has not stored one. It is null until a server that starts has heard from the root service. */
+  /** The rule for a tenant that has not stored one. Null at startup until the root service responds. */
   inheritedWholeDoubles?(): WholeDoubles | null;
   /**
-   * A statement that must see the newest may run here: undefined at once, or when this replica has opened. Rejects with
-   * who leads.
+   * A statement that must see the newest may run here: undefined at once, or when this replica has opened.
+   * Rejects with who leads.
    */
   admit(): Promise<void> | undefined;
   /** `LoadShedder.pace`. */
@@ -39,12 +40,15 @@ export interface TenantAccess {
   ): Promise<Pick<RowsAnswer, 'columns' | 'rows'> & { readonly scn: number }>;
 }
 
-/** The SCN for read-your-writes. Any replica that has the entry qualifies at once, which it would not for a closed SCN. */
+/** The SCN for read-your-writes. Unlike a closed SCN, it is met at once by any replica that has the entry. */
 export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() ?? tenant.status().scn;
 
 export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */
   find(tenantName: string): TenantAccess | undefined;
-  /** Call before a login. Opens a dormant tenant and waits for its first election. Throws OBS_SERVER_OVERLOADED, except for an open session. */
+  /**
+   * Call before a login. Opens a dormant tenant and waits for its first election. Throws
+   * OBS_SERVER_OVERLOADED unless the session is already open.
+   */
   wake?(tenantName: string, isOpenSession?: boolean): Promise<void>;
 }

@@ -1,6 +1,6 @@
 /**
- * The MySQL front-end: accepts and counts connections, and shuts down gracefully. `connection.ts` handles each client, and
- * the dialect interprets statements.
+ * The MySQL front-end: accepts and counts connections, and shuts down gracefully. `connection.ts` handles
+ * each client, and the dialect interprets statements.
  */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -31,7 +31,7 @@ import type { SqlObserver } from './session-host.ts';
 export interface MysqlFrontEndOptions {
   /** Port 0 selects a free one, which `start` returns. */
   readonly address: { readonly host: string; readonly port: number };
-  /** clients are asked for no certificate */
+  /** The server does not request client certificates. */
   readonly tls?: Omit<ServerTls, 'authorities'> & { readonly required?: boolean };
   readonly directory: TenantDirectory;
   /** Without it, root@sys cannot log in while it has no password. */
@@ -47,12 +47,12 @@ export interface MysqlFrontEndOptions {
   readonly budget?: ResourceBudget | undefined;
   readonly observer?: SqlObserver;
   readonly hasOlderServer?: () => boolean;
-  /** without it, no proxy can log in */
+  /** No proxy can log in without this key. */
   readonly proxyKey?: string;
   readonly proxyTokens?: ProxyTokens;
-  /** logins that name a cluster must name this one */
+  /** A login that names a cluster must name this one. */
   readonly clusterName?: string;
-  /** the project's version, shown after MySQL's */
+  /** The project's version, shown after MySQL's. */
   readonly version: string;
   readonly defaultPlugin?: AuthenticationPlugin;
   readonly onFatal: (error: unknown) => void;
@@ -78,9 +78,9 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly #budget: ResourceBudget | undefined;
   readonly #onFatal: (error: unknown) => void;
   readonly #connections = new Map<number, Connection>();
-  /** oldest first */
+  /** The unauthenticated connections, oldest first. */
   readonly #unauthenticated = new Set<Connection>();
-  /** the newest connection of each proxied session that uses this server as its leader */
+  /** The newest connection of each proxied session that uses this server as its leader. */
   readonly #leaderLinks = new Map<string, Connection>();
   readonly #connectionsOfTenant = new Map<string, number>();
   readonly #startedAt: MonoMs;
@@ -155,7 +155,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     await closed;
   }
 
-  /** The configuration was changed: takes effect with the next statement, a packet's size with the next login. */
+  /** New limits apply from the next statement, except the packet size, which applies from the next login. */
   changeLimits(limits: Partial<FrontEndLimits>): void {
     this.limits = { ...this.limits, ...limits };
   }
@@ -178,7 +178,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     });
   }
 
-  /** Ends a tenant's connections, running commands answered: its engine was closed, and their sessions with it. */
+  /** Closes a tenant's connections after answering running commands, as its engine and sessions are gone. */
   disconnectTenant(tenant: string): void {
     const now = this.clock.now();
     for (const connection of this.#connections.values()) {
@@ -251,7 +251,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     void connection.run();
   }
 
-  /** A login takes milliseconds: under a flood the one that has waited longest goes, and clients that log in get through. */
+  /** Logins take milliseconds, so in a flood the oldest is dropped and real clients still get through. */
   #makeRoom(): boolean {
     const [oldest] = this.#unauthenticated;
     if (oldest === undefined) return false;

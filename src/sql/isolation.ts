@@ -1,6 +1,6 @@
 /**
- * Isolation levels, and a tenant's defaults for sessions. They are stored in hidden tables, so they are replicated: the level in
- * `__obs_isolation`, and each switch as the existence of its table.
+ * Isolation levels, and a tenant's defaults for sessions. They are stored in hidden tables, so they are
+ * replicated: the level in `__obs_isolation`, and each switch as the existence of its table.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';

@@ -17,9 +17,9 @@ export const warningsMax = 1_024;
 export const sessionVariablesMax = 1_024;
 /** Total size of their names and values, at one byte per character. */
 export const sessionVariableBytesMax = 16_777_216;
-/** Overhead charged per match of REPLACE() in a SET. The substrings are separate objects until they are joined. */
+/** The overhead charged per REPLACE() match in a SET. The substrings are separate objects until joined. */
 export const replacedPieceBytes = 64;
-/** Character comparisons charged as one byte of that budget. A search can take the product of both lengths. */
+/** Character comparisons charged as one byte of that budget. A search can cost the product of the lengths. */
 export const searchStepsPerByte = 64;
 export const usersMax = 10_000;
 /** Characters in a user name. OceanBase allows 64, but some drivers send 96. */
@@ -57,14 +57,14 @@ export const expressionHeightMax = 1_000;
 export const argumentsMax = 1_000;
 export const resultColumnsMax = 2_000;
 export const joinedTablesMax = 64;
-/** Steps of printing one statement. Some constructs repeat their operands, so nesting them multiplies the steps. */
+/** The step limit for printing a statement. Some constructs repeat operands, so nesting multiplies steps. */
 export const translationStepsMax = (tokens: number): number => 1_000_000 + 50 * tokens;
 /** Characters of a translated statement: below the longest string of JavaScript. */
 export const translatedTextMax = 268_435_456;
 /** Characters that a SET clause may grow by when assigned columns are replaced by their expressions. */
 export const assignedTextMax = 1_048_576;
 export const dialectStatementsMax = 10_000;
-/** Entries in the translation cache, and the longest cached text. Longer statements are translated each time. */
+/** The translation cache's entry limit and longest text. Longer statements are translated each time. */
 export const dialectTemplatesMax = 2_048;
 export const dialectTemplateTextMax = 8_192;
 /** The translations that are cached of one text, for other kinds of parameters, settings or tables. */
@@ -73,14 +73,20 @@ export const templateVariantsMax = 4;
 export const repeatedParametersMax = 8_000;
 /** A text column's index is searched for this many numbers at most. A longer list reads the whole table. */
 export const searchedNumbersMax = 16;
-/** Texts from this length on are lexed and translated in a thread. A shorter one takes the event loop a few milliseconds. */
+/**
+ * Texts at least this long are lexed and translated in a thread. A shorter one blocks the event loop for a
+ * few milliseconds.
+ */
 export const largeTextMin = 16_384;
 export const translationThreadsMax = 4;
 export const translationsWaitingMax = 1_024;
 export const translationIdleMs = 30_000;
 /** Added to the nice value of a translation thread, so that commits get a processor first. */
 export const translationNiceness = 5;
-/** Texts, parameters and results of a transaction that runs whole, and the share of its lock wait that it spends on that. */
+/**
+ * The size limit for the texts, parameters and results of a transaction that runs as one batch, and the share
+ * of its lock wait spent on that attempt.
+ */
 export const wholeTransactionBytesMax = 262_144;
 export const wholeTransactionWaitShare = 0.1;
 /** A result takes at most this many times its size in the engine when it is encoded for a client. */
@@ -90,7 +96,7 @@ export const encodedResultFactor = 64;
 export const statementsPerTurn = 16;
 export const viewQueriesWaitingMax = 256;
 export const viewIdleMs = 60_000;
-/** The users of a closed database are remembered, so that a login does not reopen it, if it has at most this many. */
+/** A closed database's users are cached if there are at most this many, so a login does not reopen it. */
 export const rememberedUsersMax = 16;
 /** The rows that a script returns for one tenant, as JSON. */
 export const scriptResultBytesMax = 1_048_576;

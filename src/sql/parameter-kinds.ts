@@ -1,13 +1,13 @@
 /**
- * Classifies the values of parameters and variables. The meaning of `code = ?` depends on whether a number or a
- * text is bound, so a translation holds only for the kinds that it was made for.
+ * Classifies the values of parameters and variables. The meaning of `code = ?` depends on whether a number or
+ * a text is bound, so a translation holds only for the kinds that it was made for.
  */
 import type { Cell } from '../base/cell.ts';
 import type { ClientParameters } from './plan-parameters.ts';
 
 /**
- * A `numeral` is a text that is exactly a number, or NULL: it is compared correctly with both numbers and texts.
- * A `decimal` is a number that arrives as its text.
+ * A `numeral` is a text that is exactly a number, or NULL: it is compared correctly with both numbers and
+ * texts. A `decimal` is a number that arrives as its text.
  */
 export type ParameterKind = 'integer' | 'double' | 'decimal' | 'numeral' | 'text' | 'bytes';
 

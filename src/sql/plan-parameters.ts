@@ -1,9 +1,10 @@
 /**
  * Builds the parameter values for a plan's SQLite statement.
  *
- * A DOUBLE without a fraction stays a REAL in the SQLite dialect. MySQL writes that value as `1` where SQLite writes `1.0`, and
- * JavaScript drivers send every number as a DOUBLE. So the MySQL dialect keeps the REAL only where it cannot become text: in a
- * result column, and in a column without a type. A tenant may bind integers instead: see `whole-doubles.ts`.
+ * A DOUBLE without a fraction stays a REAL in the SQLite dialect. MySQL writes that value as `1` where SQLite
+ * writes `1.0`, and JavaScript drivers send every number as a DOUBLE. So the MySQL dialect keeps the REAL
+ * only where it cannot become text: in a result column, and in a column without a type. A tenant may bind
+ * integers instead: see `whole-doubles.ts`.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
@@ -14,7 +15,7 @@ import type { Parameter } from '../tenant/engine.ts';
 import type { DialectContext, EnginePlan, PlanParameter } from './plan.ts';
 import type { SessionState } from './session-state.ts';
 
-/** `doubles` lists the positions that the client sent as FLOAT or DOUBLE, and `decimals` those of a DECIMAL. */
+/** `doubles` lists the positions the client sent as FLOAT or DOUBLE, and `decimals` those sent as DECIMAL. */
 export type ClientParameters = readonly Cell[] & {
   readonly doubles?: ReadonlySet<number>;
   readonly decimals?: ReadonlySet<number>;
@@ -53,8 +54,9 @@ export function bindTyped(
 }
 
 /**
- * Waits until a server that has just started knows the tenant's rule. Only the SQLite dialect needs it to find rows. A weak read does
- * not wait, because it must work without the root service. Throws OBS_TENANT_NOT_OPEN.
+ * Waits until a server that has just started knows the tenant's rule. Only the SQLite dialect needs it to
+ * find rows. A weak read does not wait, because it must work without the root service. Throws
+ * OBS_TENANT_NOT_OPEN.
  */
 export async function awaitWholeDoubles(state: SessionState, text: string, clock: Clock): Promise<void> {
   if (state.settings.dialect !== 'sqlite' || state.isWeakRead(text)) return;

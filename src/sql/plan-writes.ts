@@ -1,4 +1,4 @@
-/** Decides which plans a read-only session or transaction refuses. A plan counts as a write unless it is known to write nothing. */
+/** Decides which plans a read-only session or transaction refuses: all but those known to write nothing. */
 import { isSessionDefault } from './isolation.ts';
 import { dialectVariable } from './native/tenant-dialect.ts';
 import type { Plan } from './plan.ts';
@@ -19,7 +19,7 @@ export function mayWrite(plan: Plan): boolean {
     case 'admin':
       return !('verify' in plan.statement && plan.statement.verify);
     case 'procedure':
-      // The others at most record request ids, which a read-only client needs to learn the outcome of an earlier write.
+      // The others at most record request ids, which a read-only client needs to check an earlier write.
       return plan.name === 'define_family';
     default:
       return !harmlessKinds.has(plan.kind);
@@ -43,6 +43,6 @@ const harmlessKinds: ReadonlySet<Plan['kind']> = new Set([
   'warnings',
 ]);
 
-/** As in MySQL, every write commits the open transaction first, except those that change rows. SQLite's DDL does not. */
+/** As in MySQL, writes other than row changes first commit the open transaction. SQLite's DDL does not. */
 export const commitsFirst = (plan: Plan): boolean =>
   plan.kind !== 'engine' || (plan.class === 'ddl' && plan.transactional !== true);

@@ -1,6 +1,7 @@
 /**
- * The plan of one client statement: the contract between the dialect, which parses MySQL text, and the session, which runs
- * plans on the tenant's engine and responds. Data only; neither side imports anything else from the other.
+ * The plan of one client statement: the contract between the dialect, which parses MySQL text, and the
+ * session, which runs plans on the tenant's engine and responds. Data only; neither side imports anything
+ * else from the other.
  *
  * The dialect never accesses the engine. It requests table metadata with a `tables` plan.
  */
@@ -20,21 +21,24 @@ export type StatementClass =
   | 'insert'
   | 'update'
   | 'delete'
-  /** commits the open transaction first, as MySQL does */
+  /** DDL commits the open transaction first, as in MySQL. */
   | 'ddl'
-  /** SAVEPOINT, RELEASE, ROLLBACK TO: outside a transaction the first is answered OK without effect, the others fail */
+  /** SAVEPOINT, RELEASE or ROLLBACK TO. Outside a transaction the first is a no-op and the others fail. */
   | 'savepoint'
   /** SHOW, EXPLAIN and the like over the tenant's own schema: any logged-in user */
   | 'show';
 
 export type PlanParameter =
-  /** the client's n-th `?`, from 0 */
+  /** The client's n-th `?`, counted from 0. */
   | { readonly kind: 'client'; readonly index: number }
   | { readonly kind: 'value'; readonly value: Cell }
-  /** the one value of the statement's first plan; see `write-steps.ts` */
+  /** The single value returned by the statement's first plan. See `write-steps.ts`. */
   | { readonly kind: 'first-result' };
 
-/** Where the id of an inserted row comes from: its table, the statement, or the client's n-th `?`, which may leave it to the table. */
+/**
+ * The source of an inserted row's id: the table, the statement, or the client's n-th `?`, which may defer to
+ * the table.
+ */
 export type IdSource = 'made' | 'given' | number;
 
 /** Any plan may have warnings. SHOW WARNINGS lists them after the statement has succeeded. */
@@ -44,47 +48,47 @@ interface Warned {
 
 /** What the dialect knows of a result column. */
 export interface ResultType {
-  /** undefined: its values decide */
+  /** Undefined if the column's values determine its type. */
   readonly type: string | undefined;
-  /** the most characters of a value */
+  /** The maximum number of characters in a value. */
   readonly length: number | undefined;
   readonly nullable: boolean;
-  /** it is a table's column, of which the engine knows the type and the keys */
+  /** True for a table column, whose type and keys the engine knows. */
   readonly isStored: boolean;
-  /** that table's name in the statement */
+  /** That table's name in the statement. */
   readonly table: string | undefined;
 }
 
 export interface EnginePlan extends Warned {
   readonly kind: 'engine';
   readonly class: StatementClass;
-  /** privileges it needs besides the one of its class */
+  /** The privileges that the plan needs besides the one for its class. */
   readonly alsoNeeds?: readonly Privilege[];
-  /** one statement in SQLite's dialect */
+  /** One statement in SQLite's dialect. */
   readonly sql: string;
-  /** one for each `?` of `sql`, in order; absent: the client's parameters as they come */
+  /** One entry for each `?` in `sql`, in order. If absent, the client's parameters are used unchanged. */
   readonly parameters?: readonly PlanParameter[];
-  /** takes the tenant's writer although it only reads (SELECT … FOR UPDATE with autocommit off) */
+  /** The plan takes the tenant's writer although it only reads (SELECT … FOR UPDATE with autocommit off). */
   readonly locking?: boolean;
-  /** of an INSERT into a table that generates ids: where those of its rows come from, in order; none: all are made */
+  /** Each row's id source, in order, for an INSERT whose table generates ids. Empty if all are generated. */
   readonly ids?: readonly IdSource[];
-  /** of a step of a write to several tables: the rows that the steps before it have changed */
+  /** In a multi-table write, the number of rows that the earlier steps changed. */
   readonly earlierChanges?: number;
-  /** of its first columns, in order */
+  /** The types of the first result columns, in order. */
   readonly resultTypes?: readonly ResultType[];
-  /** depends on no value of the session: a prepared statement may keep it until the schema changes */
+  /** The plan depends on no session value, so a prepared statement may keep it until the schema changes. */
   readonly stable?: boolean;
   /** Parameters of other kinds need another translation, even if the plan is stable. */
   readonly accepted?: AcceptedKinds;
-  /** of DDL: it joins the open transaction, as in SQLite */
+  /** True for DDL that joins the open transaction, as in SQLite. */
   readonly transactional?: boolean;
-  /** of RELEASE and ROLLBACK TO: the savepoint that must be there */
+  /** The savepoint that must exist for RELEASE or ROLLBACK TO. */
   readonly savepointWanted?: string;
-  /** asked for with READ_CONSISTENCY(WEAK): what it reads may be a little old */
+  /** True with READ_CONSISTENCY(WEAK), which allows slightly stale reads. */
   readonly weak?: boolean;
-  /** of SQL_CALC_FOUND_ROWS: counts the rows without the LIMIT */
+  /** For SQL_CALC_FOUND_ROWS, the plan that counts the rows without the LIMIT. */
   readonly foundRows?: EnginePlan;
-  /** the statement has a clause of the client library, which takes its last parameter */
+  /** The statement's client library clause, which consumes its last parameter. */
   readonly clause?: 'request-id' | 'read-bound' | 'unused';
 }
 
@@ -100,16 +104,16 @@ export type LockFunction = (typeof lockFunctions)[number];
 export interface LockPlan {
   readonly kind: 'lock';
   readonly calls: readonly { readonly action: LockFunction; readonly argumentCount: number }[];
-  /** a query whose one row has the arguments of all calls, from its second column on */
+  /** A query whose single row holds the arguments of all calls, starting at the second column. */
   readonly arguments: EnginePlan;
-  /** the query of the result, whose parameters are the values of the calls; null for DO */
+  /** The result query, whose parameters are the values of the calls. Null for DO. */
   readonly result: EnginePlan | null;
 }
 
 export interface Assignment {
   /** `transaction`: for the next one alone */
   readonly scope: 'session' | 'global' | 'user' | 'transaction';
-  /** lower case, without `@` */
+  /** The name in lower case, without `@`. */
   readonly name: string;
   readonly value: Cell;
   readonly column?: number;
@@ -128,7 +132,7 @@ export type Privilege =
   | 'REPLICATION SLAVE'
   | 'CREATE USER';
 
-/** CREATE, ALTER and SET PASSWORD carry clear text: it is hashed at once and never stored, logged or echoed. */
+/** CREATE, ALTER and SET PASSWORD carry clear text, hashed at once and never stored, logged or echoed. */
 export type UserStatement =
   | {
       readonly kind: 'create';
@@ -141,7 +145,7 @@ export type UserStatement =
     }
   | {
       readonly kind: 'alter';
-      /** privileges it needs besides DDL */
+      /** The privileges required besides DDL. */
       readonly alsoNeeds?: readonly Privilege[];
       /** `name` null: the current user; absent fields stay as they are */
       readonly users: readonly {
@@ -164,9 +168,9 @@ export interface RowsAnswer {
   readonly kind: 'rows';
   readonly columns: readonly Column[];
   readonly rows: readonly (readonly Cell[])[];
-  /** present if `rows` are only the first ones; the reader must close it */
+  /** Present if `rows` holds only the first rows. The reader must close this stream. */
   readonly rest?: RowStream;
-  /** present for a write with RETURNING from a libSQL client */
+  /** Present for a write with RETURNING from a libSQL client. */
   readonly written?: { readonly changes: number };
 }
 
@@ -181,20 +185,20 @@ export type PlanAnswer = RowsAnswer | OkAnswer;
 export interface BeginPlan {
   readonly kind: 'begin';
   readonly readOnly: boolean;
-  /** READ WRITE was asked for: it may write, whatever the session has set for transactions that say nothing */
+  /** READ WRITE was specified, so the transaction may write regardless of the session's default. */
   readonly writes?: boolean;
   /** SQLite's IMMEDIATE or EXCLUSIVE: it takes the writer at once, at every isolation level */
   readonly immediate?: boolean;
   /** LOCK TABLES … READ: it ends with UNLOCK TABLES */
   readonly locksTables?: boolean;
-  /** it is to see one state of everything; without `writes` it is read-only */
+  /** The transaction must see one consistent snapshot. Without `writes` it is read-only. */
   readonly snapshot?: boolean;
 }
 
 export interface DatabasePlan {
   readonly kind: 'database';
   readonly action: 'create' | 'alter' | 'drop';
-  /** the default collation of new tables */
+  /** The default collation of new tables. */
   readonly collation?: string;
   readonly name: string;
   /** IF NOT EXISTS, or IF EXISTS */
@@ -202,12 +206,12 @@ export interface DatabasePlan {
 }
 
 /**
- * ALTER TABLE, CREATE TRIGGER or DROP TRIGGER. `apply` runs in one write transaction with foreign keys off, and reads the table there: a rebuild must not start
- * from a schema that another client has changed since.
+ * ALTER TABLE, CREATE TRIGGER or DROP TRIGGER. `apply` runs in one write transaction with foreign keys off,
+ * and reads the table there: a rebuild must not start from a schema that another client has changed since.
  */
 export interface AlterPlan {
   readonly kind: 'alter';
-  /** privileges it needs besides DDL */
+  /** The privileges required besides DDL. */
   readonly alsoNeeds?: readonly Privilege[];
   apply(query: SchemaQuery): Promise<void>;
 }
@@ -223,7 +227,10 @@ export type Plan = Action & Warned;
 type Action =
   | EnginePlan
   | BeginPlan
-  /** UNLOCK TABLES commits if tables are locked; LOCK TABLES … WRITE unlocks them first, commits always, and `locksAgain` */
+  /**
+   * UNLOCK TABLES commits if tables are locked. LOCK TABLES … WRITE unlocks them first, always commits, and
+   * sets `locksAgain`.
+   */
   | { readonly kind: 'unlock'; readonly locksAgain?: boolean }
   /** `chain`: begin again at once */
   | { readonly kind: 'commit' | 'rollback'; readonly chain?: boolean }
@@ -236,7 +243,7 @@ type Action =
   | ColumnstorePlan
   | RowsAnswer
   | OkAnswer
-  /** a SELECT over virtual views (oceanbase.*, information_schema.*): `runView` answers it */
+  /** A SELECT over virtual views (oceanbase.*, information_schema.*), which `runView` executes. */
   | { readonly kind: 'view'; readonly sql: string; readonly parameters?: readonly PlanParameter[] }
   | { readonly kind: 'admin'; readonly statement: AdminStatement }
   | { readonly kind: 'procedure'; readonly name: ProcedureName }
@@ -245,20 +252,20 @@ type Action =
   | { readonly kind: 'warnings'; readonly errorsOnly: boolean; readonly countOnly: boolean }
   /** KILL [CONNECTION | QUERY] n */
   | { readonly kind: 'kill'; readonly connectionId: number; readonly query: boolean }
-  /** the dialect must see these tables (none: the database's stored name); the session loads them and translates again */
+  /** The session must load these tables (if none, the database's stored name) and translate again. */
   | { readonly kind: 'tables'; readonly names: readonly string[] }
   | { readonly kind: 'error'; readonly error: ObError };
 
 export interface TableColumn {
   readonly name: string;
   readonly declaredType: string;
-  /** the type as declared in MySQL's dialect, in lower case; absent for columns of earlier releases and native ones */
+  /** The declared MySQL type in lower case. Absent for native columns and those from earlier releases. */
   readonly mysqlType?: string;
-  /** declared with a binary collation of its own, so LIKE heeds case too */
+  /** True if the column declares its own binary collation, so that LIKE is case-sensitive too. */
   readonly bytewise?: boolean;
-  /** declared with a `_ci` collation, or in a table that has one */
+  /** True if the column or its table is declared with a `_ci` collation. */
   readonly caseless?: boolean;
-  /** of a `_ci` column; absent if it ignores the case of ASCII letters only, as those of releases up to 0.2.0 do */
+  /** The weights of a `_ci` column. Absent if it ignores only ASCII case, as in releases up to 0.2.0. */
   readonly weights?: Weights;
   /** MySQL's name of the collation, unless that is `utf8mb4_bin`. */
   readonly collation?: string;
@@ -283,15 +290,15 @@ export interface TableKey {
 export interface TableShape {
   readonly name: string;
   readonly view: boolean;
-  /** the statement will be stored in the schema, so it may use only SQLite's own functions on this table */
+  /** The statement will be stored in the schema, so it may use only SQLite's own functions on this table. */
   readonly portable?: boolean;
   readonly fullText?: boolean;
-  /** the CREATE text SQLite keeps */
+  /** The CREATE text that SQLite stores. */
   readonly sql: string;
   readonly columns: readonly TableColumn[];
   readonly primaryKey: readonly string[];
   readonly keys: readonly TableKey[];
-  /** indexes and triggers that belong to it */
+  /** The table's indexes and triggers. */
   readonly attached: readonly {
     readonly kind: 'index' | 'trigger';
     readonly name: string;
@@ -304,7 +311,7 @@ export interface TableShape {
     readonly onUpdate: string;
     readonly onDelete: string;
   }[];
-  /** other tables with a foreign key to this one */
+  /** The other tables that have a foreign key to this one. */
   readonly referencedBy: readonly string[];
 }
 
@@ -314,24 +321,24 @@ export type SchemaQuery = (sql: string, parameters?: readonly Cell[]) => Promise
 export interface DialectContext {
   readonly tenant: string;
   readonly sys: boolean;
-  /** the database the client chose, or null */
+  /** The database that the client selected, or null. */
   readonly schema: string | null;
   /** `name@host` as USER() shows it */
   readonly user: string;
   readonly connectionId: number;
   /** NO_BACKSLASH_ESCAPES in sql_mode */
   readonly noBackslashEscapes: boolean;
-  /** the `_client_name` of the client's driver, which tells how it escapes values */
+  /** The `_client_name` of the client's driver, which indicates how it escapes values. */
   readonly clientName?: string | undefined;
   /** ANSI_QUOTES in sql_mode: "x" is an identifier */
   readonly ansiQuotes: boolean;
   /** PIPES_AS_CONCAT in sql_mode: `||` joins texts, else it is OR */
   readonly pipesAsConcat: boolean;
-  /** NO_AUTO_VALUE_ON_ZERO in sql_mode: 0 is an id like others, only NULL has one made. Dumps are restored with it */
+  /** NO_AUTO_VALUE_ON_ZERO in sql_mode, used to restore dumps: 0 is a normal id; only NULL generates one. */
   readonly noAutoValueOnZero: boolean;
   /**
-   * The client's bytes were not UTF-8: each character of the text is one byte. Literals and names must be read back
-   * as UTF-8, and as blobs where they are not.
+   * The client's bytes were not UTF-8: each character of the text is one byte. Literals and names must be
+   * read back as UTF-8, and as blobs where they are not.
    */
   readonly textIsBytes: boolean;
   /** The kinds of the bound values. The list is empty while a statement is only prepared. */
@@ -341,35 +348,40 @@ export interface DialectContext {
   readonly safeUpdates: boolean;
   /** The setting `ob_refuse_differences`. */
   readonly refusesDifferences?: boolean | undefined;
-  /** absent: UTC */
+  /** Absent for UTC. */
   readonly timeZone?: string | undefined;
-  /** of new tables; null: none was chosen. undefined: answer with an empty `tables` plan. */
+  /** The collation of new tables, or null if unset. If undefined, respond with an empty `tables` plan. */
   readonly defaultCollation: string | null | undefined;
   readonly autocommit: boolean;
   readonly inTransaction: boolean;
-  /** this server accepts no writes for the tenant now */
+  /** True if this server currently accepts no writes for the tenant. */
   readonly readOnly: boolean;
   readonly lastInsertId: number | bigint;
   readonly rowCount: number;
   readonly foundRows: number;
   readonly wall: WallMicros;
-  /** a session variable the client has set (lower case name); undefined: the default holds */
+  /** Returns a session variable that the client set, by lower-case name. Undefined if the default applies. */
   variable(name: string): Cell | undefined;
   userVariable(name: string): Cell;
-  /** undefined: not loaded (answer with a `tables` plan); null: no such table */
+  /** Null if the table does not exist. If undefined, it is not loaded: respond with a `tables` plan. */
   table(name: string): TableShape | null | undefined;
-  /** Whether a name (null: the current database) means the tenant's database. undefined: answer with an empty `tables` plan. */
+  /**
+   * Whether a name (null for the current database) means the tenant's database. If the result is undefined,
+   * respond with an empty `tables` plan.
+   */
   isOwnDatabase(name: string | null): boolean | undefined;
 }
 
 /**
- * The dialect's entry points, as the session gets them (`dialect/translate.ts` exports functions of these shapes):
+ * The dialect's entry points, as the session gets them (`dialect/translate.ts` exports functions of these
+ * shapes):
  *
- * - `splitStatements(text, mode)`: the statements of a multi-statement text, without their semicolons; bounded.
+ * - `splitStatements(text, mode)`: the statements of a multi-statement text, without their semicolons;
+ *   bounded.
  * - `countParameters(text, mode)`: `?` outside literals and comments, of one statement.
- * - `translate(text, context)`: one statement. Several plans run in order as one unit (one write transaction when more
- *   than one is an engine plan) and the last one's answer is the statement's. Never throws for what a client may send:
- *   errors are plans. An empty statement (comments only) is `[{ kind: 'ok' }]`.
+ * - `translate(text, context)`: one statement. Several plans run in order as one unit (one write transaction
+ *   when more than one is an engine plan) and the last one's answer is the statement's. Never throws for what
+ *   a client may send: errors are plans. An empty statement (comments only) is `[{ kind: 'ok' }]`.
  */
 export interface Dialect {
   splitStatements(text: string, mode: LexicalMode): readonly string[];
@@ -407,7 +419,7 @@ export interface ViewContext {
   readonly schema: string | null;
   readonly operations: ServerOperations;
   readonly rowsMax: number;
-  /** the tenant's own schema, for information_schema */
+  /** Queries the tenant's own schema, for information_schema. */
   readonly query: SchemaQuery;
   readonly dialect: DialectContext;
   sessions(): readonly SessionRow[];
@@ -420,15 +432,15 @@ export interface AdminContext {
 }
 
 /**
- * What the front-end needs of the dialect, the views and the admin statements. `sql/statement-services.ts` is the real
- * set; tests may pass a smaller one.
+ * What the front-end needs of the dialect, the views and the admin statements. `sql/statement-services.ts` is
+ * the real set; tests may pass a smaller one.
  */
 export interface StatementServices {
   readonly dialect: Dialect;
-  /** run the real dialects on large texts; absent: `dialect` gets every text */
+  /** The threads that run the real dialects on large texts. Without them, `dialect` gets every text. */
   readonly threads?: TranslationThreads;
   runView(sql: string, parameters: readonly Cell[], context: ViewContext): Promise<RowsAnswer>;
   executeAdmin(statement: AdminStatement, context: AdminContext): Promise<PlanAnswer>;
-  /** null: there is no such table */
+  /** Resolves with null if the table does not exist. */
   loadTableShape(query: SchemaQuery, name: string): Promise<TableShape | null>;
 }

@@ -1,4 +1,7 @@
-/** Applies one assignment of SET or PRAGMA to a session: its privilege, its effect on the transaction, and the tenant's stored defaults. */
+/**
+ * Applies one SET or PRAGMA assignment to a session, handling its privilege, its effect on the transaction
+ * and the tenant's stored defaults.
+ */
 import { unreachable } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { writeInternally } from './internal-session.ts';
@@ -61,7 +64,7 @@ export async function assign(
       try {
         if (change.on) await transaction.commitOpen();
       } catch (error) {
-        // Switched on, it would let later writes join a transaction that nobody commits.
+        // If autocommit stayed on, later writes would join a transaction that is never committed.
         state.settings.assign({ ...assignment, value: 0 });
         throw error;
       }

@@ -1,6 +1,7 @@
 /**
- * The variables a client has set: session variables that have an effect (`effectiveVariables` in the dialect), those that
- * are only stored, and `@user` variables. Pure; the session applies the changes that this module reports.
+ * The variables a client has set: session variables that have an effect (`effectiveVariables` in the
+ * dialect), those that are only stored, and `@user` variables. Pure; the session applies the changes that
+ * this module reports.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
@@ -23,7 +24,7 @@ import { parseWholeDoubles, type WholeDoubles, wholeDoublesVariable } from './wh
 
 /** What the session must do because of an assignment. */
 type SettingChange =
-  /** it was the other way before: setting what holds already commits nothing */
+  /** Reported only on a change, since setting the current value again commits nothing. */
   | { readonly kind: 'autocommit'; readonly on: boolean }
   | { readonly kind: 'foreign-keys'; readonly on: boolean }
   | { readonly kind: 'none' };
@@ -45,15 +46,15 @@ const waitTimeoutSecondsMax = 31_536_000;
 export class SessionSettings {
   readonly #variables = new Map<string, Cell>();
   readonly #userVariables = new Map<string, Cell>();
-  /** names and values of both */
+  /** The size of the names and values in both maps. */
   #bytes = 0;
-  /** counts changes */
+  /** A counter of changes. */
   version = 0;
   noBackslashEscapes = false;
   ansiQuotes = false;
   pipesAsConcat = false;
   noAutoValueOnZero = false;
-  /** undefined: UTC */
+  /** Undefined for UTC. */
   timeZone: string | undefined;
   selectLimit: number | undefined;
   safeUpdates = false;
@@ -63,25 +64,25 @@ export class SessionSettings {
   /** Undefined if the session follows its tenant. */
   wholeDoubles: WholeDoubles | undefined;
   #readOnlyTransactions = false;
-  /** of `PRAGMA query_only`, which also applies inside an open transaction */
+  /** The value of `PRAGMA query_only`, which also applies inside an open transaction. */
   queryOnly = false;
-  /** bits of `writePragmas` */
+  /** A bit mask of `writePragmas`. */
   pragmas = 0;
-  /** reads may be a little old, and are answered by any replica */
+  /** True if reads may be slightly stale and any replica may serve them. */
   weakReads = false;
-  /** undefined: UTF-8 */
+  /** Undefined for UTF-8. */
   clientCharacterSet: CharacterSet | undefined;
   resultsCharacterSet: CharacterSet | undefined;
   #loginCharacterSet: string | undefined;
-  /** of `innodb_lock_wait_timeout` or `PRAGMA busy_timeout`; undefined: the server's limit */
+  /** Set by `innodb_lock_wait_timeout` or `PRAGMA busy_timeout`. If undefined, the server's limit applies. */
   lockWaitMs: number | undefined;
-  /** of `wait_timeout`; undefined: the server's limit */
+  /** Set by `wait_timeout`. If undefined, the server's limit applies. */
   idleMs: number | undefined;
-  /** of `ob_query_timeout` */
+  /** Set by `ob_query_timeout`. */
   #timeoutMs: number | undefined;
-  /** of `max_execution_time`; 0: no limit of its own */
+  /** Set by `max_execution_time`. 0 means no separate limit. */
   #executionMs = 0;
-  /** as they were at login, or as this session has set them since */
+  /** The tenant's defaults as of login, or as this session has set them since. */
   tenantDefaults: SessionDefaults = {
     isolation: 'SERIALIZABLE',
     optimistic: false,
@@ -89,7 +90,7 @@ export class SessionSettings {
   };
   optimistic = false;
   #isolation: IsolationLevel = 'SERIALIZABLE';
-  /** of the next transaction alone */
+  /** The isolation level of the next transaction only. */
   #nextIsolation: IsolationLevel | undefined;
   #nextReadOnly: boolean | undefined;
 
@@ -167,7 +168,7 @@ export class SessionSettings {
     );
   }
 
-  /** The timeout that the client has set, if any. The default would end migrations and bulk loads that are merely slow. */
+  /** The client's own timeout, if any. The default would end migrations and bulk loads that are just slow. */
   chosenTimeoutMs(writes: boolean): number | undefined {
     if (writes || this.#executionMs === 0) return this.#timeoutMs;
     return Math.min(this.#executionMs, this.#timeoutMs ?? this.#executionMs);
@@ -215,7 +216,10 @@ export class SessionSettings {
     this.takeReadOnly();
   }
 
-  /** Throws OBS_SQL_VARIABLE, OBS_SQL_TIME_ZONE for a value the variable cannot take, and when there is no room; nothing is changed then. */
+  /**
+   * Throws OBS_SQL_VARIABLE or OBS_SQL_TIME_ZONE, and changes nothing, if the value is invalid or there is no
+   * space for it.
+   */
   assign(assignment: Assignment): SettingChange {
     const { scope, name, value } = assignment;
     this.version++;
@@ -246,7 +250,7 @@ export class SessionSettings {
     return change;
   }
 
-  /** The default limits only unbounded reads, while the same value limits every statement once a client sets it. */
+  /** The default limits only unbounded reads, but the same value set by a client limits every statement. */
   #unsetTimeout(name: string): SettingChange {
     const before = this.#variables.get(name);
     if (before !== undefined) this.#bytes -= name.length + bytesOf(before);
@@ -373,7 +377,7 @@ export function bytesOf(value: Cell): number {
   return typeof value === 'bigint' ? value.toString(32).length : 8;
 }
 
-/** A piece of a text keeps the whole text in memory, here that of the statement; a clone is a text of its own. */
+/** A substring keeps the whole statement text in memory, whereas a clone is independent of it. */
 const ownCopy = <Value extends Cell>(value: Value): Value =>
   typeof value === 'string' ? structuredClone(value) : value;
 
@@ -412,7 +416,7 @@ function timeZoneOf({ scope, value }: Assignment): string | undefined {
   return ownCopy(zone);
 }
 
-/** OceanBase's enumeration, by name or number. FROZEN reads there what its last merge left: there is no such thing here. */
+/** Parses OceanBase's enum by name or number. FROZEN, which reads its last merge, has no equivalent here. */
 function consistency(name: string, value: Cell): 'WEAK' | 'STRONG' {
   const given = String(value).toUpperCase();
   if (given === 'WEAK' || given === '2') return 'WEAK';

@@ -1,7 +1,7 @@
 /**
- * Session state that persists between statements, as seen by the dialect and the connection: variables, current schema,
- * LAST_INSERT_ID, ROW_COUNT and warnings. It has no engine access; `session.ts` runs statements and records their outcomes
- * here.
+ * Session state that persists between statements, as seen by the dialect and the connection: variables,
+ * current schema, LAST_INSERT_ID, ROW_COUNT and warnings. It has no engine access; `session.ts` runs
+ * statements and records their outcomes here.
  */
 import type { Cell, Column } from '../base/cell.ts';
 import { type ObError, reviveError } from '../base/errors.ts';
@@ -27,13 +27,13 @@ export interface SessionOwner {
   readonly tenant: TenantAccess;
   readonly user: string;
   readonly host: string;
-  /** as they were at login */
+  /** The privileges as of login. */
   readonly privileges: PrivilegeSet;
   readonly passwordHash?: Uint8Array;
   readonly connectionId: number;
-  /** the `_client_name` of its driver */
+  /** The `_client_name` of the client's driver. */
   readonly clientName?: string | undefined;
-  /** set for the client of a proxy, and for the client library in direct mode */
+  /** Set for a proxy's client, and for the client library in direct mode. */
   readonly purpose?: SessionPurpose;
 }
 
@@ -60,23 +60,23 @@ export class SessionState implements DialectContext {
   /** -1 after a statement with rows and after an error, as ROW_COUNT() has it */
   rowCount = 0;
   foundRows = 0;
-  /** rows that the session has changed on this server */
+  /** The number of rows that the session has changed on this server. */
   totalChanges = 0;
-  /** the client has received a statement's OK packet; tracked only for drivers that obey late */
+  /** The client has received a statement's OK packet. Tracked only for drivers that match `obeysLate`. */
   hasSeenOk = false;
-  /** tables loaded for the current statement */
+  /** The tables loaded for the current statement. */
   loadedTables: ReadonlyMap<string, TableShape | null> = new Map();
-  /** the schema that the current statement is translated for */
+  /** The schema that the current statement is translated for. */
   plannedFor: PlannedSchema | undefined;
   /** It may have had an effect, so it cannot be translated again. If it writes, it holds the writer. */
   hasBegun = false;
-  /** the database's stored name was read for the statement being translated */
+  /** True if the database's stored name was read for the statement being translated. */
   loadedDatabaseName = false;
-  /** read with that name */
+  /** The default collation, which is read along with the database's stored name. */
   defaultCollation: string | null | undefined;
-  /** the tenant's default, as this session last saw it */
+  /** The tenant's default collation, as this session last saw it. */
   tenantCollation: string | null = null;
-  /** counts changes of the warnings and the database names */
+  /** A counter of changes to the warnings and the database names. */
   version = 0;
   #warnings: readonly Warning[] = [];
   /** As it was at login, or as this session has stored it since. */
@@ -256,8 +256,9 @@ export class SessionState implements DialectContext {
   }
 
   /**
-   * Heeds the ids of a write, and returns the one its client is told. That is the first that the table made, which LAST_INSERT_ID()
-   * gives from then on; or else the last that the client gave, of which LAST_INSERT_ID() knows nothing.
+   * Heeds the ids of a write, and returns the one its client is told. That is the first that the table made,
+   * which LAST_INSERT_ID() gives from then on; or else the last that the client gave, of which
+   * LAST_INSERT_ID() knows nothing.
    */
   noteIds(
     ids: EnginePlan['ids'],
@@ -280,7 +281,7 @@ export class SessionState implements DialectContext {
     return this.lastInsertId;
   }
 
-  /** How many rows of an INSERT have had their ids made, from the last one back. Nobody knows one that was made before a given one. */
+  /** Counts an INSERT's trailing rows with generated ids. Any generated before an explicit id are unknown. */
   generatedIds(ids: EnginePlan['ids'], parameters: readonly Cell[]): number | undefined {
     if (ids === undefined) return undefined;
     if (ids.length === 0) return Number.POSITIVE_INFINITY;

@@ -1,11 +1,14 @@
 /**
- * A client's engine session, and its transaction as the client knows it. The two can differ: the engine may end a transaction
- * by itself, and a deferred one has not begun there yet. Must never answer OK to a COMMIT of a transaction that was ended.
+ * A client's engine session, and its transaction as the client knows it. The two can differ: the engine may
+ * end a transaction by itself, and a deferred one has not begun there yet. Must never answer OK to a COMMIT
+ * of a transaction that was ended.
  *
- * SERIALIZABLE takes the writer at BEGIN. The other levels take it at their first write or locking read. Until then READ
- * COMMITTED has no transaction in the engine, and REPEATABLE READ has an upgradable snapshot from its first read on.
+ * SERIALIZABLE takes the writer at BEGIN. The other levels take it at their first write or locking read.
+ * Until then READ COMMITTED has no transaction in the engine, and REPEATABLE READ has an upgradable snapshot
+ * from its first read on.
  *
- * An optimistic transaction begins its writes in the engine without the writer. At SERIALIZABLE it first reads as REPEATABLE READ does.
+ * An optimistic transaction begins its writes in the engine without the writer. At SERIALIZABLE it first
+ * reads as REPEATABLE READ does.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import type { EngineSession, StatementRequest, StatementResult } from '../tenant/engine.ts';
@@ -20,8 +23,8 @@ import type { SessionState } from './session-state.ts';
 import type { SchemaView } from './table-shapes.ts';
 
 /**
- * What a statement that failed had done by then. It may have committed the open transaction, and with AND CHAIN owe the next
- * one; an administrative statement may have done anything. The reader resets this.
+ * What a statement that failed had done by then. It may have committed the open transaction, and with AND
+ * CHAIN owe the next one; an administrative statement may have done anything. The reader resets this.
  */
 export type Progress = 'none' | 'committed' | 'owes-read-only' | 'owes-read-write' | 'unknown';
 
@@ -31,13 +34,14 @@ export class SessionTransaction {
   readonly engine: EngineSession;
   readonly reading = new RunningRead();
   /**
-   * The client was told that a transaction is open. The engine may have ended it since (idle limit, drain, lost
-   * leadership) and says so at its next call: until then a COMMIT must reach the engine, or it would be told OK.
+   * The client was told that a transaction is open. The engine may have ended it since (idle limit, drain,
+   * lost leadership) and says so at its next call: until then a COMMIT must reach the engine, or it would be
+   * told OK.
    */
   #promised = false;
   /**
-   * A transaction is open that has not begun in the engine. Its reads see what is committed by then, each for itself. A
-   * SERIALIZABLE one gets here only by switching foreign keys off before it has written.
+   * A transaction is open that has not begun in the engine. Its reads see what is committed by then, each for
+   * itself. A SERIALIZABLE one gets here only by switching foreign keys off before it has written.
    */
   #isDeferred = false;
   /** The engine's transaction is the upgradable snapshot of REPEATABLE READ. */
@@ -48,7 +52,7 @@ export class SessionTransaction {
   #hasConflicted = false;
   readonly #savepoints = new PendingSavepoints();
   isReadOnly = false;
-  /** The client chose READ ONLY for the open transaction. A snapshot or a standby also gives a read transaction. */
+  /** The client chose READ ONLY for the open transaction. A snapshot or standby also makes it read-only. */
   #chosenReadOnly = false;
   /** LOCK TABLES holds: UNLOCK TABLES commits */
   locksTables = false;
@@ -115,7 +119,10 @@ export class SessionTransaction {
     return this.#host.observer?.session(session, name) ?? session;
   }
 
-  /** Whether the client has forbidden writes. `commitsFirst`: the statement would end the open transaction, and run in its own. */
+  /**
+   * Whether the client has forbidden writes. `commitsFirst` means that the statement would end the open
+   * transaction and run in its own.
+   */
   forbidsWrites(commitsFirst: boolean): boolean {
     const { settings } = this.#state;
     if (settings.queryOnly) return true;
@@ -167,15 +174,16 @@ export class SessionTransaction {
     }
   }
 
-  /** A read that was given up may have failed and taken its transaction with it: nothing of that may run outside of it. */
+  /** An abandoned read may have failed and ended its transaction, whose statements must not autocommit. */
   async #afterLeft(left: Promise<unknown>): Promise<void> {
     const failure = await left;
     if (failure !== undefined && this.#promised && !this.engine.inTransaction) throw failure;
   }
 
   /**
-   * A tenant that takes no writes gives read transactions: clients that always BEGIN can read a standby. So does one that is
-   * asked for a snapshot: dumps and reports ask for it, and would hold the writer to their end.
+   * A tenant that takes no writes gives read transactions: clients that always BEGIN can read a standby. So
+   * does one that is asked for a snapshot: dumps and reports ask for it, and would hold the writer to their
+   * end.
    */
   async begin({
     readOnly,
@@ -240,7 +248,7 @@ export class SessionTransaction {
     return owner.purpose !== 'replica' && owner.tenant.writable() && owner.tenant.lacksLease?.() !== true;
   }
 
-  /** Shows a transaction that has run whole as open, while `answer` responds to its statements up to the COMMIT. */
+  /** Shows a transaction that ran as one batch as open while `answer` responds to it up to the COMMIT. */
   showWhole(answer: () => void): void {
     [this.#isDeferred, this.isReadOnly, this.locksTables, this.#hasConflicted] = [true, false, false, false];
     try {
@@ -298,8 +306,8 @@ export class SessionTransaction {
   }
 
   /**
-   * Takes the writer, unless `optimistic`. An open transaction stays as it is if the writer cannot be had. Pending savepoints need
-   * the writer, since a lock wait between them would lose the rest.
+   * Takes the writer, unless `optimistic`. An open transaction stays as it is if the writer cannot be had.
+   * Pending savepoints need the writer, since a lock wait between them would lose the rest.
    */
   async beginWrite(optimistic = this.#isOptimistic && this.#savepoints.isEmpty): Promise<void> {
     const admitted = this.#state.owner.tenant.admit();
@@ -321,7 +329,10 @@ export class SessionTransaction {
     this.#foreignKeys.written = true;
   }
 
-  /** A proxy holds a refused write until some site can acknowledge it. One that had run would end with an unknown outcome. */
+  /**
+   * A proxy holds a refused write until some site can acknowledge it. A write that had already run would have
+   * an unknown outcome.
+   */
   mustHaveLease(): void {
     const { purpose, tenant } = this.#state.owner;
     if (purpose !== 'primary' || tenant.lacksLease?.() !== true) return;
@@ -329,10 +340,10 @@ export class SessionTransaction {
     throw new ObError('OBS_TENANT_WRITES_REFUSED', { tenant: tenant.name, why });
   }
 
-  /** SQLite switches foreign keys only outside transactions, so one that has not written yet becomes deferred. */
+  /** SQLite switches foreign keys only outside transactions, so one with no writes yet becomes deferred. */
   async wantForeignKeys(on: boolean): Promise<void> {
     const writes = this.#promised && !this.isReadOnly && !this.#isUpgradable;
-    // REPEATABLE READ holds the writer without having written only in place of a snapshot, which it must keep.
+    // Before its first write, REPEATABLE READ holds the writer only as its snapshot, which it must keep.
     const defers = writes && this.#level !== 'REPEATABLE-READ' && this.#foreignKeys.endsUnwritten(on);
     if (defers) await this.call(engine => engine.rollback());
     this.#isDeferred ||= defers;

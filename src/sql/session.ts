@@ -1,9 +1,10 @@
 /**
  * One client session on one tenant. Runs the plans of its statements on the tenant's engine,
- * and enforces MySQL's rules for autocommit, implicit commits and privileges. Independent of the wire protocol.
+ * and enforces MySQL's rules for autocommit, implicit commits and privileges. Independent of the wire
+ * protocol.
  *
- * A result is returned only after the engine has released it, so it has the engine's durability guarantee (K4). Statements
- * run one at a time; the caller must await each. The session remains usable after any error.
+ * A result is returned only after the engine has released it, so it has the engine's durability guarantee
+ * (K4). Statements run one at a time; the caller must await each. The session remains usable after any error.
  */
 import { must, unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
@@ -80,7 +81,7 @@ export class Session {
   readonly #columnstore = new ColumnstoreQueries();
   #transaction: SessionTransaction;
   readonly parts: SessionParts;
-  /** of the running `AlterPlan` */
+  /** The engine session of the running `AlterPlan`. */
   #altering: EngineSession | undefined;
   constructor(host: SessionHost, owner: SessionOwner) {
     this.#host = host;
@@ -226,7 +227,7 @@ export class Session {
       this.#refuseIfReadOnly(plan);
       if (plan.foundRows !== undefined || !this.#runsAlone(plan))
         return await this.#runPlan(plan, parameters);
-      // nearly every statement comes here, and each promise costs: as `#runEngine`, with one
+      // Nearly every statement runs here and promises are costly, so this is `#runEngine` with just one.
       this.#mustBeAllowed(plan);
       const request = this.#request(plan, parameters);
       if (!request.weak) {
@@ -267,8 +268,9 @@ export class Session {
   }
 
   /**
-   * Commits the statements from a BEGIN to its COMMIT at once, then calls `respond` for each, with the session as it is after that
-   * statement. False: nothing has changed, and they must run one by one. `bytesMax`: the room for the encoded results.
+   * Commits the statements from a BEGIN to its COMMIT at once, then calls `respond` for each, with the
+   * session as it is after that statement. False: nothing has changed, and they must run one by one.
+   * `bytesMax`: the room for the encoded results.
    */
   async runWhole(
     statements: readonly ClientStatement[],
@@ -311,7 +313,7 @@ export class Session {
     }
   }
 
-  /** SQL_CALC_FOUND_ROWS. The count comes first, because a streamed result keeps the engine's session busy. */
+  /** Runs SQL_CALC_FOUND_ROWS. The count runs first, as a streamed result keeps the engine session busy. */
   async #runCounted(
     plan: EnginePlan,
     count: EnginePlan,
@@ -352,7 +354,10 @@ export class Session {
     return !this.#beginsTransaction(plan);
   }
 
-  /** Without autocommit. Only REPEATABLE READ begins at a read: at other levels nobody waits for a client that only reads. */
+  /**
+   * Applies with autocommit off. Only REPEATABLE READ begins at a read, so at other levels a client that only
+   * reads blocks no other.
+   */
   #beginsTransaction(plan: EnginePlan): boolean {
     if (this.#state.autocommit) return false;
     return takesWriter(plan) || (this.settings.isolation === 'REPEATABLE-READ' && !this.#mayBeOld(plan));
@@ -549,7 +554,7 @@ export class Session {
       await this.#transaction.begin({ readOnly: false });
     }
     if (plan.class === 'savepoint' && !this.#transaction.isOpen) {
-      // MySQL ignores it. In SQLite it starts a transaction, so the client would take its next writes for atomic.
+      // MySQL ignores it. In SQLite it starts a transaction, so the client would expect atomic writes next.
       if (this.#state.settings.dialect !== 'sqlite') return plainOk;
       throw new ObError('OBS_SQL_NOT_SUPPORTED', {
         what: 'SAVEPOINT outside a transaction; run BEGIN first',
@@ -601,7 +606,7 @@ export class Session {
     };
   }
 
-  /** A server of release 0.2.0 may lead the tenant next, and could not write to a table whose index calls a function that it lacks. */
+  /** The next leader may run 0.2.0, which cannot write to a table whose index calls a function it lacks. */
   #storable(sql: string): string {
     if (this.#host.hasOlderServer?.() !== true || !/^(CREATE|ALTER) /.test(sql)) return sql;
     const older = withoutWeights(sql);
@@ -626,7 +631,10 @@ export class Session {
       : { ...rows, rest: this.#state.noting(result.rest, plan.foundRows === undefined) };
   }
 
-  /** In the MySQL dialect a computed REAL may stand for an integer, as FLOOR's does, so only stored and bound ones count. */
+  /**
+   * In the MySQL dialect a computed REAL, such as FLOOR's result, may represent an integer, so only stored
+   * and bound values count.
+   */
   #withReals(plan: EnginePlan, columns: readonly Column[], reals: readonly number[]): readonly Column[] {
     const keepsAll = this.settings.dialect === 'sqlite' || unconvertedPositions(plan, this.#state).size > 0;
     const isReal = ({ table, declaredType }: Column): boolean =>
@@ -636,7 +644,7 @@ export class Session {
     );
   }
 
-  /** A statement that uses a table is a transaction of its own, which uses up the settings that were made for one. */
+  /** A statement that uses a table is its own transaction, so it consumes the next-transaction settings. */
   #endedAutocommit(plan: EnginePlan): void {
     const { settings } = this.#state;
     if (!settings.autocommit || (settings.pragmas === 0 && !settings.hasNextReadOnly)) return;
@@ -645,9 +653,9 @@ export class Session {
     settings.transactionEnded();
   }
 
-  /** Of what only reads, and of savepoints among weak reads; a write goes to the leader whatever was asked for. */
+  /** Only reads, and savepoints among weak reads, may be stale. A write always goes to the leader. */
   #mayBeOld(plan: EnginePlan): boolean {
-    // Any replica answers `SELECT 1` and `SELECT @@read_only`: health checks and drivers send them to every server.
+    // Any replica serves `SELECT 1` and `SELECT @@read_only`, as health checks and drivers send them to all.
     if (!this.#transaction.isOpen && !takesWriter(plan) && !mayNameTable(plan.sql)) return true;
     // A snapshot was current when it began. Behind a proxy it is read to its end, also after a leader change.
     const inSnapshot =

@@ -1,4 +1,4 @@
-/** A tenant's own size limit. It is stored in the hidden table `__obs_size_limit`, so every copy of the tenant has it. */
+/** A tenant's own size limit, stored in the hidden table `__obs_size_limit` so that every copy has it. */
 import type { TenantEngine } from '../tenant/engine.ts';
 import { firstRow, withInternalSession, writeInternally } from './internal-session.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Turns a session's statement texts into plans: decodes them, chooses the dialect, and loads the tables that it asks for. Large
- * texts go to a translation thread.
+ * Turns a session's statement texts into plans: decodes them, chooses the dialect, and loads the tables that
+ * it asks for. Large texts go to a translation thread.
  */
 import { ObError } from '../base/errors.ts';
 import { beyondAscii, type CharacterSet } from '../mysql/character-sets.ts';
@@ -80,9 +80,9 @@ export class StatementTranslator {
   }
 
   /**
-   * Plans of one statement, with its tables loaded. Nearly always there is nothing to wait for. With `reads` it
-   * bypasses the cache and records its queries of the schema there, so that only a change of its own tables makes it stale.
-   * Without `parameters`, the statement is only prepared.
+   * Plans of one statement, with its tables loaded. Nearly always there is nothing to wait for. With `reads`
+   * it bypasses the cache and records its queries of the schema there, so that only a change of its own
+   * tables makes it stale. Without `parameters`, the statement is only prepared.
    */
   translate(
     sent: StatementText,
@@ -102,7 +102,7 @@ export class StatementTranslator {
       : plans;
   }
 
-  /** Spares a replica's query the read of the schema version: the engine refuses a plan for another schema. */
+  /** A replica's query skips reading the schema version, as the engine refuses a plan for another schema. */
   #queryForLastSchema({ text }: StatementText): readonly Plan[] | undefined {
     const state = this.#state;
     const { lastSchemaVersion } = state.shapes;

@@ -1,9 +1,11 @@
 /**
- * Caches a tenant's table metadata for the dialect, under SQLite's schema version. On the primary's leader every DDL statement
- * passes through this process and clears the cache, so a translation can use it without asking. Other replicas change by replay,
- * so a translation reads the version first, unless the engine will check it. Nothing is kept across leader terms.
+ * Caches a tenant's table metadata for the dialect, under SQLite's schema version. On the primary's leader
+ * every DDL statement passes through this process and clears the cache, so a translation can use it without
+ * asking. Other replicas change by replay, so a translation reads the version first, unless the engine will
+ * check it. Nothing is kept across leader terms.
  *
- * The schema can change before a translated statement runs. The engine detects that (`StatementRequest.plannedFor`).
+ * The schema can change before a translated statement runs. The engine detects that
+ * (`StatementRequest.plannedFor`).
  */
 import { hash } from 'node:crypto';
 import type { PlannedSchema, TenantEngine } from '../tenant/engine.ts';
@@ -21,8 +23,9 @@ const collected = new FinalizationRegistry<string>(key => {
 });
 
 /**
- * Returns one object for equal shapes. The dialect keeps one translation of each text, and uses it only with the same shape
- * objects, so the tenants of one application would otherwise replace each other's at every statement.
+ * Returns one object for equal shapes. The dialect keeps one translation of each text, and uses it only with
+ * the same shape objects, so the tenants of one application would otherwise replace each other's at every
+ * statement.
  */
 function shared(shape: TableShape | null): TableShape | null {
   if (shape === null) return null;
@@ -49,7 +52,7 @@ export class TableShapes {
   /** SQLite's, of `#shapes` */
   #schemaVersion: number | undefined;
   #isCurrent = false;
-  /** of the engine, when these shapes were read */
+  /** The engine's count of mode changes when these table schemas were read. */
   #modeChanges = 0;
   #version = 0;
 
@@ -69,7 +72,7 @@ export class TableShapes {
     return this.#schemaVersion;
   }
 
-  /** undefined: not known for this schema. */
+  /** Returns undefined if the table is not cached for this schema. */
   get(name: string, schema: PlannedSchema | undefined): TableShape | null | undefined {
     this.#heedMode();
     return schema === this.#schemaVersion ? this.#shapes.get(tableKey(name)) : undefined;
@@ -96,7 +99,10 @@ export class TableShapes {
     this.#schemaVersion = undefined;
   }
 
-  /** Loads the named tables. What a DDL statement overtook, and what an older or uncommitted schema shows, is used once and not kept. */
+  /**
+   * Loads the named tables. A result that DDL has outdated, or that comes from an older or uncommitted
+   * schema, is used once and not cached.
+   */
   async load(
     names: readonly string[],
     read: (name: string) => Promise<TableShape | null>,

@@ -1,7 +1,7 @@
 /**
- * Stores a tenant's users in its own database (`__obs_user`), so that they are replicated and a standby has the primary's
- * users. A row never contains the password, only three verifiers: MySQL's two double hashes, and a SCRAM verifier for
- * standby logins.
+ * Stores a tenant's users in its own database (`__obs_user`), so that they are replicated and a standby has
+ * the primary's users. A row never contains the password, only three verifiers: MySQL's two double hashes,
+ * and a SCRAM verifier for standby logins.
  *
  * The table is hidden from clients, so all functions need a session opened with `internal`.
  */
@@ -78,8 +78,8 @@ export async function credentialsOf(password: string, random: Random): Promise<C
 }
 
 /**
- * Makes the user table and root, who holds everything. Part of creating a tenant; repeating it changes nothing.
- * The session must be internal and outside a transaction.
+ * Makes the user table and root, who holds everything. Part of creating a tenant; repeating it changes
+ * nothing. The session must be internal and outside a transaction.
  */
 export async function createInitialUsers(
   session: EngineSession,
@@ -147,8 +147,8 @@ export async function removeUser(session: EngineSession, name: string): Promise<
 }
 
 /**
- * What a standby's login is checked against: undefined for an unknown or locked user, one without REPLICATION SLAVE,
- * and one without a password.
+ * What a standby's login is checked against: undefined for an unknown or locked user, one without REPLICATION
+ * SLAVE, and one without a password.
  */
 export async function verifierFor(engine: TenantEngine, name: string): Promise<ScramVerifier | undefined> {
   const user = await readUser(engine, name);
@@ -159,7 +159,7 @@ export async function verifierFor(engine: TenantEngine, name: string): Promise<S
 /** The users of a database that has at most `rememberedUsersMax`, as of a log position. */
 const remembered = new WeakMap<TenantEngine, { readonly lsn: Lsn; readonly users: readonly StoredUser[] }>();
 
-/** Call before an idle database closes, so that logins do not reopen it. Any later log entry voids what is kept. */
+/** Call before an idle database closes, so logins do not reopen it. Any later log entry voids the cache. */
 export async function rememberUsers(engine: TenantEngine): Promise<void> {
   const { appliedLsn: lsn } = engine.state();
   if (remembered.get(engine)?.lsn === lsn) return;

@@ -1,6 +1,6 @@
 /**
- * Translates a transaction that arrived whole, before any of it runs. Must give the plans that its statements would get one by
- * one, so it refuses those that may depend on what an earlier one did.
+ * Translates a transaction that arrived whole, before any of it runs. Must give the plans that its statements
+ * would get one by one, so it refuses those that may depend on what an earlier one did.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Cell } from '../base/cell.ts';

@@ -1,13 +1,14 @@
 /**
- * Feeds a standby's local log to its engine, in order and each group exactly once, with a bounded number of batches in
- * flight.
+ * Feeds a standby's local log to its engine, in order and each group exactly once, with a bounded number of
+ * batches in flight.
  *
- * Log that arrives after an idle period is applied immediately. A stream of small groups is batched for `applyGatherMs`, or
- * until the batch is large. A Paxos follower batches for longer, which leaves the CPU to its acks, on which commits wait.
+ * Log that arrives after an idle period is applied immediately. A stream of small groups is batched for
+ * `applyGatherMs`, or until the batch is large. A Paxos follower batches for longer, which leaves the CPU to
+ * its acks, on which commits wait.
  *
- * The loop reads locally durable log, whatever wrote it, so it is independent of pulling. An apply delay holds groups back
- * until they are old enough, and the limit of a tenant group until its other members are as far; neither delays receiving them.
- * Must never skip a group: an error stops the loop (D2, D3).
+ * The loop reads locally durable log, whatever wrote it, so it is independent of pulling. An apply delay
+ * holds groups back until they are old enough, and the limit of a tenant group until its other members are as
+ * far; neither delays receiving them. Must never skip a group: an error stops the loop (D2, D3).
  */
 import { must } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';

@@ -1,6 +1,7 @@
 /**
- * An archive restore source as the puller sees it: reads log from a position, and reports where the archive ends. While
- * the primary is idle, its watermark shows how long that end stayed current, and when to read again.
+ * An archive restore source as the puller sees it: reads log from a position, and reports where the archive
+ * ends. While the primary is idle, its watermark shows how long that end stayed current, and when to read
+ * again.
  */
 import type { ArchiveHead } from '../archive/chain/archive-head.ts';
 import { markerLookMsMax, markerLookMsMin } from '../archive/limits.ts';

@@ -1,6 +1,7 @@
 /**
- * Creates the files of a new standby: takes a hot copy of the source's database file, starts an empty log at the copy's
- * start position, and pulls log until the copy can be made consistent. The engine then opens as it does after a crash.
+ * Creates the files of a new standby: takes a hot copy of the source's database file, starts an empty log at
+ * the copy's start position, and pulls log until the copy can be made consistent. The engine then opens as it
+ * does after a crash.
  *
  * The file gets its final name only when complete. The source retains the required log until the first pull.
  */
@@ -23,7 +24,7 @@ export interface CopiedCheckpoint extends LogPosition {
 /** Where an empty log begins. */
 interface InitialLog {
   readonly position: LogPosition;
-  /** The copied file holds changes up to this LSN. The log accepts no local entries until it has reached it. */
+  /** The copied file holds changes up to this LSN. The log accepts no local entries before reaching it. */
   readonly checkpointLsn: Lsn;
   /** The source's eras. Without them a later primary could reuse a proposal id. */
   readonly proposalHistory: readonly ProposalEra[];
@@ -91,7 +92,7 @@ export async function createStandby(options: CreateStandbyOptions): Promise<Crea
     },
     source,
   );
-  // A copy that replaces a base file is compared with it, so it must not be older than the source was at the login.
+  // A copy is compared with the base file it replaces, so it must not be older than the source at login.
   const sourceEnd = basePath === undefined ? minimumLsn : (source.log?.end.lsn ?? minimumLsn);
   await pullUpTo(sourceEnd > minimumLsn ? sourceEnd : minimumLsn, log, options);
   const transferredBytes = copied.transferredBytes + log.state().end.lsn - download.start.lsn;

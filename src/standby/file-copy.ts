@@ -1,6 +1,7 @@
 /**
- * Copies a source's database into a local file. When the link fails, it logs in again and takes a new snapshot, which leaves
- * out the pages that the file already has. The result is thus always one snapshot, even if another server has become leader.
+ * Copies a source's database into a local file. When the link fails, it logs in again and takes a new
+ * snapshot, which leaves out the pages that the file already has. The result is thus always one snapshot,
+ * even if another server has become leader.
  */
 import { isSurvivable, ObError } from '../base/errors.ts';
 import type { PeerDescription } from '../codec/peer-message.ts';
@@ -46,7 +47,7 @@ const isTransient = ({ kind, code }: ObError): boolean =>
     code !== 'OBS_PEER_FAILED' &&
     code !== 'OBS_STANDBY_SNAPSHOT_BROKEN');
 
-/** Resolves when `file` is durable. Throws what the connection or the disk throw, and OBS_STANDBY_SNAPSHOT_BROKEN. */
+/** Resolves when `file` is durable. Throws connection errors, disk errors or OBS_STANDBY_SNAPSHOT_BROKEN. */
 export async function copyDatabase(file: DiskFile, options: FileCopyOptions): Promise<CopiedFile> {
   const { signal, clock, logger, onProgress } = options;
   let progress: CopyProgress = { fileBytes: 0, expectedBytes: null };

@@ -15,15 +15,21 @@ export const peerRequestTimeoutMs = 15_000;
 export const peerChunkBytes = 1_048_576;
 /** Concurrent snapshot transfers. */
 export const peerSnapshotsMax = 4;
-/** Pages whose hashes a receiver may offer before a snapshot, in all and in one request. Later pages are always sent. */
+/**
+ * The most page hashes that a receiver may offer before a snapshot, in total and per request. Later pages are
+ * always sent.
+ */
 export const deltaPagesMax = 8_388_608;
 export const deltaBatchPages = 32_768;
-/** How long a snapshot transfer may stall, on either side. Limited because the transfer holds log at the source. */
+/** How long either side may stall a snapshot transfer. It is limited because the source must retain log. */
 export const peerSnapshotStillMs = 120_000;
-/** Log is compressed while the standby lacks this much, and so is a chunk of a snapshot of at least that size. */
+/** The minimum standby backlog for compressing log, and the minimum size for compressing a snapshot chunk. */
 export const compressedBacklogBytesMin = 2_097_152;
 export const compressedPieceBytesMin = 262_144;
-/** An interrupted copy tries to resume at this interval, for so long without progress. A rewind keeps its tenant busy meanwhile. */
+/**
+ * The retry interval of an interrupted copy, and how long it retries without progress. A rewind keeps its
+ * tenant busy meanwhile.
+ */
 export const copyRetryMs = 1_000;
 export const copyResumeMs = { creation: 900_000, rewind: 30_000 } as const;
 /** An idle connection is closed after this long. */
@@ -47,44 +53,65 @@ export const leaderHopsMax = 32;
 /** A login that has woken a dormant tenant is repeated after this delay, which then doubles. */
 export const wakingRetryMs = 100;
 
-/** A source counts as unreachable after this long without a message. A relaying standby may lag by one heartbeat. */
+/** A source is unreachable after this long without a message. A relaying standby may lag by one heartbeat. */
 export const sourceSilenceMicros = 3 * peerHeartbeatMs * 1_000;
 
 // --- idle tenants ---
 /** A tenant is idle when its closed SCN is this far past its last entry. */
 export const idleAfterMicros = 1_500_000;
-/** A beat covers no tenant whose closed SCN is further behind the clock: at a primary, and at a standby that is a source. */
+/**
+ * A shared heartbeat omits a tenant whose closed SCN lags the clock by more than this. The limits are for a
+ * primary and for a standby that is a source.
+ */
 export const quietClosedLagMicrosMax = 1_000_000;
 export const quietRelayedLagMicrosMax = 3_000_000;
 /** Subscriptions that one beat wakes because they lag. The beat states the lag of the others. */
 export const beatWakesMax = 32;
-/** Awake subscriptions of a shared link that repeat a heartbeat without news every `peerHeartbeatMs`. More take turns. */
+/**
+ * How many awake subscriptions of a shared link repeat an unchanged heartbeat every `peerHeartbeatMs`. If
+ * there are more, they take turns.
+ */
 export const stalledHeartbeatsMax = 64;
 /** Log that a tenant receives on the shared link before it gets a connection of its own. */
 export const sharedLinkBytesMax = 1_048_576;
 /** Pulls from one server that have a connection of their own; any further ones use the shared link. */
 export const separateSessionsMax = 128;
-/** Delay after a failed move to another connection, and the bytes that may arrive there before the move is confirmed. */
+/** The delay after a failed move to another connection, and the bytes allowed there before confirmation. */
 export const moveRetryMs = 5_000;
 export const moveBacklogBytesMax = 4 * peerCreditBytes;
-/** Logins of pulls at one server: in progress (well below `peerHandshakesMax`), waiting, and their pace after a burst. */
+/**
+ * Limits on pull logins at one server: those in progress (well below `peerHandshakesMax`), those waiting, and
+ * their rate after a burst.
+ */
 export const pullLoginsMax = 8;
 export const pullLoginsWaitingMax = 65_536;
 export const pullLoginBurst = 64;
 export const pullLoginGapMs = 5;
-/** While more than `pullLoginBurst` wait, each login that finds its source dormant doubles the gap of the others, up to this. */
+/**
+ * While more than `pullLoginBurst` logins wait, each one that finds its source dormant doubles the gap
+ * between the others, up to this limit.
+ */
 export const dormantLoginGapMs = 500;
 /** A leader calls the standbys that are not connected after this long. */
 export const standbyCallMs = { afterTakeover: 1_500, afterCommit: 10_000 } as const;
-/** A standby reconnects first for this long after its last commit, or after its source, a client or an operator asked for it. */
+/**
+ * A standby has reconnection priority for this long after its last commit, or after a request from its
+ * source, a client or an operator.
+ */
 export const pullUrgentMs = 30_000;
-/** A tunnel is opened when this many tenants log in at one server within `tunnelIdleMs`, and is not used after that long a silence. */
+/**
+ * A tunnel opens when this many tenants log in at one server within `tunnelIdleMs`. It is not used after
+ * being idle for that long.
+ */
 export const tunnelTenantsMin = 4;
 export const tunnelIdleMs = 1_000;
 /** A tunnel's frame is sent when it has this many bytes. The tunnel is closed when this many are unsent. */
 export const tunnelFrameBytes = 16_384;
 export const tunnelQueuedBytesMax = 16_777_216;
-/** Logins of restart checks in progress at one site. Those of all servers of a cluster stay below `peerHandshakesMax`. */
+/**
+ * The limit on concurrent restart check logins at one site. The total from all servers of a cluster stays
+ * below `peerHandshakesMax`.
+ */
 export const checkLoginsMax = 4;
 /** Delay between two attempts to reach a server that does not respond, for all standbys together. */
 export const silentProbeGapMs = 50;
@@ -102,22 +129,31 @@ export const restoreSourceAddressesMax = 16;
 export const rawWriteBytes = 4_194_304;
 /** Log bytes read from an archive at once. */
 export const archiveReadBytes = 4_194_304;
-/** Log bytes per apply batch, which reads and writes each affected page once, and the number of batches in flight. */
+/** Log bytes per apply batch, which reads and writes each affected page once, and the batches in flight. */
 export const applyBytes = 4_194_304;
 export const appliesMax = 2;
-/** Log that arrives within this interval is applied as one batch: applying one group costs as much as applying many. */
+/** Log that arrives within this interval is applied as one batch, since one group costs as much as many. */
 export const applyGatherMs = 5;
-/** The same interval on a Paxos follower. No commit or strong read waits for its database; only weak reads get staler. */
+/** The same interval on a Paxos follower. It makes weak reads staler, but delays no commit or strong read. */
 export const followerApplyGatherMs = 40;
-/** With many busy tenants that interval grows, up to the maximum, until a server's applies are this far apart on average. */
+/**
+ * With many busy tenants that interval grows, up to the maximum, until a server's apply batches are this far
+ * apart on average.
+ */
 export const followerApplySpacingMs = 10;
 export const followerApplyGatherMsMax = 500;
 /** Such applies are due at multiples of this. */
 export const followerApplySlotMs = 50;
 /** Callers waiting for a standby to catch up. */
 export const catchUpWaitersMax = 64;
-/** A member of a group that holds log back asks the other members this often, and up to the maximum while they stand still. */
+/**
+ * A group member that holds back log polls the other members this often, backing off to the maximum while
+ * they make no progress.
+ */
 export const groupPollMs = 25;
 export const groupPollMsMax = 500;
-/** After this long, status names the member that holds the others back. An idle member's archive advances about every 10 s. */
+/**
+ * After this long, the status names the member that delays the others. An idle member's archive advances
+ * about every 10 s.
+ */
 export const groupStallMs = 30_000;

@@ -1,9 +1,10 @@
 /**
  * A network restore source as the puller sees it: a list of addresses to try, with one login each.
  *
- * An address stands for its whole site: a node that is not the tenant's leader redirects to the leader, and a dead node is
- * bypassed using the node list that the site last reported. That list and the primary's archive location are refreshed while
- * the source is followed, because they may be unobtainable once the connection is lost.
+ * An address stands for its whole site: a node that is not the tenant's leader redirects to the leader, and a
+ * dead node is bypassed using the node list that the site last reported. That list and the primary's archive
+ * location are refreshed while the source is followed, because they may be unobtainable once the connection
+ * is lost.
  */
 import { addressText, type NetAddress } from '../base/address.ts';
 import { must } from '../base/assert.ts';
@@ -57,7 +58,7 @@ export class PeerNetworkSource implements NetworkSource {
     this.#options.onTold?.(this.#told, archive ?? null, site);
   }
 
-  /** A quiet source is not asked: it wakes when its description changes, and sends it before each quiet period. */
+  /** A quiet source is not polled. It wakes if its description changes, and sends it before going quiet. */
   #keepLearning(connection: PeerConnection): void {
     let timer: Timer | null = null;
     const askLater = (): void => {

@@ -1,11 +1,12 @@
 /**
- * State machine that decides how a standby gets its source's log: connect, subscribe, read the archive, write or wait. It
- * prefers the network, and falls back to the archive while the network is down or the source has recycled the required log.
- * Pure: `step(input, now)` returns effects and never touches a clock, a socket or a disk.
+ * State machine that decides how a standby gets its source's log: connect, subscribe, read the archive, write
+ * or wait. It prefers the network, and falls back to the archive while the network is down or the source has
+ * recycled the required log. Pure: `step(input, now)` returns effects and never touches a clock, a socket or
+ * a disk.
  *
- * Only log that continues the local log byte for byte is written: positions and chained checksums are verified on arrival,
- * whatever the source claims (D1, D7). Nothing past recovery-until is written (D6). At most one write is in progress, and
- * the granted credit bounds the log that is received but not yet written.
+ * Only log that continues the local log byte for byte is written: positions and chained checksums are
+ * verified on arrival, whatever the source claims (D1, D7). Nothing past recovery-until is written (D6). At
+ * most one write is in progress, and the granted credit bounds the log that is received but not yet written.
  */
 import { assert, unreachable } from '../base/assert.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
@@ -231,8 +232,8 @@ export class PullerCore {
       case 'archive-chunk':
         if (!this.#isRead(input.read)) return;
         if (input.epoch < this.#knownEpoch) {
-          // The point where the newer epoch forked from this archive is unknown, and log beyond it must not be
-          // accepted.
+          // The point where the newer epoch forked from this archive is unknown, and log beyond it must not
+          // be accepted.
           this.#archiveFailed(this.#stale(input.epoch), now);
           return;
         }
@@ -373,7 +374,10 @@ export class PullerCore {
     }
   }
 
-  /** Handles the end reported by a source that continues this log. A closed SCN past recovery-until also reaches it. */
+  /**
+   * Handles the end reported by a source that continues this log. A closed SCN past the recovery-until SCN
+   * also counts as reaching it.
+   */
   #sourceClosed(end: ClosedEnd, now: MonoMs): void {
     if (end.lsn !== this.#received.lsn) return;
     // An idle source sends no further log whose write would clear the problem.
@@ -430,7 +434,7 @@ export class PullerCore {
       this.#network = { kind: 'connecting', link };
       this.#effects.push({ kind: 'connect', link, address: this.#address, epoch: this.#knownEpoch });
     }
-    // A powered-off host refuses nothing, so an attempt takes long to fail and counts as downtime from its start.
+    // A powered-off host sends no refusal, so an attempt fails slowly and counts as downtime from its start.
     if (this.#network.kind === 'connecting') this.#networkDownSince ??= now;
     // A subscription starts from this log's durable end, so what came from the archive is written first.
     const quiet = this.#queue.length === 0 && this.#writing === null && this.#archive.kind === 'idle';

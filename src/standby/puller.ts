@@ -1,7 +1,7 @@
 /**
- * Driver of `puller-core.ts`: pulls a standby's log from its source into the local log stream. Executes the core's effects,
- * feeds the results back and reports progress. One raw write runs at a time; the replica applies the log independently. Must
- * never make decisions.
+ * Driver of `puller-core.ts`: pulls a standby's log from its source into the local log stream. Executes the
+ * core's effects, feeds the results back and reports progress. One raw write runs at a time; the replica
+ * applies the log independently. Must never make decisions.
  */
 import { must, unreachable } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
@@ -46,15 +46,15 @@ export interface ArchivedLog {
 export interface ArchiveSource {
   readonly name: string;
   /**
-   * Whole groups from a position on, checked against its chained checksum, with the archive's end and the role epoch that
-   * owns it; undefined when there are none after it yet.
+   * Whole groups from a position on, checked against its chained checksum, with the archive's end and the
+   * role epoch that owns it; undefined when there are none after it yet.
    */
   read(from: LogPosition, bytesMax: number): Promise<ArchivedLog | undefined>;
-  /** The archive's newest statement of where the primary's log ended, and as of when. The same object until it changes. */
+  /** The archive's latest record of the primary's log end and its time. The same object until it changes. */
   closedEnd?(): (ClosedEnd & { readonly epoch: RoleEpoch }) | null;
   /**
-   * Calls `onChange` when a read at `from` may have a new result. Returns a cancel function, or null if the archive
-   * must be polled.
+   * Calls `onChange` when a read at `from` may have a new result. Returns a cancel function, or null if the
+   * archive must be polled.
    */
   watch?(from: LogPosition, onChange: () => void): (() => void) | null;
   close(): Promise<void>;
@@ -191,7 +191,7 @@ export class StandbyPuller {
     }
   }
 
-  /** RECOVER STANDBY UNTIL: pulls up to `scn`. Throws OBS_STANDBY_UNTIL_PASSED if later log has already arrived. */
+  /** Pulls up to `scn` for RECOVER STANDBY UNTIL. Throws OBS_STANDBY_UNTIL_PASSED if later log is present. */
   recoverUntil(scn: Scn): void {
     this.#refresh();
     const { received } = this.#core.view();
@@ -210,14 +210,14 @@ export class StandbyPuller {
     return this.#core.view().flushed.scn;
   }
 
-  /** Lifts the apply delay, since a switchover needs everything applied. It returns when pulling is restarted. */
+  /** Lifts the apply delay until pulling restarts, since a switchover needs all log applied. */
   dropDelay(): void {
     this.#options.apply?.setDelay(0);
   }
 
   /**
-   * Resolves when log up to `lsn` is durable here and applied. Rejects with OBS_STANDBY_NOT_CAUGHT_UP after `waitMs`, with
-   * OBS_STANDBY_STOPPED when the puller is closed.
+   * Resolves when log up to `lsn` is durable here and applied. Rejects with OBS_STANDBY_NOT_CAUGHT_UP after
+   * `waitMs`, with OBS_STANDBY_STOPPED when the puller is closed.
    */
   caughtUpTo(lsn: Lsn, waitMs: number): Promise<void> {
     if (this.#isHere(lsn)) return Promise.resolve();
@@ -295,7 +295,7 @@ export class StandbyPuller {
       const why = problem instanceof Error ? problem.message : 'unknown failure';
       return { status: 'NOT AVAILABLE', comment: `log apply stopped: ${why}` };
     }
-    // A stuck write waits for space instead of failing, and the source stays connected, so the core cannot see it.
+    // A stuck write waits for space without failing and the source stays connected, so the core misses it.
     if (isStuck)
       return noRoom === null
         ? {
@@ -308,7 +308,7 @@ export class StandbyPuller {
     return { status, comment, ...(code === undefined ? {} : { problem: code }) };
   }
 
-  /** A quiet puller has no timer, so each read of its state first passes the latest closed SCN of its source to the core. */
+  /** A quiet puller has no timer, so each state read first gives the core the source's latest closed SCN. */
   #refresh(): void {
     for (const connection of this.#links.values()) connection?.refresh();
     const closed = this.#sources.archive?.closedEnd?.() ?? null;

@@ -1,4 +1,4 @@
-/** The tables of the site's catalogue. Like `sysAdditions`, they are ones that earlier releases can ignore. */
+/** The tables of the site's catalogue. As with `sysAdditions`, earlier releases can ignore them. */
 
 /** Notes that the record of a tenant, or with id 0 that of the site, may have to change. */
 const watch = (name: string, event: string, id: string, condition = 'true'): string =>

@@ -1,4 +1,4 @@
-/** What the sys tenant stores about cold tenants. While a record stands, its log does not grow at this site (Z1). Pure. */
+/** The sys tenant's cold records. While a tenant has one, its log does not grow at this site (Z1). Pure. */
 import type { LogPosition } from '../base/log-access.ts';
 import type { RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
 import type { ColdProtection } from '../role/protection/cold.ts';
@@ -72,7 +72,7 @@ export interface ColdEntry extends ColdRecord, ColdRole {
   readonly protection?: ColdProtection;
 }
 
-/** Names the watermark that lists the tenant at this site. A standby's site writes none until it has taken over. */
+/** Names the watermark that lists the tenant at this site. A standby site writes none until it takes over. */
 export const watermarkKeyOf = ({ archive, standbyArchive, role }: ColdEntry): string | null =>
   archive ?? (role === 'PRIMARY' ? (standbyArchive ?? null) : null);
 
@@ -94,7 +94,7 @@ export interface ColdArchive {
 }
 
 export interface ColdSite {
-  /** A run is a period in which the sys tenant has served without a gap. The changes of this run are above this number. */
+  /** A run is a period of uninterrupted sys tenant service. This run's changes are above this number. */
   readonly run: number;
   /** By site id. */
   readonly contacts: Readonly<Record<string, ColdContact>>;

@@ -1,9 +1,11 @@
 /**
- * The records of cold tenants, on the sys tenant's leader. Every change has a number, and a woken tenant keeps an
- * empty row, so readers follow the table with a cursor that outlasts a change of leader. Row 0 has the `ColdSite`.
+ * The records of cold tenants, on the sys tenant's leader. Every change has a number, and a woken tenant
+ * keeps an empty row, so readers follow the table with a cursor that outlasts a change of leader. Row 0 has
+ * the `ColdSite`.
  *
- * Every leadership of a tenant begins with `thaw`. A record is first stored as pending, and confirmed only if its
- * leader still held the lease after that. Any later leader therefore finds it, however late a write arrives (Z1).
+ * Every leadership of a tenant begins with `thaw`. A record is first stored as pending, and confirmed only if
+ * its leader still held the lease after that. Any later leader therefore finds it, however late a write
+ * arrives (Z1).
  */
 import { closedScnMarginMs } from '../base/limits.ts';
 import { type Scn, scn, type TenantId, tenantId } from '../base/scalars.ts';
@@ -53,9 +55,12 @@ interface Woken extends ColdClearance {
 export class ColdTable {
   /** The root service keeps this current. It is not stored. */
   readonly archives: Record<string, ColdArchive> = {};
-  /** By paired site, the lease that its last beat has given a cold standby. The root service keeps this current. */
+  /** The lease that each paired site's last heartbeat gave a cold standby. The root service updates this. */
   readonly leases = new Map<string | null, (row: RoleRow, record: ColdRecord) => HeldLease | null>();
-  /** When each paired site last asked for a beat. The previous leader may have answered one until `#since`. */
+  /**
+   * When each paired site last requested a heartbeat. The previous leader may have answered such a request as
+   * late as `#since`.
+   */
   readonly #askedAt = new Map<string, number>();
   readonly #since: number;
   readonly #session: SysSession;
@@ -73,7 +78,7 @@ export class ColdTable {
     this.#firstNumber = Math.floor(clock.wall() / 100);
   }
 
-  /** Call before any other method. Begins a new run, unless the previous leader is known to have served just now. */
+  /** Call this first. Begins a new run, unless the previous leader is known to have served just now. */
   async load(continuesRun: boolean): Promise<void> {
     const [first] = await this.#session.query('SELECT * FROM __obs_cold ORDER BY tenant_id LIMIT 1');
     if (first === undefined) return;
@@ -89,7 +94,7 @@ export class ColdTable {
     return this.#site;
   }
 
-  /** The head is taken first. The query succeeds only within the lease, so whatever it shows cold was cold then. */
+  /** The head is read first. The query succeeds only within the lease, so its cold tenants were cold then. */
   async changes(after: number, peer: string | null = null): Promise<ColdPage> {
     if (peer !== null) this.#askedAt.set(peer, this.#clock.now());
     const head = { ...this.#site, scn: this.#close(), archives: { ...this.archives } };
@@ -263,7 +268,10 @@ export class ColdTable {
     }
   }
 
-  /** A standby keeps the last beat that covered it as its last contact. Earlier releases may lead once no record is left. */
+  /**
+   * A standby keeps the last heartbeat that covered it as its last contact. Earlier releases may lead once no
+   * record remains.
+   */
   async #remove(statements: Statements, { record, row }: Stored, note: Woken | null): Promise<void> {
     const { id, peer, end, isPending } = record;
     const contact =

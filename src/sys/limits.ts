@@ -1,7 +1,7 @@
 /** Fixed limits of the sys tenant's tables. */
 
 /**
- * The sys tenant repeats a cold tenant's clearance for this long, and a leader uses one for this long. Together
- * they must be shorter than `leaderAwaitedMs`, after which a failover takes a tenant for dead.
+ * The sys tenant repeats a cold tenant's clearance for this long, and a leader uses one for this long.
+ * Together they must be shorter than `leaderAwaitedMs`, after which a failover takes a tenant for dead.
  */
 export const clearanceMs = 5_000;

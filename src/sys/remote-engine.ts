@@ -1,7 +1,7 @@
 /**
- * The sys tenant on a server that has no replica of it. Operators can log in as root@sys there too, because admin statements
- * are routed to where they must run. Reads of the sys tenant's database are forwarded to its leader; nothing is written from
- * here.
+ * The sys tenant on a server that has no replica of it. Operators can log in as root@sys there too, because
+ * admin statements are routed to where they must run. Reads of the sys tenant's database are forwarded to its
+ * leader; nothing is written from here.
  */
 import { z } from 'zod';
 import type { Cell } from '../base/cell.ts';
@@ -98,7 +98,7 @@ function awaySession({ leaders, box, elsewhere }: RemoteSysOptions, internal: bo
   };
 }
 
-/** Answers such a read where the sys tenant leads. Throws OBS_NODE_BAD_REQUEST for anything that is no query. */
+/** Serves such a read at the sys tenant's leader. Throws OBS_NODE_BAD_REQUEST for anything but a query. */
 export async function serveSysRead(engine: TenantEngine, box: SecretBox, body: unknown): Promise<object> {
   const { sql, parameters, rowsMax, internal } = parseBody(question, open(box, body));
   const session = engine.openSession({ internal });

@@ -1,6 +1,7 @@
 /**
- * The sys store's methods as RPCs between cluster nodes: a method name and JSON parameters, encrypted with the cluster key
- * because some carry credentials. One table lists the allowed methods and which of them may be retried.
+ * The sys store's methods as RPCs between cluster nodes: a method name and JSON parameters, encrypted with
+ * the cluster key because some carry credentials. One table lists the allowed methods and which of them may
+ * be retried.
  */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';

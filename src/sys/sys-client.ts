@@ -1,9 +1,10 @@
 /**
- * The sys store on any cluster node. Uses the tables directly if the sys tenant's leader is local, and otherwise forwards
- * the call to the leader. An idempotent call is retried across a leader change, within a time limit.
+ * The sys store on any cluster node. Uses the tables directly if the sys tenant's leader is local, and
+ * otherwise forwards the call to the leader. An idempotent call is retried across a leader change, within a
+ * time limit.
  *
- * Must never report a change as not applied if it may have been: a call that is not idempotent is sent only once. A
- * compare-and-set is retried; if the retry finds its own row, the earlier attempt succeeded.
+ * Must never report a change as not applied if it may have been: a call that is not idempotent is sent only
+ * once. A compare-and-set is retried; if the retry finds its own row, the earlier attempt succeeded.
  */
 import { isObError, type ObError } from '../base/errors.ts';
 import { sysCallMs, sysCallRetryMs } from '../base/limits.ts';
@@ -37,7 +38,7 @@ import type {
 } from './sys-store.ts';
 import type { StoredToken } from './token-table.ts';
 
-/** Sends a body to the node where the sys tenant leads. Kind `not-leader` or `unavailable` while none is known. */
+/** Sends a body to the sys tenant's leader. Fails as `not-leader` or `unavailable` while none is known. */
 type AskSysLeader = (body: object, timeoutMs: number) => Promise<unknown>;
 
 export interface SysClientOptions {
@@ -50,7 +51,7 @@ export interface SysClientOptions {
   readonly onRoleRow?: (before: RoleRow, after: RoleRow) => void;
 }
 
-/** Well below the requests that one connection allows, so that heartbeats pass while thousands of tenants ask. */
+/** This is well below a connection's request limit, so heartbeats pass while thousands of tenants call. */
 const remoteCallsMax = 96;
 
 export class SysClient implements SysStore {

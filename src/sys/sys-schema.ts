@@ -1,8 +1,9 @@
 /**
- * Schema of the root service's tables in the sys tenant. Their names start with `__obs_` and are hidden from clients.
+ * Schema of the root service's tables in the sys tenant. Their names start with `__obs_` and are hidden from
+ * clients.
  */
 
-/** A released migration must never change. A server refuses to lead a sys tenant that has had a migration it does not know. */
+/** Never change a released migration. A server refuses to lead a sys tenant with an unknown migration. */
 export const sysMigrations: readonly (readonly string[])[] = [
   [
     `CREATE TABLE __obs_tenant (
@@ -65,18 +66,18 @@ export const sysMigrations: readonly (readonly string[])[] = [
 ];
 
 /**
- * A row of `__obs_version` while the site is enrolled for automatic failover. Releases that would ignore the lease take it for a
- * newer schema, and refuse to lead the sys tenant.
+ * A row of `__obs_version` while the site is enrolled for automatic failover. Releases that would ignore the
+ * lease take it for a newer schema, and refuse to lead the sys tenant.
  */
 export const enrolledVersion = 1_000;
-/** The same while a tenant of the site belongs to a group, whose members those releases would promote one by one. */
+/** The same while a tenant of the site is in a group: those releases would promote its members one by one. */
 export const groupsVersion = 1_001;
 /** The same while a tenant is cold: those releases would let it write without removing its record. */
 export const coldVersion = 1_004;
 
 /**
- * Tables that earlier releases can ignore. They do not raise the version, so a server that is not upgraded yet can still lead
- * the sys tenant. Every new leader runs these statements.
+ * Tables that earlier releases can ignore. They do not raise the version, so a server that is not upgraded
+ * yet can still lead the sys tenant. Every new leader runs these statements.
  */
 export const sysAdditions: readonly string[] = [
   // This must come first: a site that has user tenants but lacks `__obs_waiver` has never run release 0.3.0.
@@ -106,7 +107,7 @@ export const sysAdditions: readonly string[] = [
   `CREATE TRIGGER IF NOT EXISTS __obs_cold_role AFTER UPDATE ON __obs_role BEGIN
     UPDATE __obs_cold SET change = (SELECT max(change) + 1 FROM __obs_cold)
     WHERE tenant_id = new.tenant_id AND record IS NOT NULL; END`,
-  // Background jobs. The scheduler removes the rows of dropped tenants, because an earlier release may have dropped them.
+  // Background jobs. The scheduler removes dropped tenants' rows, as an earlier release may do the drop.
   `CREATE TABLE IF NOT EXISTS __obs_schedule (
     tenant_id INTEGER NOT NULL, kind TEXT NOT NULL, row TEXT NOT NULL, PRIMARY KEY (tenant_id, kind))`,
   `CREATE TABLE IF NOT EXISTS __obs_schedule_run (

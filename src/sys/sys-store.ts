@@ -1,10 +1,10 @@
 /**
- * Interface to the root service's metadata: tenants, role rows and journals, restore sources, archive destinations,
- * downstream standbys and events. These are rows in the sys tenant, durable and replicated like any tenant's data. Every
- * method resolves when its change is committed.
+ * Interface to the root service's metadata: tenants, role rows and journals, restore sources, archive
+ * destinations, downstream standbys and events. These are rows in the sys tenant, durable and replicated like
+ * any tenant's data. Every method resolves when its change is committed.
  *
- * `sys-tables.ts` implements it on the sys tenant's leader, and `sys-client.ts` forwards to that leader from other nodes.
- * Must never be called on a path that serves client statements.
+ * `sys-tables.ts` implements it on the sys tenant's leader, and `sys-client.ts` forwards to that leader from
+ * other nodes. Must never be called on a path that serves client statements.
  */
 import type { RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
 import type { RoleStore } from '../role/ports.ts';
@@ -46,7 +46,8 @@ export interface StoredFollower {
 }
 
 /**
- * Includes the route from before its keys changed, because a standby has a new password only once it applies that log.
+ * Includes the route from before its keys changed, because a standby has a new password only once it applies
+ * that log.
  */
 export interface KnownFollower extends StoredFollower {
   readonly former: PeerRoute | null;
@@ -100,7 +101,8 @@ export interface SysStore {
   /** Ordered by id. With `ids`, at least those of them that exist: a leader of release 0.1.0 returns all. */
   tenants(ids?: readonly TenantId[]): Promise<readonly StoredTenant[]>;
   /**
-   * Reserves a name and an id; a repeat for the same incarnation gets the same row. Throws OBS_SERVER_TENANT_EXISTS.
+   * Reserves a name and an id; a repeat for the same incarnation gets the same row. Throws
+   * OBS_SERVER_TENANT_EXISTS.
    */
   addTenant(tenant: Omit<StoredTenant, 'id' | 'status'>): Promise<StoredTenant>;
   updateTenant(
@@ -111,7 +113,7 @@ export interface SysStore {
 
   insertRole(id: TenantId, row: RoleRow): Promise<void>;
   role(id: TenantId): Promise<RoleRow>;
-  /** One page of the tenants after that id, in order. A leader of release 0.2.0 throws OBS_NODE_BAD_REQUEST. */
+  /** Returns one page of the tenants after that id, in order. A 0.2.0 leader throws OBS_NODE_BAD_REQUEST. */
   roleSummaries(after: TenantId): Promise<readonly RoleSummary[]>;
   /** `onStep` is called when the beginning of a step is durable. */
   roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore;

@@ -1,6 +1,7 @@
 /**
- * The root service's tables on the sys tenant's leader. Credentials are encrypted before they get here. Results have the
- * guarantees of the sys tenant's engine: reads return only while the log's lease is valid, and writes only once committed.
+ * The root service's tables on the sys tenant's leader. Credentials are encrypted before they get here.
+ * Results have the guarantees of the sys tenant's engine: reads return only while the log's lease is valid,
+ * and writes only once committed.
  */
 import { must } from '../base/assert.ts';
 import { coalesced } from '../base/coalesced.ts';
@@ -54,9 +55,15 @@ const sourceEndsPerWriteMax = 500;
 export class SysTables implements SysStore {
   readonly cold: ColdTable;
   readonly #session: SysSession;
-  /** Every request to another site first reads its credentials, and must not queue behind other tenants' role changes. */
+  /**
+   * Every request to another site first reads its credentials. That read must not queue behind other tenants'
+   * role changes.
+   */
   readonly #followerReads: SysSession;
-  /** When a source fails, all its standbys store their last contact at once. Its restart checks must not queue behind that. */
+  /**
+   * When a source fails, all its standbys store their last contact at once. Its restart checks must not queue
+   * behind those writes.
+   */
   readonly #sourceEnds: SysSession;
   readonly #storeSourceEnds = coalesced(async (ends: readonly (readonly [TenantId, string])[]) => {
     await this.#sourceEnds.run(
@@ -133,7 +140,7 @@ export class SysTables implements SysStore {
       const isOwn = taken?.['incarnation'] === tenant.incarnation && taken['status'] === 'CREATING';
       if (taken !== undefined && isOwn) return storedTenant(taken);
       if (taken !== undefined) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: tenant.name });
-      // This is not max(id): a dropped tenant's id is never reused, since its directory may still be being removed.
+      // This is not max(id). A dropped tenant's id is never reused, as its directory may not be removed yet.
       const [last] = await query("SELECT seq AS id FROM sqlite_sequence WHERE name = '__obs_tenant'");
       const id = tenantId(Math.max(firstUserTenant, Number(last?.['id'] ?? 0) + 1));
       await run(
@@ -304,8 +311,8 @@ export class SysTables implements SysStore {
       this.#knownFollowers.set(key, json);
       return;
     }
-    // A restart check asks every standby, so their number is bounded. A known one stays, since it may have been
-    // promoted.
+    // A restart check asks every standby, so their number is bounded. A known one stays, since it may have
+    // been promoted.
     const stored = await this.#session.run(
       `INSERT OR REPLACE INTO __obs_follower (tenant_id, site, address, sealed) SELECT ?, ?, ?, ?
        WHERE EXISTS (SELECT 1 FROM __obs_follower WHERE tenant_id = ? AND site = ?)

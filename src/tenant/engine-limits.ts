@@ -8,16 +8,16 @@ export interface EngineLimits {
   /** An idle leader appends a keep-alive this often, so that its SCN follows the clock. */
   readonly keepAliveMs: number;
   /**
-   * Keep-alives stop this long after the last other entry; 0: never. The default leaves time for one, whose group records that
-   * the last write was durable (L10).
+   * Keep-alives stop this long after the last other entry; 0: never. The default leaves time for one, whose
+   * group records that the last write was durable (L10).
    */
   readonly quiesceAfterMs: number;
   /** A checkpoint is due when the WAL reaches this size. */
   readonly checkpointWalBytes: number;
   /**
-   * Minimum time between size-triggered checkpoints while the WAL is below its limit. Each one stops the writer until
-   * nothing is in flight, and its flush competes with the log's. Crash recovery replays this much of a busy tenant's
-   * log.
+   * Minimum time between size-triggered checkpoints while the WAL is below its limit. Each one stops the
+   * writer until nothing is in flight, and its flush competes with the log's. Crash recovery replays this
+   * much of a busy tenant's log.
    */
   readonly checkpointSpacingMs: number;
   /** A checkpoint is due this long after the last one, if anything was written. */
@@ -25,12 +25,12 @@ export interface EngineLimits {
   /** A checkpoint is also due after this much log, because even keep-alives are recycled only after one. */
   readonly checkpointLogBytes: number;
   /**
-   * A WAL of this size is copied into the file between checkpoints, without a flush, and restarts. The WAL need not be
-   * durable, but the kernel writes it back in one burst (on Linux twice a minute), which delays commits. A copy blocks
-   * the writer, or a standby's apply, for 1 to 2 ms a MiB.
+   * A WAL of this size is copied into the file between checkpoints, without a flush, and restarts. The WAL
+   * need not be durable, but the kernel writes it back in one burst (on Linux twice a minute), which delays
+   * commits. A copy blocks the writer, or a standby's apply, for 1 to 2 ms a MiB.
    */
   readonly copyWalBytes: number;
-  /** Minimum time between such copies. A bulk load or a standby that catches up gains from copying each page once. */
+  /** The minimum time between such copies. Bulk loads and standby catch-up gain from copying a page once. */
   readonly copySpacingMs: number;
   /** Above this WAL size a checkpoint starts at once and waits for readers. */
   readonly walBytesMax: number;

@@ -1,11 +1,11 @@
 /**
- * The interface of a tenant's SQLite engine: sessions that run SQL, redo apply on followers, checkpoints and snapshots. It is
- * independent of any client dialect. The implementation runs SQLite in worker threads; this file is the contract between the
- * owner of those threads and the front ends.
+ * The interface of a tenant's SQLite engine: sessions that run SQL, redo apply on followers, checkpoints and
+ * snapshots. It is independent of any client dialect. The implementation runs SQLite in worker threads; this
+ * file is the contract between the owner of those threads and the front ends.
  *
- * Invariants: a reply, or a read that saw a page, is sent only when the LSN it depends on is committed (K4, promise 1). A
- * leader answers a read only while it holds the lease of its log. Only committed changes reach the database file. A standby
- * shows only complete prefixes of the log (D2).
+ * Invariants: a reply, or a read that saw a page, is sent only when the LSN it depends on is committed (K4,
+ * promise 1). A leader answers a read only while it holds the lease of its log. Only committed changes reach
+ * the database file. A standby shows only complete prefixes of the log (D2).
  */
 import type { Cell, Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
@@ -26,7 +26,7 @@ export interface RequestId {
 /** A whole number is bound as an INTEGER, unless it is wrapped. */
 export type Parameter = Cell | { readonly real: number };
 
-/** A statement that starts with this comment returns SQLite's own types (`Column.isExact`), and `written` with its rows. */
+/** A statement with this prefix returns SQLite's types (`Column.isExact`), and `written` with its rows. */
 export const exactMark = '/*exact*/';
 
 /** A query of the schema, with the rows that it returned. */
@@ -37,8 +37,8 @@ export interface SchemaRead {
 }
 
 /**
- * The schema that a statement was translated for. SQLite's schema version costs nothing to compare, but changes with any table.
- * The reads have to be repeated, but change only with the statement's own tables.
+ * The schema that a statement was translated for. SQLite's schema version costs nothing to compare, but
+ * changes with any table. The reads have to be repeated, but change only with the statement's own tables.
  */
 export type PlannedSchema = number | readonly SchemaRead[];
 
@@ -54,9 +54,12 @@ export interface StatementRequest {
   readonly internal?: boolean;
   /** A weak read may be stale and needs no lease. Defaults to the session's setting. */
   readonly weak?: boolean;
-  /** If set, a potentially unbounded read outside a transaction runs in a separate process with this timeout. */
+  /** If set, a possibly unbounded read outside a transaction runs in a separate process with this timeout. */
   readonly limitMs?: number;
-  /** A long statement that runs in the tenant's worker is ended after this. Absent: shortly before the worker counts as stuck. */
+  /**
+   * The timeout for a long statement in the tenant's worker. By default it expires shortly before the worker
+   * counts as stuck.
+   */
   readonly timeoutMs?: number | undefined;
   /** If set, the caller can read a large result in batches, up to this many rows in total. */
   readonly streamedRowsMax?: number;
@@ -68,7 +71,7 @@ export interface StatementRequest {
   readonly readOnly?: boolean;
   /** An optimistic transaction takes the writer before this statement. */
   readonly needsWriter?: boolean;
-  /** The client is not shown the row id of this write, so an optimistic transaction may commit with another. */
+  /** The client does not see this write's row id, so an optimistic transaction may commit with another. */
   readonly hidesRowid?: boolean;
 }
 
@@ -87,7 +90,7 @@ export interface RowBatch {
   readonly warnings: readonly StatementWarning[];
 }
 
-/** The remaining rows of a large result, from the snapshot of its first rows. The session runs nothing else until `close`. */
+/** The remaining rows of a large result, from the same snapshot. The session is busy until `close`. */
 export interface RowStream {
   /** Synthetic rows with the extreme values of the result's numeric columns, for choosing their types. */
   readonly samples: readonly (readonly Cell[])[];
@@ -116,16 +119,16 @@ export type StatementResult =
       readonly kind: 'rows';
       readonly columns: readonly Column[];
       readonly rows: readonly (readonly Cell[])[];
-      /** the columns without a declared type that hold a whole REAL, which looks like an INTEGER in `rows` */
+      /** The columns with no declared type that hold a whole REAL, which looks like an INTEGER in `rows`. */
       readonly realColumns?: readonly number[];
-      /** what a statement with RETURNING has changed */
+      /** The changes made by a statement with RETURNING. */
       readonly written?: DoneResult;
       readonly rest?: RowStream;
       readonly warnings?: readonly StatementWarning[];
     }
   | DoneResult;
 
-/** The result shows only that rows were changed. LAST_INSERT_ID(value) and warnings may show stored values. */
+/** The result shows only that rows changed. LAST_INSERT_ID(value) and warnings may reveal stored values. */
 export const isProvisional = (result: StatementResult): boolean =>
   result.kind === 'done' && result.changes > 0 && !result.remembered && result.warnings === undefined;
 
@@ -138,27 +141,31 @@ export interface StatementDescription {
 }
 
 /**
- * One client's session. Calls run in order. Writes outside a transaction may share a SQLite commit with those of other
- * sessions, but each stays atomic. A write transaction holds the tenant's writer from `begin` on.
+ * One client's session. Calls run in order. Writes outside a transaction may share a SQLite commit with those
+ * of other sessions, but each stays atomic. A write transaction holds the tenant's writer from `begin` on.
  */
 export interface EngineSession {
   readonly inTransaction: boolean;
-  /** The engine ended the transaction and has not notified the client yet. The next call throws the reason. */
+  /** The engine ended the transaction but has not notified the client. The next call throws the reason. */
   readonly owesNotice: boolean;
   execute(request: StatementRequest): Promise<StatementResult>;
   /**
-   * Commits a transaction as one member of a write batch. Resolves with undefined, and nothing has changed, if it must run
-   * statement by statement; every error of a statement leads to that. Rejects only if its commit cannot be acknowledged.
+   * Commits a transaction as one member of a write batch. Resolves with undefined, and nothing has changed,
+   * if it must run statement by statement; every error of a statement leads to that. Rejects only if its
+   * commit cannot be acknowledged.
    */
   executeWhole(transaction: WholeTransaction): Promise<readonly StatementResult[] | undefined>;
   describe(sql: string): Promise<StatementDescription>;
-  /** `read`: a snapshot without the writer. `write`: waits for the writer; it may continue an upgradable transaction. */
+  /**
+   * `read` takes a snapshot without the writer. `write` waits for the writer, and may continue an upgradable
+   * transaction.
+   */
   begin(kind: 'read' | 'write', options?: BeginOptions): Promise<void>;
   commit(): Promise<void>;
   rollback(): Promise<void>;
-  /** SQLite's foreign key enforcement for this session; only outside transactions, or in one that is still upgradable. */
+  /** Sets this session's foreign key enforcement. Call only outside transactions or in an upgradable one. */
   setForeignKeys(on: boolean): Promise<void>;
-  /** Ends a long statement or a streamed read. Its caller gets `reason`, and nothing has changed. Others run to their end. */
+  /** Aborts a long statement or streamed read with `reason`, leaving no changes. Others run to completion. */
   interrupt(reason: Error): void;
   /** Rolls back any open transaction and frees all resources. Never rejects. */
   close(): Promise<void>;
@@ -168,25 +175,27 @@ export interface BeginOptions {
   /** How long `begin` waits for the writer before it fails with error 1205. */
   readonly lockWaitMs?: number;
   /**
-   * The transaction is read-only only because the tenant accepts no writes. A write in it fails with that reason, or
-   * with OBS_TENANT_TRANSACTION_ENDED if the reason no longer applies.
+   * The transaction is read-only only because the tenant accepts no writes. A write in it fails with that
+   * reason, or with OBS_TENANT_TRANSACTION_ENDED if the reason no longer applies.
    */
   readonly mayWantWriter?: boolean;
   /**
-   * `begin('write')` may continue this read transaction. It ends with OBS_TENANT_SERIALIZATION if the data it read has
-   * changed by then, or by the time the WAL reaches its limit.
+   * `begin('write')` may continue this read transaction. It ends with OBS_TENANT_SERIALIZATION if the data it
+   * read has changed by then, or by the time the WAL reaches its limit.
    */
   readonly upgradable?: boolean;
-  /** Beginning this read transaction is a strong read, so that weak reads in it show a snapshot that was current. */
+  /** This read transaction begins with a strong read, so its weak reads see a snapshot that was current. */
   readonly current?: boolean;
   /**
-   * A pipelined write transaction does not hold the writer while earlier commits replicate. `begin` resolves when the
-   * writer is granted; if it fails later, the next call ends the transaction. Row counts are provisional until COMMIT.
+   * A pipelined write transaction does not hold the writer while earlier commits replicate. `begin` resolves
+   * when the writer is granted; if it fails later, the next call ends the transaction. Row counts are
+   * provisional until COMMIT.
    */
   readonly pipelined?: boolean;
   /**
-   * An optimistic write transaction takes the writer only when a statement needs that. It ends with OBS_TENANT_SERIALIZATION
-   * unless all its results are the same when it commits. Set this also for the upgradable transaction that it continues.
+   * An optimistic write transaction takes the writer only when a statement needs that. It ends with
+   * OBS_TENANT_SERIALIZATION unless all its results are the same when it commits. Set this also for the
+   * upgradable transaction that it continues.
    */
   readonly optimistic?: boolean;
 }
@@ -198,7 +207,7 @@ export interface SessionOptions {
   readonly idleInTransactionMs?: number;
   /** The default for `StatementRequest.weak`. */
   readonly weak?: boolean;
-  /** the current bits of `write-pragmas.ts`; read for each statement */
+  /** Returns the current bit mask of `write-pragmas.ts`. Called for each statement. */
   readonly pragmas?: () => number;
 }
 
@@ -226,7 +235,7 @@ export interface EngineState {
   readonly mayHaveFamilies: boolean;
 }
 
-/** A hot snapshot: file bytes (fuzzy) that become consistent with the log from `startLsn` to at least `minimumLsn`. */
+/** A hot snapshot: a fuzzy file copy, made consistent by the log from `startLsn` to at least `minimumLsn`. */
 export interface EngineSnapshot {
   readonly startLsn: Lsn;
   readonly startScn: Scn;
@@ -260,7 +269,7 @@ export interface TenantEngine {
   readonly leads: boolean;
   /** Counts promotions, demotions and rewinds. Anything cached about the data may be stale after one. */
   readonly modeChanges: number;
-  /** The first damaged page found since it opened. From then on it refuses writes, client reads and snapshots. */
+  /** The first damaged page found since opening. Once set, writes, client reads and snapshots are refused. */
   readonly damage: ObError | null;
   openSession(options?: SessionOptions): EngineSession;
   /**
@@ -271,24 +280,24 @@ export interface TenantEngine {
   /** Follower to leader, after the last apply: takes writes from here on. */
   promote(): Promise<void>;
   /**
-   * Rejects new writes with `why`, gives running ones `drainMs` to finish and rolls back the rest. Resolves when the
-   * leader will append nothing more. `resumeWrites` reverses it.
+   * Rejects new writes with `why`, gives running ones `drainMs` to finish and rolls back the rest. Resolves
+   * when the leader will append nothing more. `resumeWrites` reverses it.
    */
   drainWrites(why: string, drainMs: number): Promise<void>;
   resumeWrites(): void;
   /**
-   * Reports that this replica lost leadership. The engine appends nothing more and undoes every commit that is not
-   * known to be committed in the log; those clients get `unknown`. A follower only records the event. `demote` changes
-   * the mode.
+   * Reports that this replica lost leadership. The engine appends nothing more and undoes every commit that
+   * is not known to be committed in the log; those clients get `unknown`. A follower only records the event.
+   * `demote` changes the mode.
    */
   leadershipEnded(): void;
-  /** Leader to follower. Local commits that the log never accepted are undone; their clients get `unknown`. */
+  /** Becomes a follower. Local commits the log never accepted are undone; their clients get `unknown`. */
   demote(): Promise<void>;
   /** While this engine leads, keep-alive entries advance the SCN until the returned function is called. */
   keepAwake(): () => void;
   /**
-   * Leader: commits the past state in the database file at `path`, which it modifies. Writes wait meanwhile. Returns an SCN
-   * of the state that it replaced.
+   * Leader: commits the past state in the database file at `path`, which it modifies. Writes wait meanwhile.
+   * Returns an SCN of the state that it replaced.
    */
   rewindTo(path: string): Promise<Scn>;
   /** Copies committed pages into the database file and makes it durable. Returns the new checkpoint LSN. */

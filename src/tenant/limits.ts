@@ -5,18 +5,19 @@
 export const pageReadBytesMax = 1_048_576;
 /** Commits captured from their frames alone before SQLite's commit count is checked. */
 export const uncountedCapturesMax = 64;
-/** Frames of the largest commit captured without the wal-index. They are read before they are known to exist. */
+/** The most frames in a commit captured without the wal-index. They are read speculatively. */
 export const provenFramesMax = 16;
 /**
- * Bytes of page images that a thread holds while it applies a group of redo records. A larger group is written in several
- * batches. Unless it is applied in page order, a page changed in two of them is read and written twice.
+ * Bytes of page images that a thread holds while it applies a group of redo records. A larger group is
+ * written in several batches. Unless it is applied in page order, a page changed in two of them is read and
+ * written twice.
  */
 export const pageImageBytesMax = 33_554_432;
 /** Size of the cache of page images that capture compares against (a power of two). */
 export const imageCacheBytes = 33_554_432;
-/** Attempts to read a wal-index header that another program may be changing, before it is considered damaged. */
+/** The read attempts before a wal-index header counts as damaged. Another program may be changing it. */
 export const indexHeaderReadsMax = 1_000;
-/** A reader in another process holds SQLite's write lock for microseconds; a longer wait means there is another writer. */
+/** An external reader holds SQLite's write lock for microseconds, so a longer wait means another writer. */
 export const writeLockWaitMsMax = 5_000;
 
 // --- page checksums ---
@@ -30,10 +31,10 @@ export const failedOpenCheckBytesMax = 67_108_864;
 export const leadCheckWaitMs = 500;
 /** A database up to this size is verified again before every promotion. */
 export const leadCheckBytesMax = 16_777_216;
-/** Rate of the background scrub for all tenants of a server together, and the pause between two passes over one tenant. */
+/** A server's total background scrub rate, and the pause between two passes over one tenant. */
 export const scrubBytesPerSecond = 4_194_304;
 export const scrubPauseMs = 10_000;
-/** A suspended database is reopened for the scrub after this long, and a server reopens one at most every `scrubPauseMs`. */
+/** The scrub reopens a suspended database after this long, at most one per server per `scrubPauseMs`. */
 export const suspendedScrubMs = 3_600_000;
 /** Bytes verified when a suspended database reopens, before it serves. */
 export const reopenCheckBytes = 1_048_576;
@@ -56,7 +57,7 @@ export const columnListTextMax = 8_192;
 export const streamFromBytes = 2_097_152;
 /** Rows of a streamed result that SQLite searches, in one call, for values that need a wider column type. */
 export const sampledRowsMax = 1_000_000;
-/** The size of each later batch. Small batches are freed by minor collections, and keep the worker free for other tenants. */
+/** The size of later batches. Minor GCs free small ones, which keep the worker free for other tenants. */
 export const streamBatchBytes = 131_072;
 /** Memory that a result may use in a worker if it is not streamed. */
 export const engineResultBytesMax = 536_870_912;
@@ -66,7 +67,7 @@ export const engineSessionsMax = 65_536;
 export const readTransactionsMax = 64;
 /** REPEATABLE READ gets no snapshot beyond this many, which leaves room for dumps and streamed results. */
 export const upgradableTransactionsMax = 48;
-/** Reads of a REPEATABLE READ transaction that are compared again: their number, their texts and parameters, and their CPU time. */
+/** Limits on a REPEATABLE READ transaction's rechecked reads: count, text and parameter size and CPU time. */
 export const readSetStatementsMax = 1_000;
 export const readSetBytesMax = 1_048_576;
 export const readSetMsMax = 200;
@@ -74,15 +75,21 @@ export const readSetMsMax = 200;
 export const readSetCompareMsMax = 1_000;
 /** CPU time of the statements of a whole or optimistic transaction. A slower one takes the writer. */
 export const shortTransactionMsMax = 50;
-/** An optimistic transaction is repeated for each statement, so it takes the writer beyond these. Bytes include results. */
+/**
+ * An optimistic transaction is replayed for each statement, so it takes the writer beyond these limits. The
+ * byte limit includes results.
+ */
 export const optimisticWritesMax = 8;
 export const optimisticStatementsMax = 32;
 export const optimisticBytesMax = 65_536;
 /** Writes and write transactions waiting for a tenant's writer. */
 export const writersWaitingMax = 65_536;
-/** Messages in a row that go to a worker at once. A port delivers prompt replies without returning to the event loop. */
+/**
+ * How many consecutive messages go to a worker immediately. A port delivers prompt replies without returning
+ * to the event loop.
+ */
 export const ungatheredMessagesMax = 32;
-/** This many reads go to an idle worker at once, so that it runs them while the event loop decodes further ones. */
+/** This many reads go to an idle worker at once, so that it runs them while the event loop decodes more. */
 export const readsGatheredMax = 8;
 /** Statements that may share one SQLite commit. */
 export const batchStatementsMax = 1_024;
@@ -97,13 +104,16 @@ export const gatherCommitsMax = 8;
 export const gatherCommitsMs = 2;
 /** Log bytes sent to a worker in one message during recovery and apply. */
 export const applyChunkBytesMax = 4_194_304;
-/** With more open databases than this, each closes as soon as it is idle. An open one has about seven descriptors. */
+/** Above this many open databases, each closes as soon as it is idle. Each uses about seven descriptors. */
 export const openDatabasesMax = 1_024;
-/** The same for databases that were opened only for recovery: no client has used them, and their log has not grown. */
+/** The same limit for databases opened only for recovery, with no client use and no new log. */
 export const recoveredDatabasesMax = 64;
 /** Worker threads per process. */
 export const workersMax = 64;
-/** Processes for potentially unbounded reads, and those that one tenant may use. Each runs one read; further reads wait. */
+/**
+ * The process limits for potentially unbounded reads, in total and per tenant. Each process runs one read,
+ * and further reads wait.
+ */
 export const longReadProcessesMax = 6;
 export const longReadProcessesPerTenantMax = 2;
 /** Such reads of one tenant that wait. */
@@ -113,8 +123,8 @@ export const longReadRestMs = 600_000;
 /** Messages in flight to or from one worker; exceeding this is a bug in the sender. */
 export const workerRequestsMax = 1_048_576;
 /**
- * Total page cache of the writers in one worker thread, divided equally within the per-writer bounds below. Memory is
- * allocated as pages are used.
+ * Total page cache of the writers in one worker thread, divided equally within the per-writer bounds below.
+ * Memory is allocated as pages are used.
  */
 export const writerCachesKibibytes = 262_144;
 export const writerCacheKibibytesMin = 16_384;
@@ -144,6 +154,6 @@ export const requestSlotIdleMs = 86_400_000;
 export const familiesPerTenantMax = 10_000;
 /** Cells that one statement of the expiry job deletes. */
 export const expiryBatchCells = 1_000;
-/** A listing of the machine's file locks is reused if it has this size, about 150 open databases, for this long. */
+/** The size (about 150 open databases) at which the machine's file lock list is cached, and for how long. */
 export const lockListingKeepBytes = 16_384;
 export const lockListingKeepMs = 60_000;

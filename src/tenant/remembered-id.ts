@@ -1,12 +1,12 @@
 /**
- * MySQL's LAST_INSERT_ID(value): a statement supplies a value and its session remembers it. SQLite computes the value, so a
- * SQL function on the connection intercepts it. No schema may reference that function, or other programs could not read the
- * file.
+ * MySQL's LAST_INSERT_ID(value): a statement supplies a value and its session remembers it. SQLite computes
+ * the value, so a SQL function on the connection intercepts it. No schema may reference that function, or
+ * other programs could not read the file.
  *
- * With two arguments, the function reports an existing row that an upsert found, and the id generated for it (NULL or the
- * row's own id if the id was given explicitly). SQLite's last row id then belongs to an older INSERT, possibly of another
- * client. With NULL and an id, it reports an inserted row. With two NULLs and a value, it reports an id
- * that the client supplied, whose row then does not count as one with a generated id.
+ * With two arguments, the function reports an existing row that an upsert found, and the id generated for it
+ * (NULL or the row's own id if the id was given explicitly). SQLite's last row id then belongs to an older
+ * INSERT, possibly of another client. With NULL and an id, it reports an inserted row. With two NULLs and a
+ * value, it reports an id that the client supplied, whose row then does not count as one with a generated id.
  */
 import type { Cell } from '../base/cell.ts';
 import type { DoneResult } from './engine.ts';

@@ -1,11 +1,12 @@
 /**
- * Exactly-once writes. A client allocates a slot, a row of the hidden table `__obs_request`, and numbers the writes that it
- * sends through it, one at a time. A write runs only if its number is above the slot's, and stores its number and result in
- * its own transaction.
+ * Exactly-once writes. A client allocates a slot, a row of the hidden table `__obs_request`, and numbers the
+ * writes that it sends through it, one at a time. A write runs only if its number is above the slot's, and
+ * stores its number and result in its own transaction.
  *
- * A client that lost a response resolves the request. That is a write too: it raises the slot's number, so an original that
- * arrives later is refused, and it passes through the log, so a deposed leader cannot answer. Clocks decide only which slots
- * are evicted; an evicted slot refuses writes and resolves as `expired`, never as `not committed`.
+ * A client that lost a response resolves the request. That is a write too: it raises the slot's number, so an
+ * original that arrives later is refused, and it passes through the log, so a deposed leader cannot answer.
+ * Clocks decide only which slots are evicted; an evicted slot refuses writes and resolves as `expired`, never
+ * as `not committed`.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
@@ -22,7 +23,7 @@ const readSequence = 'SELECT sequence FROM __obs_request WHERE slot = ? AND nonc
 const storeResult =
   'UPDATE __obs_request SET sequence = ?, changes = ?, insert_id = ?, used_ms = max(used_ms, ?) WHERE slot = ?';
 
-/** In the worker, inside a transaction: runs a write and records it. If the record fails, the transaction is rolled back. */
+/** Runs and records a write inside a transaction in the worker, which is rolled back if recording fails. */
 export function runOnce(writer: SqlConnection, id: RequestId, write: () => StatementResult): StatementResult {
   const last = lastSequence(writer, id);
   if (last === undefined) throw new ObError('OBS_REQUEST_SLOT_EXPIRED');
@@ -68,8 +69,8 @@ async function firstRow(
 }
 
 /**
- * In a write transaction of an internal session. Returns the slot's number. The highest slot is never evicted, so a number
- * is used again only after a failover has lost it; the nonce then tells the two apart.
+ * In a write transaction of an internal session. Returns the slot's number. The highest slot is never
+ * evicted, so a number is used again only after a failover has lost it; the nonce then tells the two apart.
  */
 export async function allocateSlot(session: EngineSession, nonce: number, nowMs: number): Promise<number> {
   await firstRow(session, createTable);

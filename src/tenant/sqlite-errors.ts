@@ -1,7 +1,7 @@
 /**
- * Maps errors of SQLite and its binding to catalogued errors with MySQL error numbers. It matches on SQLite's messages, which
- * have been stable for many years. An unrecognised message is kept under OBS_SQL_FAILED. Errors that do not come from SQLite
- * pass through unchanged.
+ * Maps errors of SQLite and its binding to catalogued errors with MySQL error numbers. It matches on SQLite's
+ * messages, which have been stable for many years. An unrecognised message is kept under OBS_SQL_FAILED.
+ * Errors that do not come from SQLite pass through unchanged.
  */
 import { ObError } from '../base/errors.ts';
 import { type TypeViolation, typeViolationIn } from '../base/stored-schema.ts';

@@ -1,9 +1,10 @@
 /**
- * The messages between the main thread and a worker. Both ends run in one process and have the same version. Messages are
- * plain data for structured clone, sent as one array per event-loop turn (`flat-messages.ts`).
+ * The messages between the main thread and a worker. Both ends run in one process and have the same version.
+ * Messages are plain data for structured clone, sent as one array per event-loop turn (`flat-messages.ts`).
  *
- * A *sequence* numbers a tenant's captured commits in its worker, starting at 1, and is never reused. Each reply carries the
- * sequence whose effects its session may have seen, and leaves the process only when that sequence is committed (K4).
+ * A *sequence* numbers a tenant's captured commits in its worker, starting at 1, and is never reused. Each
+ * reply carries the sequence whose effects its session may have seen, and leaves the process only when that
+ * sequence is committed (K4).
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { ErrorCode } from '../base/catalogue.ts';
@@ -36,7 +37,7 @@ export interface Statement {
   /** The result size limit for a read-only statement. Defaults to `engineResultBytesMax`. */
   readonly bytesMax?: number | undefined;
   readonly requestId?: RequestId | undefined;
-  /** bits of `write-pragmas.ts` */
+  /** The bit mask of `write-pragmas.ts`. */
   readonly pragmas?: number | undefined;
   readonly plannedFor?: PlannedSchema | undefined;
 }
@@ -47,7 +48,7 @@ export interface RecoveryStart {
   readonly checkpoint: LogPosition | undefined;
   /** The database has a usable checksum file. */
   readonly hasChecksums: boolean;
-  /** The database is a copy that was installed with its first checkpoint record, and never had a checksum file. */
+  /** The database is a copy, installed with its first checkpoint record, that never had a checksum file. */
   readonly isNewCopy: boolean;
   /** Another program may have copied any part of the log into the file, so `lookAhead` must see all of it. */
   readonly mayBeAhead: boolean;
@@ -77,7 +78,7 @@ export interface LeaderEnd {
 }
 
 export interface CopiedState {
-  /** `held-back`: a reader needs older pages, or another program has just written. The caller retries later. */
+  /** `held-back` means a reader needs older pages or another program just wrote. The caller retries later. */
   readonly kind: 'complete' | 'held-back';
   /** The position that the file has reached. */
   readonly position: LogPosition;
@@ -118,7 +119,7 @@ export interface WorkerOperations {
     request: { directory: string; tenantName: string; incarnation: string; redoTo: Lsn };
     answer: RecoveryStart;
   };
-  /** Drops the checksums that this log may have outdated, from the checkpoint on. Null after the last chunk. */
+  /** Drops checksums that this log, from the checkpoint on, may have outdated. Null marks the end. */
   lookAhead: { request: { chunk: LogChunk | null }; answer: null };
   /** Applies redo from the checkpoint on, while there are no readers. */
   redo: { request: { chunk: LogChunk }; answer: null };
@@ -128,14 +129,14 @@ export interface WorkerOperations {
     answer: AppliedState;
   };
   /**
-   * Runs a read outside transactions, or replies `needs-writer` if the statement writes. With `mayLeave`, a potentially
-   * unbounded read is not run, and the reply is `runs-long`.
+   * Runs a read outside transactions, or replies `needs-writer` if the statement writes. With `mayLeave`, a
+   * potentially unbounded read is not run, and the reply is `runs-long`.
    */
   read: {
     request: { statement: Statement; mayLeave: boolean };
     answer: StatementResult | { readonly kind: 'needs-writer' } | { readonly kind: 'runs-long' };
   };
-  /** One statement outside transactions that may write; shares its commit with its neighbours in the message. */
+  /** One autocommit statement that may write. It shares a commit with its neighbours in the message. */
   write: { request: { statement: Statement; foreignKeys: boolean }; answer: StatementResult };
   describe: { request: { sql: string; internal: boolean }; answer: StatementDescription };
   /** `upgrade` turns an upgradable or optimistic transaction into a write transaction, or ends it. */
@@ -152,14 +153,17 @@ export interface WorkerOperations {
     request: { session: SessionHandle; foreignKeys: boolean; hasSnapshot: boolean };
     answer: null;
   };
-  /** A statement of the session's transaction. An optimistic one needs a free writer, and answers null if it must keep it. */
+  /**
+   * A statement in the session's transaction. An optimistic one needs a free writer, and returns null if it
+   * must keep the writer.
+   */
   step: {
     request: { session: SessionHandle; statement: Statement; hidesRowid?: boolean | undefined };
     answer: StatementResult | null;
   };
   /**
-   * Commits a transaction like a `write`, or fails without a change: the `whole` one, whose results are the answer, or else the
-   * session's optimistic one, which ends either way.
+   * Commits a transaction like a `write`, or fails without a change: the `whole` one, whose results are the
+   * answer, or else the session's optimistic one, which ends either way.
    */
   transaction: {
     request: {
@@ -183,8 +187,8 @@ export interface WorkerOperations {
   apply: { request: { chunk: LogChunk; listsPages?: boolean }; answer: AppliedState };
   promote: { request: Record<never, never>; answer: StorageState };
   /**
-   * Demotes a leader, after `undo`. Entries that end at or before `appliedLsn` are already in the database. Null means
-   * that another program has just written; retry after `catchUp`.
+   * Demotes a leader, after `undo`. Entries that end at or before `appliedLsn` are already in the database.
+   * Null means that another program has just written; retry after `catchUp`.
    */
   demote: { request: { position: LogPosition; appliedLsn: Lsn }; answer: AppliedState | null };
   /** Undoes every commit after `sequence`. Ends write transactions, and reads that saw those commits. */
@@ -192,8 +196,9 @@ export interface WorkerOperations {
   /** Before `copy`, with the same `end`: makes the checksums of the WAL durable. Answers with their LSN. */
   prepareCopy: { request: { end: LeaderEnd | null; verifiesWal: boolean }; answer: Lsn };
   /**
-   * Copies everything committed into the database file. Leader: with the writer held and nothing in flight, `end`
-   * says where the log is. Follower: null, it knows itself. `readersWaitMs` above 0 blocks the thread for readers to end.
+   * Copies everything committed into the database file. Leader: with the writer held and nothing in flight,
+   * `end` says where the log is. Follower: null, it knows itself. `readersWaitMs` above 0 blocks the thread
+   * for readers to end.
    */
   copy: { request: { end: LeaderEnd | null; readersWaitMs: number }; answer: CopiedState };
   /** Makes the last complete copy durable and records it. Other requests run during the flush. */
@@ -212,20 +217,20 @@ export interface WorkerOperations {
   closeSnapshot: { request: { snapshot: number }; answer: null };
   /** Verifies one slice of the pages from `first` on. */
   verifyPages: { request: { first: number }; answer: VerifiedPages };
-  /** The steps of a rewind to the database at `path`, on a leader whose writer is held (`worker/past-state.ts`). */
+  /** Steps that rewind to the file at `path`, on a leader with its writer held (`worker/past-state.ts`). */
   preparePast: { request: { path: string }; answer: PageUse };
   comparePast: { request: { path: string; pages: readonly number[] }; answer: readonly number[] };
   writePast: { request: PastPages; answer: null };
   /** Answers when everything sent before has run. */
   barrier: { request: Record<never, never>; answer: null };
   /**
-   * Like `barrier`, for a leader whose writer is held. Also captures other programs' commits to the file, as the next
-   * write would, and replies with their number.
+   * Like `barrier`, for a leader whose writer is held. Also captures other programs' commits to the file, as
+   * the next write would, and replies with their number.
    */
   catchUp: { request: Record<never, never>; answer: number };
   /** Releases the memory of an idle database. */
   rest: { request: Record<never, never>; answer: null };
-  /** Closes an idle database so that `reopen` can continue, in any worker. Nothing may be sent until it has answered. */
+  /** Closes an idle database so that `reopen` can resume it in any worker. Send nothing until it responds. */
   suspend: { request: Record<never, never>; answer: SuspendedDatabase | SuspendRefusal };
   /** In place of `recover` and `start`. */
   reopen: { request: { database: SuspendedDatabase }; answer: null };
@@ -233,7 +238,7 @@ export interface WorkerOperations {
 }
 
 export interface PageUse {
-  /** The root pages of the past state's tables and indexes; none if it uses auto-vacuum, so that no page may move. */
+  /** The past state's table and index root pages. Empty if it uses auto-vacuum, so that no page may move. */
   readonly roots: readonly number[];
   /** By page number, 1 if the page is in use. */
   readonly now: Uint8Array;

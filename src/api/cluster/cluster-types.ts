@@ -9,7 +9,7 @@ import type { ReplicaFailure, TenantInfo } from '../tenant-types.ts';
 export interface ServerInfo {
   readonly id: number;
   readonly nodeId: NodeId;
-  /** identifies the server in statements and commands */
+  /** Identifies the server in statements and commands. */
   readonly address: string;
   readonly zone: string;
   readonly region: string;
@@ -21,9 +21,9 @@ export interface ServerInfo {
   readonly sqlAddress: string | null;
   readonly peerAddress: string | null;
   readonly httpAddress: string | null;
-  /** the configured lease; null if unknown */
+  /** The configured lease, or null if unknown. */
   readonly leaseMs: number | null;
-  /** leads the root service */
+  /** Whether the server leads the root service. */
   readonly isRoot: boolean;
 }
 
@@ -40,20 +40,20 @@ export interface ReplicaInfo {
   readonly accessMode: AccessMode;
   readonly members: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** full replicas that are currently excluded from the commit quorum */
+  /** The full replicas that are currently excluded from the commit quorum. */
   readonly degraded: readonly NodeId[];
   readonly arbiter: NodeId | null;
-  /** damaged, being rebuilt, or not open */
+  /** The replica is damaged, being rebuilt, or not open. */
   readonly isImpaired: boolean;
-  /** present while it waits to be opened after a start, when all positions are 0, or for its turn to elect a leader */
+  /** Present while the replica waits to open after a start (all positions are 0) or for its election turn. */
   readonly dormant?: true;
   /** Present while the tenant is cold. `role` and `leader` then show which replica would be elected. */
   readonly cold?: true;
-  /** why it failed to open, or null; it stays closed until an operator acts */
+  /** Why the replica failed to open, or null. It stays closed until an operator acts. */
   readonly failure: TenantInfo['failure'];
-  /** present while one of its pages fails its checksum */
+  /** Present while a page of the replica fails its checksum. */
   readonly damage?: ReplicaFailure;
-  /** present for a C replica, whose `type` is READONLY */
+  /** Present for a C replica, whose `type` is READONLY. */
   readonly columnstore?: ColumnstoreInfo;
   readonly baseLsn: Lsn;
   readonly beginLsn: Lsn;
@@ -68,7 +68,7 @@ export interface PlacedTenant {
   readonly name: string;
   readonly status: 'CREATING' | 'NORMAL' | 'DROPPING';
   readonly locality: string;
-  /** set while a locality change is in progress */
+  /** Set while a locality change is in progress. */
   readonly previousLocality: string | null;
   readonly primaryZone: string;
   readonly arbitration: ArbitrationState;
@@ -95,33 +95,33 @@ export interface TenantJob {
 export interface ClusterInfo {
   readonly clusterId: string;
   readonly clusterName: string;
-  /** the server that received the request */
+  /** The server that received the request. */
   readonly self: NodeId;
   readonly servers: readonly ServerInfo[];
   readonly tenants: readonly PlacedTenant[];
-  /** the arbitration service, as known to this server */
+  /** The arbitration service, as known to this server. */
   readonly arbiter: { readonly nodeId: NodeId; readonly address: string } | null;
-  /** whether this server reaches it; absent before release 0.3.0 */
+  /** Whether this server can reach the arbiter. Absent before release 0.3.0. */
   readonly isArbiterActive?: boolean;
-  /** the replicas of all reachable servers */
+  /** The replicas of all reachable servers. */
   readonly replicas: readonly ReplicaInfo[];
-  /** unreachable servers */
+  /** The unreachable servers. */
   readonly silent: readonly NodeId[];
-  /** why the root service is unreachable, in which case this may be stale; otherwise null */
+  /** Why the root service is unreachable, or null. If set, this status may be stale. */
   readonly problem: string | null;
 }
 
 export interface TenantPlacement {
   readonly locality?: string;
   readonly primaryZone?: string;
-  /** enables or disables the arbitration service */
+  /** Enables or disables the arbitration service. */
   readonly arbitration?: boolean;
 }
 
 export interface BootstrapReport {
   readonly clusterId: string;
   readonly servers: readonly string[];
-  /** members that could not be reached */
+  /** The members that could not be reached. */
   readonly missing: readonly string[];
 }
 
@@ -139,7 +139,7 @@ export interface ArbitrationRecords {
     readonly createTime: WallMicros;
     readonly modifyTime: WallMicros;
   } | null;
-  /** why the arbiter is unavailable and what to do; null if it responds */
+  /** Why the arbiter is unavailable and what to do about it. Null if it responds. */
   readonly problem: string | null;
   readonly policy: DegradationPolicy;
   readonly tenants: readonly {
@@ -147,7 +147,7 @@ export interface ArbitrationRecords {
     readonly tenant: string;
     readonly state: ArbitrationState;
     readonly timeoutMs: number;
-    /** what it waits for, or empty */
+    /** What the tenant is waiting for, or an empty string. */
     readonly detail: string;
   }[];
   readonly tasks: readonly {
@@ -164,9 +164,9 @@ export interface ArbitrationRecords {
 }
 
 export interface ArbitrationInfo extends ArbitrationRecords {
-  /** the arbiter's status as seen from each reachable server */
+  /** The arbiter's status as seen from each reachable server. */
   readonly servers: readonly { readonly nodeId: NodeId; readonly status: 'ACTIVE' | 'INACTIVE' }[];
-  /** the arbiter's own record of each log stream; empty if it is unreachable */
+  /** The arbiter's own record of each log stream. Empty if the arbiter is unreachable. */
   readonly streams: readonly {
     readonly tenantId: TenantId;
     readonly stream: number;
@@ -181,7 +181,7 @@ export interface ArbitrationInfo extends ArbitrationRecords {
 
 /** An entry in the server event history. */
 export interface ServerEventInfo {
-  /** microseconds since 1970 */
+  /** Microseconds since 1970. */
   readonly time: number;
   readonly address: string;
   readonly tenantId: TenantId;

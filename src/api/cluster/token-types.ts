@@ -7,14 +7,14 @@ export type TokenScope = (typeof tokenScopes)[number];
 export interface TokenInfo {
   readonly name: string;
   readonly scope: TokenScope;
-  /** microseconds since 1970 */
+  /** Microseconds since 1970. */
   readonly createTime: number;
   /** In microseconds since 1970. Absent if the token does not expire. */
   readonly expireTime?: number;
 }
 
 export interface TokenChange extends TokenInfo {
-  /** The addresses of servers that did not confirm the change. They apply it when they next reach the root service. */
+  /** Addresses of servers that did not confirm the change. They apply it on reaching the root service. */
   readonly unconfirmed: readonly string[];
 }
 

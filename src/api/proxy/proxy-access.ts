@@ -1,4 +1,4 @@
-/** What a site gives an invited proxy, and the request with which that proxy later asks for new sites and keys. */
+/** The access that a site grants an invited proxy, and the proxy's later request for new sites and keys. */
 import { z } from 'zod';
 
 export const pinSchema = z.string().regex(/^[0-9a-f]{32}$/);

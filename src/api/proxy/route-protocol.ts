@@ -56,33 +56,33 @@ const routeSchema: z.ZodType<TenantRoute> = z.object({
 });
 
 /**
- * What a tenant's copy at another site has registered. It has its own copy of that site's record, because the users of one
- * tenant vouch for it and must not be able to redirect another.
+ * What a tenant's copy at another site has registered. It has its own copy of that site's record, because the
+ * users of one tenant vouch for it and must not be able to redirect another.
  */
 export const linkSchema = z.object({
-  /** of the tenant at the site that holds this link */
+  /** The tenant's id at the site that holds this link. */
   tenantId: count,
   site: siteSchema,
   route: routeSchema,
-  /** lets its holder watch this one route at `site` */
+  /** Allows its holder to watch only this route at `site`. */
   ticket: text,
-  /** the proxy key of `site` for this tenant; encrypted, except in a registration. Null if the site withheld it. */
+  /** The proxy key of `site` for this tenant, encrypted except in a registration. Null if withheld. */
   key: text.nullable(),
-  /** milliseconds since 1970 */
+  /** Milliseconds since 1970. */
   expires: count,
 });
 export type RouteLink = Readonly<z.output<typeof linkSchema>>;
 
 /** Records of one site. Merging is idempotent, so they may be repeated, reordered and relayed. */
 export const changesSchema = z.object({
-  /** the site's record, and the tenants that exist at its revision; null if unchanged */
+  /** The site's record, and the tenants that exist at its revision. Null if unchanged. */
   catalog: z.object({ site: siteSchema, tenantIds: z.array(count) }).nullable(),
   tenants: z.array(routeSchema),
   links: z.array(linkSchema),
 });
 export type RouteChanges = Readonly<z.output<typeof changesSchema>>;
 
-/** How the catalog has changed since the cursor of a watch request. `count`: the tenants that exist afterwards. */
+/** The catalog's changes since a watch request's cursor. `count` is the resulting number of tenants. */
 const catalogDeltaSchema = z.object({
   site: siteSchema,
   added: z.array(count),
@@ -92,11 +92,11 @@ const catalogDeltaSchema = z.object({
 export type CatalogDelta = Readonly<z.output<typeof catalogDeltaSchema>>;
 
 export const watchRequestSchema = z.object({
-  /** the response may have `catalogDelta` instead of `catalog`; release 0.2.0 ignores this */
+  /** Allows `catalogDelta` instead of `catalog` in the response. Release 0.2.0 ignores this. */
   deltas: z.boolean().optional(),
-  /** from this server's previous response; without it, or after a restart of the server, everything is returned */
+  /** The cursor of this server's last response. If null, or after a server restart, all data is returned. */
   cursor: text.nullable().default(null),
-  /** how long to wait if nothing has changed */
+  /** How long to wait if nothing has changed. */
   waitMs: count.max(watchWaitMsMax).default(0),
   tickets: z
     .array(z.object({ tenantId: count, ticket: text }))
@@ -108,9 +108,9 @@ export type WatchRequest = Readonly<z.output<typeof watchRequestSchema>>;
 export const watchResponseSchema = changesSchema.extend({
   catalogDelta: catalogDeltaSchema.optional(),
   cursor: text,
-  /** the changes did not fit one response */
+  /** True if the changes did not fit in one response. */
   more: z.boolean(),
-  /** the server's wall clock in milliseconds, by which links expire */
+  /** The server's wall clock in milliseconds, which determines when links expire. */
   time: count,
 });
 export type WatchResponse = Readonly<z.output<typeof watchResponseSchema>>;
@@ -120,12 +120,12 @@ export const proxyReportPath = '/api/v1/routes/proxies';
 export const reportEntriesMax = 32;
 
 export const proxyReportSchema = z.object({
-  /** host:port */
+  /** The proxy's host:port. */
   name: text,
   workers: count,
   sessions: count,
   held: count,
-  /** tenants for which two sites claim to be primary */
+  /** The tenants for which two sites claim to be primary. */
   twoPrimaries: z.array(text).max(reportEntriesMax),
   /** `tenant` is null if the entry applies to all */
   blocklist: z

@@ -1,38 +1,38 @@
-/** The route table: which servers make up each site, and where each tenant is served. Config servers publish it. */
+/** The route table that config servers publish: each site's servers, and where each tenant is served. */
 import type { TenantRole } from '../../role/row.ts';
 
 interface RouteServer {
-  /** the node id */
+  /** The node id. */
   readonly id: string;
-  /** host:port for MySQL clients; null until the server has reported it */
+  /** The host:port for MySQL clients. Null until the server has reported it. */
   readonly sqlAddress: string | null;
   /** Absent before release 0.4.0. */
   readonly peerAddress?: string | null | undefined;
   readonly zone: string;
   readonly region: string;
-  /** an operator stopped it, or is deleting it: it should get no new work */
+  /** An operator has stopped the server or is deleting it, so it should get no new work. */
   readonly stopped: boolean;
 }
 
 export interface SiteRecord {
-  /** unique, unlike the cluster name */
+  /** The id is unique, unlike the cluster name. */
   readonly id: string;
   readonly clusterName: string;
-  /** orders the records of one site: the root service's term, then a counter within it */
+  /** Orders the records of one site: the root service's term, then a counter within that term. */
   readonly revision: readonly [number, number];
-  /** base URLs */
+  /** The base URLs of the config servers. */
   readonly configServers: readonly string[];
   /** The same URLs with the site's signature and public key. Absent before release 0.4.0. */
   readonly signed?:
     | { readonly urls: readonly string[]; readonly key: string; readonly signature: string }
     | undefined;
   /**
-   * A site publishes the pin of its key if its peer ports serve proxies. A watcher keeps it only if it uses those ports, and then
-   * `configServers` and each `sqlAddress` lead there.
+   * A site publishes the pin of its key if its peer ports serve proxies. A watcher keeps it only if it uses
+   * those ports, and then `configServers` and each `sqlAddress` lead there.
    */
   readonly pin?: string | undefined;
   readonly servers: readonly RouteServer[];
-  /** the servers that host the sys tenant; `address` is their cluster address */
+  /** The servers that host the sys tenant. `address` is the cluster address. */
   readonly rootService: readonly {
     readonly server: string;
     readonly address: string;
@@ -41,38 +41,47 @@ export interface SiteRecord {
 }
 
 interface RouteReplica {
-  /** the id of a server of the same site */
+  /** The id of a server of the same site. */
   readonly server: string;
   readonly type: 'FULL' | 'READONLY';
-  /** how stale a weak read is: 0 below one second, otherwise rounded up; null if unknown or if the replica cannot be read */
+  /**
+   * The staleness of a weak read, rounded up, or 0 below one second. Null if it is unknown or the replica
+   * cannot be read.
+   */
   readonly lagMs: number | null;
 }
 
 export interface TenantRoute {
-  /** the id of the site */
+  /** The id of the site. */
   readonly site: string;
-  /** unique within the site and never reused */
+  /** The id is unique within the site and never reused. */
   readonly tenantId: number;
-  /** a standby may have another name than its primary */
+  /** A standby's name may differ from its primary's. */
   readonly name: string;
-  /** the incarnation: the same for a primary and all its standbys, and different for unrelated tenants of one name */
+  /** The incarnation. A primary and all its standbys share it; unrelated tenants of the same name do not. */
   readonly identity: string;
   readonly role: TenantRole;
-  /** the leader accepted writes when it last reported */
+  /** Whether the leader was accepting writes when it last reported. */
   readonly writable: boolean;
-  /** the role epoch; among sites that claim to be primary, the highest wins. 0: no leader has reported, and the role is unknown */
+  /**
+   * The role epoch. Among sites that claim to be primary, the highest wins. 0 means that no leader has
+   * reported and the role is unknown.
+   */
   readonly epoch: number;
-  /** the id of the server that leads; null after the leader has stepped down. A crashed leader stays until it is replaced. */
+  /** The leader's server id, or null after it steps down. A crashed leader stays listed until replaced. */
   readonly leader: string | null;
-  /** the leader's Paxos proposal id; comparable only within one site */
+  /** The leader's Paxos proposal id. It is comparable only within one site. */
   readonly term: number;
-  /** orders the reports within one term */
+  /** Orders the reports within one term. */
   readonly sequence: number;
-  /** includes the leader */
+  /** All replicas, including the leader. */
   readonly replicas: readonly RouteReplica[];
-  /** Learned through another site of the same tenant. Such a route is found by its identity, never by its name. */
+  /** The route was learned through another site of the tenant. It is looked up by identity, never by name. */
   readonly indirect?: true;
-  /** of an indirect route: its site's proxy key for this tenant, encrypted under the proxy key of a configured site */
+  /**
+   * For an indirect route, its site's proxy key for this tenant, encrypted with the proxy key of a configured
+   * site.
+   */
   readonly sealedKey?: string;
 }
 

@@ -9,7 +9,10 @@ const autoFailoverIntervalDefaultMs = 600_000;
 const enableInput = z.strictObject({
   /** The paired site; null if there is only one. */
   site: z.string().min(1).max(128).nullable().default(null),
-  /** host:port, as both sites reach it. Without it and `secret`, the observer that this site invited is used. */
+  /**
+   * The observer's host:port, as both sites reach it. If this and `secret` are omitted, the observer that
+   * this site invited is used.
+   */
   observer: z.string().min(1).max(300).optional(),
   /** The content of the observer's `observer.secret`. */
   secret: z.string().min(1).max(256).optional(),
@@ -35,7 +38,7 @@ export type DisableAutoFailover = z.output<typeof disableInput>;
 
 /** What would happen to the primaries of one site if it were lost now. */
 export const takeoverSchema = z.object({
-  /** the sites' names */
+  /** The names of the two sites. */
   from: z.string(),
   to: z.string(),
   /** Standbys at `to` that would be promoted: without loss, within their bound, and without a bound. */
@@ -56,7 +59,7 @@ export interface AutoFailoverInfo
     EnableAutoFailover,
     'observer' | 'others' | 'thresholdMs' | 'intervalMs' | 'reinstates' | 'observeOnly'
   > {
-  /** the other site's name */
+  /** The other site's name. */
   readonly site: string;
   /** `starting`: a server has yet to learn of it. `ending`: it is being disabled. */
   readonly phase: 'starting' | 'on' | 'ending';
@@ -67,24 +70,27 @@ export interface AutoFailoverInfo
   readonly reachesSite: boolean;
   /** The site that an automatic failover has replaced, until it is back and fenced. */
   readonly replaced: 'this' | 'other' | null;
-  /** microseconds since 1970 */
+  /** Microseconds since 1970. */
   readonly failedOverAt: number | null;
-  /** One for each site that has primaries with a standby at the other, as far as the sites reach each other. */
+  /** One entry per site whose primaries have a standby at the other, as far as the sites can connect. */
   readonly takeovers: readonly Takeover[];
   /** What needs attention apart from the obstacles of `takeovers`. */
   readonly findings: readonly SiteFinding[];
-  /** The copies of tenants that are closed or have stopped applying, if any. The last finding is about them. */
+  /** The number of tenant copies that are closed or not applying, if any. The last finding covers them. */
   readonly uncovered?: number;
 }
 
-/** An automatic failover could happen now, whichever site with primaries were lost. Observe-only mode would record it. */
+/**
+ * Whether an automatic failover could happen now, whichever site with primaries were lost. Observe-only mode
+ * would record it.
+ */
 export const isAutoFailoverReady = ({ takeovers, findings }: AutoFailoverInfo): boolean =>
   findings.length === 0 && takeovers.length > 0 && takeovers.every(({ obstacles }) => obstacles.length === 0);
 
 export interface AutoFailoverOperations {
-  /** Replaces earlier settings. With `planOnly` it makes every check, and returns what the settings would mean. */
+  /** Replaces earlier settings. With `planOnly`, runs every check and returns the effect they would have. */
   enableAutoFailover(request: EnableAutoFailover): Promise<AutoFailoverInfo>;
-  /** `wasEnabled` is false if there was nothing to do. `isPeerDone`: the other site has ended it too, or would. */
+  /** `wasEnabled` is false if it was already off. `isPeerDone`: the other site disabled it too, or would. */
   disableAutoFailover(
     request: DisableAutoFailover,
   ): Promise<{ readonly wasEnabled: boolean; readonly site: string | null; readonly isPeerDone: boolean }>;

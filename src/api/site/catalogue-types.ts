@@ -1,4 +1,4 @@
-/** The operations on the site's catalogue: its absent tenants, undrop and erase. Times are microseconds since 1970. */
+/** Operations on the site catalogue: absent tenants, undrop and erase. Times are microseconds since 1970. */
 import { z } from 'zod';
 import { operation } from '../operation-row.ts';
 import type { TenantOutcome } from '../tenant-batch.ts';
@@ -23,7 +23,7 @@ export type EraseRequest = z.output<typeof eraseInput>;
 export interface DropOptions {
   readonly force: boolean;
   readonly ifExists: boolean;
-  /** Paired sites drop their standbys too. Unless forced, the drop fails if its archive lacks the last commits. */
+  /** Paired sites drop their standbys too. An unforced drop fails if the archive lacks the last commits. */
   readonly withStandbys?: boolean | undefined;
 }
 

@@ -22,7 +22,7 @@ export interface InvitationInfo {
   readonly id: string;
   readonly kind: InvitationKind;
   readonly invitee: string;
-  /** microseconds since 1970 */
+  /** Microseconds since 1970. */
   readonly expireTime: number;
   readonly state: 'open' | 'used' | 'expired';
 }

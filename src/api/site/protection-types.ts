@@ -18,31 +18,31 @@ export interface ProtectionOrder {
   /** `maximum-performance` with `maxLagMs` means `bounded-rpo` */
   readonly mode: ProtectionMode;
   readonly maxLagMs?: number | undefined;
-  /** default: unchanged */
+  /** If omitted, the timeout is unchanged. */
   readonly timeoutMs?: number | undefined;
-  /** default: unchanged */
+  /** If omitted, the setting is unchanged. */
   readonly provisionalReads?: boolean | undefined;
-  /** the id of the standby's site; needed only if several qualify */
+  /** The id of the standby's site. Required only if several standbys qualify. */
   readonly standby?: string | undefined;
 }
 
 export interface ProtectionInfo extends Pick<ProtectionSetting, 'pending' | 'origin' | 'provisionalReads'> {
-  /** what was asked for */
+  /** The requested mode. */
   readonly mode: ProtectionMode;
-  /** what is in force */
+  /** The level currently in effect. */
   readonly level: ProtectionLevel;
   readonly maxLagMs: number | null;
   readonly timeoutMs: number;
-  /** at a primary: the site that commits wait for */
+  /** At a primary, the site that commits wait for. */
   readonly standby: string | null;
-  /** Present at a primary whose commits wait for a connected standby: the user as which that has logged in. */
+  /** The standby's login user. Present at a primary whose commits wait for a connected standby. */
   readonly standbyUser?: string;
   /** Present at a standby that is connected to a primary whose commits wait for it. */
   readonly isAwaited?: true;
   readonly degraded: readonly DegradedInterval[];
-  /** how long the oldest reply that waits for the standby has waited */
+  /** The age of the oldest reply that is waiting for the standby. */
   readonly waitedMs: number;
-  /** what needs an operator's attention, or null */
+  /** A problem that needs an operator's attention, or null. */
   readonly problem: string | null;
 }
 

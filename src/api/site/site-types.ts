@@ -1,4 +1,4 @@
-/** Inputs and results of the operations on a whole site: pairing, the default archive, and role changes of many tenants. */
+/** Inputs and results of site-wide operations: pairing, the default archive, and bulk role changes. */
 import { z } from 'zod';
 import type { ProtectionPolicy } from '../../role/protection/policy.ts';
 import { localityLengthMax } from '../../base/limits.ts';
@@ -82,9 +82,9 @@ export interface BatchReport extends StepReport {
 }
 
 interface PairingInfo {
-  /** the other site's name, or the archive */
+  /** The other site's name, or the archive. */
   readonly site: string;
-  /** its peer addresses; null for an archive alone, and until a credential has been used */
+  /** The other site's peer addresses. Null for an archive-only pairing, and until a credential is used. */
   readonly from: string | null;
   readonly pattern: string;
   readonly archive: string | null;
@@ -94,7 +94,7 @@ interface PairingInfo {
 }
 
 export interface SiteFinding {
-  /** a tenant, or a paired site */
+  /** A tenant or a paired site. */
   readonly subject: string;
   readonly problem: string;
   readonly nextStep: string;
@@ -105,14 +105,14 @@ export interface SiteInfo {
   readonly pin?: string;
   readonly pairings: readonly PairingInfo[];
   readonly defaultArchive: string | null;
-  /** tenants that are waiting for their standby or archive to be set up here */
+  /** The tenants that are waiting for their standby or archive to be set up here. */
   readonly pending: readonly string[];
   /** The last report of each copy to this site that is in progress. Absent if there is none. */
   readonly copies?: readonly (StepReport & { readonly tenant: string })[];
   readonly findings: readonly SiteFinding[];
   /** As of the last comparison with the paired sites. Absent before release 0.4.0. */
   readonly unready?: readonly UnreadyTenant[];
-  /** a role change of many tenants that was interrupted */
+  /** A bulk role change that was interrupted. */
   readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
   /** Absent unless automatic failover is enabled. */
   readonly autoFailover?: AutoFailoverInfo;
@@ -120,7 +120,7 @@ export interface SiteInfo {
 
 export interface SiteOperations extends InvitationOperations {
   site(): Promise<SiteInfo>;
-  /** Returns the same credential for the same `site` until it is revoked. `from` is this site's peer addresses. */
+  /** Returns the same credential for a `site` until it is revoked. `from` is this site's peer addresses. */
   issueCredential(options: {
     site: string;
   }): Promise<{ readonly secret: string; readonly from: string | null }>;

@@ -1,13 +1,16 @@
 /**
- * The state of automatic failover in one word and a few sentences, as `status`, the dashboard, `doctor` and the metrics report it.
- * Pure. Must never call observe-only mode ready.
+ * The state of automatic failover in one word and a few sentences, as `status`, the dashboard, `doctor` and
+ * the metrics report it. Pure. Must never call observe-only mode ready.
  */
 import { countText } from '../../base/quantities.ts';
 import { type AutoFailoverInfo, isAutoFailoverReady, type Takeover } from '../site/auto-failover-types.ts';
 import { ofSubject, type Problem, problemText } from './problem.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 
-/** `replaced`: the other site has taken over from this one. `failed-over`: this one has taken over, and the other is not readmitted. */
+/**
+ * `replaced`: the other site has taken over from this one. `failed-over`: this site has taken over, and the
+ * other has not been readmitted.
+ */
 export const autoFailoverStates = [
   'ready',
   'observe-only',
@@ -20,13 +23,13 @@ export type AutoFailoverState = (typeof autoFailoverStates)[number];
 
 export interface AutoFailoverSummary {
   readonly state: AutoFailoverState;
-  /** one sentence */
+  /** A one-sentence summary. */
   readonly headline: string;
   /** Standbys that a failover would not promote. */
   readonly staying: number;
-  /** what a failover would do, and the settings */
+  /** The settings, and the effect that a failover would have. */
   readonly details: readonly string[];
-  /** each problem with its next step */
+  /** Each problem with its next step. */
   readonly steps: readonly string[];
 }
 
@@ -37,7 +40,7 @@ export function autoFailoverState(info: AutoFailoverInfo): AutoFailoverState {
   return isAutoFailoverReady(info) ? 'ready' : 'not-possible';
 }
 
-/** The site's primaries acknowledge nothing. Their own next steps, such as `tenant open`, cannot help then. */
+/** The site's primaries acknowledge nothing, and their own next steps (e.g. `tenant open`) cannot help. */
 export const isSiteStopped = (state: AutoFailoverState | undefined): boolean =>
   state === 'no-lease' || state === 'replaced';
 
@@ -47,7 +50,8 @@ export const stayingCount = (takeovers: readonly Takeover[]): number =>
 export function summarizeAutoFailover(info: AutoFailoverInfo): AutoFailoverSummary {
   const { site, observer, thresholdMs, takeovers, uncovered, failedOverAt, observeOnly } = info;
   const state = autoFailoverState(info);
-  // The state is also `not-possible` if one direction is, or while the silence of the other site nears the threshold.
+  // The state is also `not-possible` if one direction is blocked, or while the other site has been
+  // unreachable for nearly the threshold.
   const possible = info.phase === 'on' ? takeovers.filter(({ obstacles }) => obstacles.length === 0) : [];
   const directions = possible.map(({ from, to }) => `from ${from} to ${to}`).join(' or ');
   const headline = {
@@ -89,7 +93,10 @@ export function failoverProblems({ findings, takeovers }: AutoFailoverInfo): Pro
   return [...new Map(all.map(each => [problemText(each), each])).values()];
 }
 
-/** Null unless primaries are stopped for want of the lease. The tenants show that even while the root service is unreachable. */
+/**
+ * Returns null unless primaries are stopped because the lease is missing. The tenants report that even while
+ * the root service is unreachable.
+ */
 export function leaseAlarm(
   summary: AutoFailoverSummary | undefined,
   tenants: readonly Pick<TenantInfo, 'lacksLease'>[],

@@ -1,4 +1,4 @@
-/** The status of a tenant for work that depends on it. A plain status request wakes no tenant, and so may return placeholders. */
+/** Gets a tenant's real status. A plain status request wakes no tenant, so it may return placeholders. */
 import type { ServerOperations } from '../operations.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 

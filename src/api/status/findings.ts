@@ -1,6 +1,6 @@
 /**
- * Everything that is wrong at a site, in one list. `status`, its exit code, `status --watch` and the dashboard
- * only present this list, so they cannot disagree. Pure.
+ * Everything that is wrong at a site, in one list. `status`, its exit code, `status --watch` and the
+ * dashboard only present this list, so they cannot disagree. Pure.
  */
 import { countText, secondsText } from '../../base/quantities.ts';
 import {
@@ -21,7 +21,7 @@ import type { JobReport } from './survival.ts';
 import { attention } from './tenant-attention.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 
-/** `advice` concerns protection that an operator may have chosen to do without, so it changes no exit code. */
+/** `advice` concerns protection that an operator may have declined, so it does not affect the exit code. */
 const severities = ['critical', 'warning', 'advice'] as const;
 
 export interface Finding extends Problem {

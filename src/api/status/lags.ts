@@ -5,7 +5,7 @@ import type { TenantInfo } from '../tenant-types.ts';
 /** More data at risk than this is shown as a warning. */
 export const atRiskWarningSeconds = 30;
 
-/** A standby reports its own lag. A primary reports that of its closest standby, from the acknowledgements. */
+/** A standby reports its own lag. A primary reports its closest standby's, based on acknowledgements. */
 export function lagsOf(info: TenantInfo): Lags {
   const { log, syncScn, standby, archive, followers, role, roleEpoch } = info;
   const behind = (lsn: number | undefined, scn: number | undefined): Lag | null => {
@@ -32,7 +32,10 @@ export function lagsOf(info: TenantInfo): Lags {
   return { atRisk, transport: null, flush, apply, archive: archived };
 }
 
-/** What a failover would lose. A group is cut at its slowest member, which the others show as an apply lag that keeps growing. */
+/**
+ * The log that a failover would lose. A group is truncated at its slowest member, which appears on the others
+ * as a growing apply lag.
+ */
 const failoverLag = ({ group }: TenantInfo, { flush, apply }: Pick<Lags, 'flush' | 'apply'>): Lag | null =>
   group !== undefined && apply !== null && apply.seconds > atRiskWarningSeconds ? apply : flush;
 

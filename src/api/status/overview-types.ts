@@ -1,4 +1,7 @@
-/** What the dashboard and `status --watch` show: how well each tenant of a site is protected. Times are milliseconds since 1970. */
+/**
+ * The protection status of a site's tenants, as shown by the dashboard and `status --watch`. Times are
+ * milliseconds since 1970.
+ */
 import type { AutoFailoverSummary } from './auto-failover-summary.ts';
 import type { ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { Finding } from './findings.ts';
@@ -18,20 +21,20 @@ export interface Lag {
 export interface TenantSummary {
   readonly tenantId: TenantInfo['tenantId'];
   readonly name: string;
-  /** null while no leader reports it */
+  /** Null while no leader reports the role. */
   readonly role: TenantInfo['role'] | null;
   readonly health: Health;
-  /** a primary with neither a connected standby nor a running archive */
+  /** True for a primary with neither a connected standby nor a running archive. */
   readonly isUnprotected: boolean;
   readonly survival: Survival;
-  /** what is wrong; null if `health` is ok */
+  /** A description of the problem. Null if `health` is ok. */
   readonly problem: string | null;
   readonly nextStep: string | null;
-  /** the log that would be lost with the primary's site; null if unknown, or if there is no copy elsewhere */
+  /** The log that would be lost with the primary's site. Null if unknown, or if no copy exists elsewhere. */
   readonly atRisk: Lag | null;
   readonly databaseBytes: number | null;
   readonly archiveLag: Lag | null;
-  /** of the newest base backup; null if there is none, or none is known at this site */
+  /** The age of the newest base backup. Null if there is none, or this site knows of none. */
   readonly backupAgeSeconds: number | null;
   /** `atRisk.seconds` over the last five minutes, oldest first */
   readonly trend: readonly (number | null)[];
@@ -39,14 +42,14 @@ export interface TenantSummary {
 
 export interface ServerSummary {
   readonly nodeId: string;
-  /** its cluster address, by which commands name it; a standalone server does not listen there */
+  /** The cluster address, which names the server in commands. A standalone server does not listen on it. */
   readonly address: string;
   readonly sqlAddress: string | null;
   readonly zone: string;
   readonly status: 'up' | 'stopped' | 'down';
-  /** the number of user tenants that it leads */
+  /** The number of user tenants that the server leads. */
   readonly leaders: number;
-  /** how many of those are primaries, and how many are standbys */
+  /** The numbers of primaries and standbys among `leaders`. */
   readonly primaries: number;
   readonly standbys: number;
 }
@@ -57,74 +60,74 @@ export interface RemoteSite {
   /** `primary`: this site follows it. `standby`: it follows this site. */
   readonly role: 'primary' | 'standby';
   readonly addresses: readonly string[];
-  /** with their SQL addresses, as that site last registered them; empty if it has not */
+  /** The servers and their SQL addresses, as that site last registered them. Empty if it never has. */
   readonly servers: readonly Pick<ServerSummary, 'address' | 'zone' | 'leaders'>[];
   readonly tenants: number;
-  /** how many of those tenants are connected now */
+  /** The number of `tenants` that are currently connected. */
   readonly connected: number;
-  /** how many of the connected ones lag by more than the warning threshold */
+  /** The number of connected tenants whose lag exceeds the warning threshold. */
   readonly lagging: number;
 }
 
 export interface ProxySummary extends ProxyReport {
-  /** it has stopped reporting; the rest is its last report */
+  /** The proxy has stopped reporting. The other fields are from its last report. */
   readonly isSilent: boolean;
 }
 
 export interface Overview {
   readonly time: number;
-  /** when the next overview is due */
+  /** The time until the next overview is due. */
   readonly intervalMs: number;
   readonly site: string;
-  /** names by site id, for texts that mention a site */
+  /** Site names by id, for texts that mention a site. */
   readonly siteNames: Readonly<Record<string, string>>;
   readonly health: Health;
-  /** one sentence: the worst problem, or else what the tenants survive */
+  /** One sentence that states the worst problem, or else which failures the tenants survive. */
   readonly headline: string;
-  /** null without tenants */
+  /** Null if there are no tenants. */
   readonly survival: SiteSurvival | null;
-  /** absent unless it is enabled and the root service has responded */
+  /** Absent unless automatic failover is enabled and the root service has responded. */
   readonly autoFailover?: AutoFailoverSummary;
   /** The most urgent ones. Absent before release 0.4.0. */
   readonly findings?: readonly Finding[];
-  /** what to do, most urgent first */
+  /** The required actions, most urgent first. */
   readonly nextSteps: readonly string[];
   readonly servers: readonly ServerSummary[];
   readonly remoteSites: readonly RemoteSite[];
   readonly proxies: readonly ProxySummary[];
-  /** of all tenants, and of those that match the request's `TenantSelection` */
+  /** Counts of all tenants, and of those that match the request's `TenantSelection`. */
   readonly counts: Readonly<Record<'all' | 'primaries' | 'standbys' | 'matching', number>>;
-  /** worst first */
+  /** The tenants, worst first. */
   readonly tenants: readonly TenantSummary[];
 }
 
 /** Selects the tenants that an overview lists. Its other fields always cover all tenants. */
 export interface TenantSelection {
   readonly limit?: number | undefined;
-  /** a part of the name, in any case */
+  /** A case-insensitive substring of the name. */
   readonly search?: string | undefined;
-  /** only tenants whose answer to this question is not `yes` */
+  /** Selects only tenants whose answer to this question is not `yes`. */
   readonly lacking?: Question | undefined;
 }
 
 export interface ServerLoad {
-  /** of the last five minutes, oldest first */
+  /** The samples of the last five minutes, oldest first. */
   readonly samples: readonly {
     readonly statementsPerSecond: number;
-    /** the mean; null without commits */
+    /** The mean commit time. Null if there were no commits. */
     readonly commitMs: number | null;
     /** 100 is one core */
     readonly cpuPercent: number;
   }[];
   readonly cores: number;
-  /** on the file system of the data directory; null if that does not respond */
+  /** The free space on the data directory's file system. Null if the file system does not respond. */
   readonly freeBytes: number | null;
 }
 
 export interface SiteLoad {
-  /** by node id; only the servers that have responded */
+  /** The load of each server that has responded, by node id. */
   readonly servers: Readonly<Record<string, ServerLoad>>;
-  /** in the latest sample, busiest first */
+  /** The busiest tenants of the latest sample, in descending order. */
   readonly busiest: readonly { readonly name: string; readonly statementsPerSecond: number }[];
 }
 
@@ -153,7 +156,7 @@ export interface TenantDetail {
     readonly zone: string;
     readonly type: ReplicaInfo['type'];
     readonly state: 'leader' | 'follower' | 'degraded' | 'rebuilding' | 'dormant' | 'failed' | 'unreachable';
-    /** null if this replica or the leader is unreachable */
+    /** Null if this replica or the leader is unreachable. */
     readonly bytesBehind: number | null;
     readonly columnstore?: ReplicaInfo['columnstore'];
   }[];

@@ -5,7 +5,8 @@ import type { TenantInfo } from '../tenant-types.ts';
 
 /**
  * `closed`: it has no leader, or is a primary that takes no writes. `stopped`: a standby applies no log.
- * `refused`: a failover needs an override. `held`: an operator holds log back, which a failover would discard.
+ * `refused`: a failover needs an override. `held`: an operator holds log back, which a failover would
+ * discard.
  */
 export const obstacleKinds = ['closed', 'stopped', 'refused', 'held'] as const;
 
@@ -46,8 +47,9 @@ export const seeTenant = ({ tenant, remote }: UnreadyTenant): string =>
   `See why with obstandby status ${remote === undefined ? tenant : `${remote.tenant} at ${remote.site}`}.`;
 
 /**
- * Automatic failover plans from stored roles. This adds what they do not show: a closed primary is not replaced
- * while its site holds the lease, and a standby that has stopped is not promoted. It replaces an earlier result.
+ * Automatic failover plans from stored roles. This adds what they do not show: a closed primary is not
+ * replaced while its site holds the lease, and a standby that has stopped is not promoted. It replaces an
+ * earlier result.
  */
 export function withReadiness(info: AutoFailoverInfo, unready: readonly UnreadyTenant[]): AutoFailoverInfo {
   if (info.replaced !== null || !info.holdsLease) return info;

@@ -1,4 +1,4 @@
-/** Lists the commands that the text of a next step names. Servers of every release send only that text. Pure. */
+/** Extracts the commands from the text of a next step, which is all that any release's server sends. Pure. */
 
 export interface StepCommand {
   /** The arguments after `obstandby`, without shell quotes. */

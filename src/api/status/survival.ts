@@ -1,6 +1,6 @@
 /**
- * Decides whether each tenant survives the loss of a server, the loss of a site, and a mistaken DELETE. Pure. `status` and the
- * dashboard both call it. Must never answer `yes` on information that is missing or stale.
+ * Decides whether each tenant survives the loss of a server, the loss of a site, and a mistaken DELETE. Pure.
+ * `status` and the dashboard both call it. Must never answer `yes` on information that is missing or stale.
  */
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
 import type { AutoFailoverInfo } from '../site/auto-failover-types.ts';

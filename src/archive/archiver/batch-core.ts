@@ -1,9 +1,10 @@
 /**
- * A batch: runs of log that are read sequentially, uploaded in parallel and listed in one manifest, which also records where
- * rounds end and start. Pure.
+ * A batch: runs of log that are read sequentially, uploaded in parallel and listed in one manifest, which
+ * also records where rounds end and start. Pure.
  *
- * A continuing round resumes exactly at the archived end (H2). A gap can occur only between rounds, and is recorded. A round
- * that a claim truncated into an earlier piece is not continued, because its piece ids must only grow.
+ * A continuing round resumes exactly at the archived end (H2). A gap can occur only between rounds, and is
+ * recorded. A round that a claim truncated into an earlier piece is not continued, because its piece ids must
+ * only grow.
  */
 import { must } from '../../base/assert.ts';
 import type { LogPosition } from '../../base/log-access.ts';
@@ -16,11 +17,11 @@ import { batchRefillMs, batchSegmentsMax, segmentTargetBytes } from '../limits.t
 export interface Batch {
   readonly since: MonoMs;
   readonly startsRound: boolean;
-  /** ends the round before, if one is open */
+  /** The records that end the previous round, if one is open. */
   readonly opening: readonly ManifestRecord[];
   readonly roundId: number;
   readonly pieces: PieceCut;
-  /** where the first run begins, and what the log must say about that place; null after a gap */
+  /** The start of the first run, and the position that the log must have there (null after a gap). */
   readonly from: Lsn;
   readonly continues: LogPosition | null;
   readonly runs: readonly ReadRun[];
@@ -30,7 +31,7 @@ export interface Batch {
 
 export interface BatchPlan {
   readonly since: MonoMs;
-  /** log below is gone before it was archived */
+  /** The log below this LSN was lost before it was archived. */
   readonly gapTo: Lsn | null;
   readonly forceRound: boolean;
   readonly pieceSwitchMicros: number;
@@ -79,7 +80,10 @@ export const nextRead = (batch: Batch): { readonly from: Lsn; readonly continues
     : { from: last.end.lsn, continues: last.end };
 };
 
-/** Whether to read another run now. Refilling keeps a fast store busy, and its time limit keeps the manifest from being late. */
+/**
+ * Whether to read another run now. Refilling keeps a fast store busy, and is limited in time so that the
+ * manifest is not delayed.
+ */
 export function takesRun(batch: Batch, committed: Lsn, flightBytesMax: number, now: MonoMs): boolean {
   if (batch.reading || committed - nextRead(batch).from < segmentTargetBytes) return false;
   const isRefilled = now < batch.since + batchRefillMs && batch.runs.length < batchSegmentsMax;

@@ -17,11 +17,11 @@ import type { RunBudget } from './run-budget.ts';
 export interface ArchiverOptions extends ArchiveAccess {
   readonly log: ReplicatedLog;
   readonly epoch: RoleEpoch;
-  /** of the role change that made this epoch; the archiver claims with it where the role manager could not */
+  /** The role change that created this epoch. The archiver claims with it if the role manager could not. */
   readonly operationId: string;
-  /** where this epoch began to write, if an older epoch may have archived beyond it (failover); else null */
+  /** Where this epoch began writing, if an older one may have archived past that (failover), or null. */
   readonly openedAt: LogPosition | null;
-  /** the epochs of the log, oldest first; default: none is known */
+  /** The epochs of the log, oldest first. By default none is known. */
   readonly openings?: readonly OpenedEpoch[];
   readonly binding: 'Optional' | 'Mandatory';
   readonly pieceSwitchIntervalMs: number;
@@ -29,22 +29,22 @@ export interface ArchiverOptions extends ArchiveAccess {
   /** These two apply only to a store that bills its requests. */
   readonly longLag?: LongLagTerms;
   readonly inlineLog?: InlineLog;
-  /** begin a new round even where an open one could go on (ALTER SYSTEM ARCHIVELOG) */
+  /** Starts a new round even if an open one could continue (ALTER SYSTEM ARCHIVELOG). */
   readonly newRound?: boolean;
   readonly idleMs?: number;
   readonly isOverloaded?: () => boolean;
-  /** log kept for an Optional archive that is behind; may change while the archiver runs */
+  /** The amount of log retained for a lagging Optional archive. It may change while the archiver runs. */
   readonly optionalHoldBytes?: number;
-  /** vouches for the archive while the log stands still; without it the archiver never goes quiet */
+  /** Confirms that the archive is current while the log is idle. Without it the archiver never goes quiet. */
   readonly watermark?: WatermarkWriter;
   /** Shared with the role manager's readers of the chain. */
   readonly recent?: RecentHead;
-  /** shared with the archivers of other tenants; default: one of its own */
+  /** The budget shared with other tenants' archivers. By default the archiver has its own. */
   readonly budget?: RunBudget;
   readonly logger: Logger;
-  /** a higher epoch owns the archive: this site is not the primary any more */
+  /** Called when a higher epoch owns the archive, which means that this site is no longer the primary. */
   readonly onFenced: (error: ObError) => void;
-  /** a broken invariant: the process must end */
+  /** Called when an invariant is violated. The process must exit. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -57,15 +57,15 @@ export interface ArchiverStatus {
   readonly restorableFromScn: ArchiverView['restorableFromScn'];
   readonly epoch: RoleEpoch;
   readonly round: RoundRecord | null;
-  /** everything below is archived */
+  /** All log below this LSN is archived. */
   readonly archivedLsn: Lsn;
-  /** the archive can be restored up to this SCN, which advances while the tenant is idle */
+  /** The archive can be restored up to this SCN, which advances while the tenant is idle. */
   readonly checkpointScn: Scn;
   readonly lagBytes: number;
-  /** the target that is in force now */
+  /** The lag target currently in effect. */
   readonly lagTargetMs: number;
   readonly holdsLogBack: boolean;
-  /** writes and listings; null if the store does not bill them */
+  /** The rate of writes and listings. Null if the store does not bill them. */
   readonly requestsPerMinute: number | null;
   readonly manifestNumber: number;
   readonly sealed: SealRecord | null;

@@ -1,16 +1,19 @@
 /**
- * The archiver's state machine: when to read, upload, write a manifest, merge and delete, the life cycle of a round, and
- * fencing. Pure: the driver (`archiver.ts`) executes the effects and reports the results. The chain in the store is the only
- * durable state, so a crash at any point is just a restart. One activity runs at a time, except that the segments of a batch
- * are uploaded in parallel while the next is read.
+ * The archiver's state machine: when to read, upload, write a manifest, merge and delete, the life cycle of a
+ * round, and fencing. Pure: the driver (`archiver.ts`) executes the effects and reports the results. The
+ * chain in the store is the only durable state, so a crash at any point is just a restart. One activity runs
+ * at a time, except that the segments of a batch are uploaded in parallel while the next is read.
  *
- * Must never reference uncommitted log (H1), leave a gap within a round (H2), write after a higher epoch's claim (H4), or
- * release log that a reader of the archive would miss (H5). An unreachable store blocks neither STOP nor DEFER.
+ * Must never reference uncommitted log (H1), leave a gap within a round (H2), write after a higher epoch's
+ * claim (H4), or release log that a reader of the archive would miss (H5). An unreachable store blocks
+ * neither STOP nor DEFER.
  *
- * The store may lose what it acknowledged, and the log may be an older copy. A chain that was loaded is therefore inspected
- * (`integrity-core.ts`) before it is extended or a flush is answered, and a chain of another history is left untouched.
+ * The store may lose what it acknowledged, and the log may be an older copy. A chain that was loaded is
+ * therefore inspected (`integrity-core.ts`) before it is extended or a flush is answered, and a chain of
+ * another history is left untouched.
  *
- * An archiver whose log stands still goes quiet: it has no timer, and its server's watermark vouches for it (`watermark-core.ts`).
+ * An archiver whose log stands still goes quiet: it has no timer, and its server's watermark vouches for it
+ * (`watermark/core.ts`).
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { backoffMs } from '../../base/backoff.ts';
@@ -80,18 +83,18 @@ export class ArchiveCore {
   #busySince: MonoMs | null = null;
   #generation = 0;
   #head: ChainHead | null = null;
-  /** the head may be older than what lies on the media */
+  /** The cached head may be older than the one in the store. */
   #headIsStale = true;
   #committed: LogPosition | null = null;
   #pendingSince: MonoMs | null = null;
   #lookAgainAt: MonoMs | null = null;
-  /** log below this is gone before it was archived */
+  /** The log below this LSN was lost before it was archived. */
   #gapTo: Lsn | null = null;
-  /** the last round there was when this archiver came to write; a new one that is wanted comes after it */
+  /** The last round that existed when this archiver began writing. A requested new round follows it. */
   #roundBefore: number | null = null;
-  /** the last round that was seen open */
+  /** The last round that was seen open. */
   #roundSeen: number | null = null;
-  /** when to look for merges and removals again; null: when the chain has grown */
+  /** When to check for merges and deletions again. If null, the check waits until the chain grows. */
   #housekeepAt: MonoMs | null = monoMs(0);
   #failing: Failing | null = null;
   readonly #flight = new Flight();
@@ -237,7 +240,7 @@ export class ArchiveCore {
       this.#reply(waiter.token, { kind: 'stopped', state: this.#shown.state });
     else {
       this.#waiters.add(waiter);
-      // Whoever waits is told soon whether the media are well again.
+      // Retry now, so that the waiting caller soon learns whether the store has recovered.
       if (this.#failing !== null) this.#failing = { ...this.#failing, retryAt: now.mono };
     }
   }
@@ -247,7 +250,7 @@ export class ArchiveCore {
     switch (result.kind) {
       case 'chainLoaded':
         assert(this.#activity.kind === 'load', 'a chain was asked for');
-        // media that only take no writes are not well because they can be read
+        // A successful read does not prove recovery if the store was failing only on writes.
         if (this.#failing?.canRead !== true || result.head.state.number !== this.#head?.state.number)
           this.#failing = null;
         this.#onLoaded(result.head);
@@ -379,7 +382,7 @@ export class ArchiveCore {
     this.#activity = { kind: 'none' };
     this.#housekeepAt = monoMs(0);
     this.#roundSeen = openRoundOf(head.state)?.roundId ?? this.#roundSeen;
-    // also when nobody told that the manifest which steps over it was stored
+    // Clear the gap even if the write of the manifest that skips it was never acknowledged.
     if (this.#gapTo !== null && this.#archivedEnd() >= this.#gapTo) this.#gapTo = null;
     if (must(this.#committed, 'a committed end').lsn <= this.#archivedEnd()) this.#pendingSince = null;
   }
@@ -522,7 +525,7 @@ export class ArchiveCore {
     return false;
   }
 
-  /** The tenant leads elsewhere, and archiving was ended there: it is not begun again by one who has not heard. */
+  /** Whether a leader on another server has ended archiving. A stale archiver must not restart it. */
   #isEndedElsewhere({ state }: ChainHead): boolean {
     const last = state.rounds.at(-1);
     if (last === undefined || last.roundId !== this.#roundSeen) return false;
@@ -543,7 +546,10 @@ export class ArchiveCore {
     return now.mono >= this.#pendingSince + this.#collectMs();
   }
 
-  /** Half of the target is for gathering, half for the way to the media. A batch costs as much as many commits. */
+  /**
+   * Half of the lag target is for collecting log and half for uploading it. A batch costs as much as many
+   * commits.
+   */
   #collectMs(longLagMs = this.#settings.longLagMs): number {
     const { lagTargetMs, optionalHoldBytes, isOverloaded = false } = this.#settings;
     // Log that is held back must not come near the quota, here or at a standby.
@@ -625,7 +631,7 @@ export class ArchiveCore {
       return;
     }
     this.#flight.arrived(nextRead(batch).from - batch.from, now.mono - batch.since);
-    // what was committed since the batch began has waited since then at most; what found no place in it waits for longer
+    // Log committed during the batch has waited at most since its start. Log that did not fit is older.
     const left = must(this.#committed, 'a committed end').lsn - nextRead(batch).from;
     if (left < this.#flight.runBytesMax) this.#pendingSince = batch.since;
     this.#effects.push({ kind: 'forgetRuns' });
@@ -715,7 +721,7 @@ export class ArchiveCore {
     return this.#head?.state.end?.lsn ?? 0;
   }
 
-  /** Until claims have cut them off, the archive may have another history's bytes above where an epoch began. */
+  /** Until claims truncate it, the archive may hold another history's log above the start of an epoch. */
   #ownArchivedEnd(): number {
     const { epoch, openedAt, openings } = this.#settings;
     const archived = this.#archivedEnd();

@@ -1,7 +1,7 @@
 /**
- * Driver of the archiver core: executes its effects against a log and a store, feeds the results back and responds to
- * callers. Makes no decisions about rounds, manifests or epochs. A crash needs no cleanup: an object that no manifest
- * references is an orphan, and the next archiver continues from the chain.
+ * Driver of the archiver core: executes its effects against a log and a store, feeds the results back and
+ * responds to callers. Makes no decisions about rounds, manifests or epochs. A crash needs no cleanup: an
+ * object that no manifest references is an orphan, and the next archiver continues from the chain.
  */
 import { AssertionError, assert, must, unreachable } from '../../base/assert.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
@@ -61,7 +61,7 @@ export class Archiver {
   readonly #nonce: string;
   readonly #runs = new Map<number, { readonly chunk: LogRun; readonly claim: RunClaim }>();
   readonly #budget: RunBudget;
-  /** of the batch's runs, including the one that is being read */
+  /** The claims for the batch's runs, including the run being read. */
   readonly #claims: RunClaim[] = [];
   readonly #callers = new Map<number, Caller>();
   #nextRunId = 1;
@@ -75,7 +75,7 @@ export class Archiver {
   #wake: Timer | null = null;
   #notice: Timer | null = null;
   #quiet: QuietPeriod | null = null;
-  /** what the idle periods that are over left in the archive */
+  /** The position that completed idle periods have recorded in the archive. */
   #quietUntil: { readonly lsn: Lsn; readonly scn: Scn } | null = null;
   #hintIsBusy = false;
   #isStepping = false;
@@ -139,12 +139,12 @@ export class Archiver {
     });
   }
 
-  /** Begins to archive; from here on the log is held. Errors show in `status()` and heal by themselves where they can. */
+  /** Starts archiving and holds the log. Errors appear in `status()`, and clear themselves where possible. */
   start(): void {
     assert(!this.#isOpen && this.#hold === null, 'an archiver starts once');
     this.#isOpen = true;
     const { log } = this.#options;
-    // other replicas may have older log than this one, which the archive lacks
+    // Other replicas may have older log that both this replica and the archive lack.
     this.#hold = log.hold('archive', lsn(0));
     this.#unsubscribe = log.onCommitted(() => {
       this.#noticeCommits();
@@ -187,8 +187,8 @@ export class Archiver {
   }
 
   /**
-   * Resolves when everything below `to` is in the archive, sooner than the lag target would have it. Rejects with
-   * OBS_ARCHIVE_FENCED, _SEALED, _STOPPED, _DIVERGED, or OBS_ARCHIVE_UNAVAILABLE after `withinMs`.
+   * Resolves when everything below `to` is in the archive, sooner than the lag target would have it. Rejects
+   * with OBS_ARCHIVE_FENCED, _SEALED, _STOPPED, _DIVERGED, or OBS_ARCHIVE_UNAVAILABLE after `withinMs`.
    */
   flushTo(to: Lsn, withinMs: number): Promise<void> {
     return this.#wait(withinMs, token => ({ kind: 'flush', token, to }));
@@ -206,8 +206,9 @@ export class Archiver {
   }
 
   /**
-   * Archives up to the sealed end and writes the seal: nothing but a claim of a higher epoch can follow in this archive.
-   * The same seal again is fine. Rejects as `flushTo` does; after OBS_ARCHIVE_UNAVAILABLE the seal may still appear.
+   * Archives up to the sealed end and writes the seal: nothing but a claim of a higher epoch can follow in
+   * this archive. The same seal again is fine. Rejects as `flushTo` does; after OBS_ARCHIVE_UNAVAILABLE the
+   * seal may still appear.
    */
   seal(record: SealRecord, withinMs: number): Promise<void> {
     return this.#wait(withinMs, token => ({ kind: 'seal', token, record }));
@@ -480,7 +481,7 @@ export class Archiver {
     }
     if (claim.isReleased) return { kind: 'runEmpty' };
     const reading = await readLogRun(log, store.name, effect);
-    // The batch was given up meanwhile: nobody would forget this run.
+    // The batch was abandoned in the meantime, so this run would never be released.
     if (claim.isReleased) return { kind: 'runEmpty' };
     switch (reading.kind) {
       case 'empty':
@@ -549,7 +550,7 @@ export class Archiver {
     try {
       await this.#chain.hint(number);
     } catch (error) {
-      // readers then search a little longer
+      // Without the hint, readers only search a little longer.
       this.#options.logger.debug({ error: String(error) }, 'failed to write the archive head hint');
     } finally {
       this.#hintIsBusy = false;

@@ -1,6 +1,7 @@
 /**
- * Tracks whether the store still holds what the manifest chain lists: when to inspect it, what to rebuild from the log, and
- * whether a restore can reach the archived end. Pure. Nothing here is durable: every archiver begins with a full inspection.
+ * Tracks whether the store still holds what the manifest chain lists: when to inspect it, what to rebuild
+ * from the log, and whether a restore can reach the archived end. Pure. Nothing here is durable: every
+ * archiver begins with a full inspection.
  */
 import { type Lsn, lsn, type MonoMs, monoMs, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import type { ArchiveState, SegmentRecord } from '../../codec/manifest.ts';
@@ -21,26 +22,26 @@ export type RestoreBase =
       readonly from: Lsn;
       readonly backupTime?: WallMicros;
       readonly objects?: BackupObjects;
-      /** the earliest SCN from which every later one can be restored; 0 if the log is complete */
+      /** The earliest SCN from which every later one can be restored, or 0 if the log is complete. */
       readonly earliestScn?: Scn;
     }
   | { readonly why: string };
 
 /** What an audit expects to find of the base backups. */
 export interface BackupObjects {
-  /** complete backups */
+  /** The number of complete backups. */
   readonly records: number;
-  /** the pieces of the one that a restore would use */
+  /** The pieces of the backup that a restore would use. */
   readonly keys: readonly string[];
 }
 
 export interface Inspection {
-  /** whether the local log passes through the archived end; unknown once that part is recycled */
+  /** Whether the local log passes through the archived end. Unknown once that part is recycled. */
   readonly history: 'same' | 'diverged' | 'unknown';
-  /** a manifest is missing between the last full state and the head */
+  /** A manifest is missing between the last full state and the head. */
   readonly hasManifestHole: boolean;
   readonly missing: readonly SegmentRecord[];
-  /** null after a tail inspection */
+  /** Null after a tail inspection. */
   readonly base: RestoreBase | null;
 }
 
@@ -63,12 +64,12 @@ export class Integrity {
   #isDiverged = false;
   #hasManifestHole = false;
   #base: RestoreBase = { from: lsn(0) };
-  /** where the first segment began when `#base` was found, or when there first was one */
+  /** The start of the first segment when `#base` was found, or when a segment first existed. */
   #firstLsn: Lsn | undefined;
   #toRebuild: readonly Damage[] = [];
-  /** keys stored again since the last inspection */
+  /** The keys that were rewritten since the last inspection. */
   readonly #rebuilt = new Set<string>();
-  /** the log no longer has these */
+  /** The damaged parts that the log no longer has. */
   #lost: Damage[] = [];
 
   get isKnown(): boolean {
@@ -83,13 +84,13 @@ export class Integrity {
     return this.#hasManifestHole;
   }
 
-  /** When the newest usable base backup was completed; null if there is none, undefined before the first inspection. */
+  /** When the newest usable base backup completed. Null if none exists, undefined before any inspection. */
   get backupTime(): WallMicros | null | undefined {
     if (!this.#isKnown) return undefined;
     return ('from' in this.#base ? this.#base.backupTime : null) ?? null;
   }
 
-  /** The start of the range that can be restored up to the archived end; 0 if the log is complete, null if none is known. */
+  /** The start of the range restorable up to the archived end: 0 if the log is complete, null if unknown. */
   restorableFrom(state: ArchiveState | null): Scn | null {
     if (!this.#isKnown || !('from' in this.#base) || this.#wasPurged(state)) return null;
     // The archive may have been empty when it was inspected.

@@ -1,6 +1,6 @@
 /**
- * The types shared by the archiver's core and its driver: inputs (`ArchiverInput`), effects (`ArchiverEffect`) and the
- * externally visible status.
+ * The types shared by the archiver's core and its driver: inputs (`ArchiverInput`), effects
+ * (`ArchiverEffect`) and the externally visible status.
  */
 import type { ErrorKind } from '../../base/error-kind.ts';
 import type { LogPosition } from '../../base/log-access.ts';
@@ -25,37 +25,37 @@ export type RoundState =
   | 'STOP';
 
 export type ArchiveFault =
-  /** the archive holds log that the local log does not have */
+  /** The archive holds log that the local log does not have. */
   | 'diverged'
-  /** the manifest chain cannot be read or continued */
+  /** The manifest chain cannot be read or continued. */
   | 'corrupt'
-  /** the store fails or does not respond */
+  /** The store fails or does not respond. */
   | 'unavailable'
-  /** log is archived, but a restore needs a new base backup */
+  /** Log is archived, but a restore needs a new base backup. */
   | 'needs-backup';
 
 export interface ArchiverSettings {
   readonly epoch: RoleEpoch;
   readonly siteId: string;
   readonly operationId: string;
-  /** where this epoch began to write; log archived above it by an older epoch is not our past */
+  /** Where this epoch began writing. Log that an older epoch archived above it is not in this history. */
   readonly openedAt: LogPosition | null;
-  /** the epochs of the log; the archive may not have heard of the last ones, and have other log since */
+  /** The epochs of the log. The archive may lack the latest ones, and hold different log in their place. */
   readonly openings: readonly OpenedEpoch[];
-  /** begin a new round even where an open one could go on */
+  /** Starts a new round even if an open one could continue. */
   readonly newRound: boolean;
   readonly binding: 'Optional' | 'Mandatory';
   readonly pieceSwitchMicros: number;
   readonly lagTargetMs: number;
-  /** may change at any step */
+  /** The value may change at any step. */
   readonly isOverloaded?: boolean;
   /** The longer lag, while it is in force. It may change at any step. */
   readonly longLagMs?: number | null;
   /** Small segments go inside their manifests. It is known once the chain is loaded. */
   readonly inlinesLog?: boolean;
-  /** log that holds keep-alives only may wait this long */
+  /** Log that contains only keep-alives may wait this long. */
   readonly idleMs: number;
-  /** go quiet when the log has stood still for this long; default: never */
+  /** The archiver goes quiet once the log has been idle for this long. By default it never does. */
   readonly quietMs?: number;
   /** Optional: how much log to keep for a slow archive */
   readonly optionalHoldBytes: number;
@@ -73,7 +73,7 @@ export interface ReadRun {
   readonly end: LogPosition;
   readonly firstScn: Scn;
   readonly pieceId: number;
-  /** holds more than keep-alives */
+  /** Whether the log contains more than keep-alives. */
   readonly substantial: boolean;
 }
 
@@ -89,7 +89,7 @@ export type ActivityResult =
   | { readonly kind: 'runRecycled'; readonly begin: Lsn }
   | { readonly kind: 'segmentStored'; readonly runId: number; readonly record: SegmentRecord }
   | { readonly kind: 'manifestWritten'; readonly head: ChainHead }
-  /** the chain does not end with the head that the effect named */
+  /** The chain does not end with the head that the effect named. */
   | { readonly kind: 'manifestLost' }
   | { readonly kind: 'segmentsMerged'; readonly by: SegmentRecord }
   | { readonly kind: 'inspected'; readonly found: Inspection }
@@ -97,7 +97,7 @@ export type ActivityResult =
   | { readonly kind: 'rebuilt'; readonly by: SegmentRecord | null }
   | { readonly kind: 'objectsDeleted' }
   | { readonly kind: 'wentQuiet' }
-  /** all old ones below `next` */
+  /** All obsolete manifests below `next` have been deleted. */
   | { readonly kind: 'manifestsDeleted'; readonly next: number }
   | { readonly kind: 'failed'; readonly failure: ActivityFailure };
 
@@ -109,9 +109,9 @@ export type ArchiverInput =
   | { readonly kind: 'begin'; readonly committed: LogPosition }
   | { readonly kind: 'committed'; readonly end: LogPosition }
   | { readonly kind: 'wake' }
-  /** inspect the whole archive before the next flush is answered */
+  /** Requests an inspection of the whole archive before the next flush is acknowledged. */
   | { readonly kind: 'inspect' }
-  /** the watermark does not vouch for this log (any more) */
+  /** The watermark does not cover this log, or no longer does. */
   | { readonly kind: 'quietEnded' }
   | { readonly kind: 'suspend' }
   | { readonly kind: 'resume' }
@@ -128,16 +128,16 @@ export type Outcome =
   | { readonly kind: 'stopped'; readonly state: RoundState };
 
 export type ArchiverEffect =
-  /** answers to effects of an older generation are dropped */
+  /** The results of effects from an older generation are dropped. */
   | { readonly kind: 'loadChain'; readonly generation: number; readonly known: ChainHead | null }
   | {
       readonly kind: 'readRun';
       readonly generation: number;
       readonly from: Lsn;
-      /** what the log must say about `from`; null where a gap is stepped over */
+      /** The position that the log must have at `from`. Null if a gap is skipped. */
       readonly continues: LogPosition | null;
       readonly bytesMax: number;
-      /** how the run is cut into pieces; without `startScn` it starts a round at its own first SCN */
+      /** How the run is split into pieces. Without `startScn`, the run starts a round at its first SCN. */
       readonly pieces: PieceCut;
     }
   | {
@@ -146,7 +146,7 @@ export type ArchiverEffect =
       readonly run: ReadRun;
       readonly roundId: number;
       readonly epoch: RoleEpoch;
-      /** the manifest that takes the run if it is small */
+      /** The manifest that stores the run inline if the run is small. */
       readonly inManifest: number | null;
     }
   | {
@@ -163,9 +163,9 @@ export type ArchiverEffect =
       readonly scope: InspectionScope;
       readonly from: Lsn;
     }
-  /** store the log of these adjacent segments again, as one segment */
+  /** Rewrites the log of these adjacent segments as one segment. */
   | { readonly kind: 'rebuild'; readonly generation: number; readonly segments: readonly SegmentRecord[] }
-  /** the store has lost manifests: all log must stay again, until the next `holdFrom` */
+  /** The store has lost manifests, so all log must be retained again until the next `holdFrom`. */
   | { readonly kind: 'putBack'; readonly from: number; readonly to: number }
   | { readonly kind: 'deleteObjects'; readonly generation: number; readonly keys: readonly string[] }
   | {
@@ -174,12 +174,12 @@ export type ArchiverEffect =
       readonly range: ManifestRange;
       readonly head: ChainHead;
     }
-  /** join the watermark, store a marker, and check that the chain still ends with `head` */
+  /** Joins the watermark, stores a marker, and checks that the chain still ends with `head`. */
   | { readonly kind: 'goQuiet'; readonly generation: number; readonly head: ChainHead }
   | { readonly kind: 'endQuiet' }
-  /** runs in the driver's hands are not needed any more */
+  /** The runs that the driver holds are no longer needed. */
   | { readonly kind: 'forgetRuns' }
-  /** log from here on must stay */
+  /** The log from this LSN on must be retained. */
   | { readonly kind: 'holdFrom'; readonly lsn: Lsn }
   | { readonly kind: 'wakeAt'; readonly at: MonoMs | null }
   | { readonly kind: 'reply'; readonly token: number; readonly outcome: Outcome }
@@ -200,7 +200,7 @@ export interface ArchiverView {
   readonly sealed: SealRecord | null;
 }
 
-/** `from` is null where nobody has looked yet what is left. */
+/** `from` is null until the store has been checked for remaining manifests. */
 export interface ManifestRange {
   readonly from: number | null;
   readonly below: number;

@@ -1,4 +1,7 @@
-/** One idle period of an archiver: its ticket in the server's watermark, and its marker in the store (`watermark-core.ts`). */
+/**
+ * One idle period of an archiver: its ticket in the server's watermark, and its marker in the store
+ * (`watermark/core.ts`).
+ */
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
 import { type RoleEpoch, type Scn, scn } from '../../base/scalars.ts';
 import { isBeacon } from '../watermark/beacon.ts';
@@ -10,9 +13,9 @@ export interface QuietPeriodOptions {
   readonly markers: QuietMarkers;
   readonly log: LogReader;
   readonly epoch: RoleEpoch;
-  /** of the log and of the archive, or `beaconEnd` */
+  /** The end of both the log and the archive, or `beaconEnd`. */
   readonly end: LogPosition;
-  /** as far as the archiver knows, the chain still has this end and epoch */
+  /** Whether the chain still has this end and epoch, as far as the archiver knows. */
   readonly isArchiveAtEnd: () => boolean;
   readonly audit: () => Promise<number>;
   readonly onExpelled: (isSuspect: boolean) => void;
@@ -21,7 +24,7 @@ export interface QuietPeriodOptions {
 export class QuietPeriod implements WatermarkMember {
   readonly #options: QuietPeriodOptions;
   #ticket: number | null = null;
-  /** of the marker; 0 until that is stored */
+  /** The marker's SCN, or 0 until the marker is stored. */
   #markedScn = scn(0);
 
   constructor(options: QuietPeriodOptions) {

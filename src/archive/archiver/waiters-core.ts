@@ -1,4 +1,4 @@
-/** Tracks callers waiting for an archiver to archive log or to seal the archive at its exact end. Pure and bounded. */
+/** Tracks callers waiting for log to be archived, or for a seal at its exact end. Pure and bounded. */
 import { assert } from '../../base/assert.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { lsn, type RoleEpoch } from '../../base/scalars.ts';
@@ -44,7 +44,7 @@ export class Waiters {
     );
   }
 
-  /** Seals that cannot be written any more: the archive went beyond them, or they are of another epoch or history. */
+  /** Refuses seals that the archive has already passed, or that belong to another epoch or history. */
   refuseSeals(end: LogPosition | null, epoch: RoleEpoch): readonly Answer[] {
     return this.#settle(waiter => {
       if (waiter.kind !== 'seal') return undefined;
@@ -54,14 +54,14 @@ export class Waiters {
     });
   }
 
-  /** The seal whose end is archived, if somebody waits for one. */
+  /** Returns the seal whose end is archived, if a caller is waiting for one. */
   sealAt(archived: number): SealRecord | null {
     for (const waiter of this.#waiting)
       if (waiter.kind === 'seal' && waiter.record.lsn === archived) return waiter.record;
     return null;
   }
 
-  /** The archive is sealed: whoever asked for that, or for log below it, has it. */
+  /** Completes the requests that are waiting for this seal or for log below it. */
   sealed(by: SealRecord): readonly Answer[] {
     return this.#settle(waiter => {
       const has =

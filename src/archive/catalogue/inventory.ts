@@ -21,8 +21,8 @@ export interface History {
   readonly name: string;
   readonly incarnation: string;
   /**
-   * `uncertain`: it may have been dropped or moved. `rival`: another site's tenant took the name later. `dropped` also
-   * stands for a tenant that did not exist yet at the chosen time.
+   * `uncertain`: it may have been dropped or moved. `rival`: another site's tenant took the name later.
+   * `dropped` also stands for a tenant that did not exist yet at the chosen time.
    */
   readonly state: 'living' | 'uncertain' | 'rival' | 'dropped';
   /** The reason for any state but `living`. */
@@ -141,7 +141,7 @@ export class Inventory {
     return new ObError('OBS_SITE_TENANT_NOT_ARCHIVED', { tenant: name, dest: this.#dest, why });
   }
 
-  /** Of several histories with one name, the one that was archived last has presumably replaced the others. */
+  /** If several histories share a name, the one archived last has presumably replaced the others. */
   #unlisted(time: number | null, taken: Set<string>): History[] {
     const names = new Map(this.#pointers.map(({ incarnation, name }) => [incarnation, name]));
     const found = [...this.#heads].map(([incarnation, head]) =>

@@ -33,8 +33,8 @@ export async function readCatalogue(store: ObjectStore): Promise<Catalogue | nul
 }
 
 /**
- * Reads the objects other than `seen`, and returns the keys to pass next time. It costs one request if nothing has
- * changed. Throws OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_FORMAT_NEWER.
+ * Reads the objects other than `seen`, and returns the keys to pass next time. It costs one request if
+ * nothing has changed. Throws OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_FORMAT_NEWER.
  */
 export async function readNewRecords(
   store: ObjectStore,
@@ -53,8 +53,8 @@ export async function readNewRecords(
 }
 
 /**
- * Adds records, and returns whether the location had a catalogue. Everything is rewritten only when the changes
- * since the last time fill an object. No object keeps the earlier records of an erased tenant.
+ * Adds records, and returns whether the location had a catalogue. Everything is rewritten only when the
+ * changes since the last time fill an object. No object keeps the earlier records of an erased tenant.
  *
  * @param unique makes each key new, so that another writer's late deletion cannot remove an equal object
  */

@@ -157,7 +157,7 @@ export class Catalogue {
     return this.#records.get(incarnation)?.kind === 'erased';
   }
 
-  /** The owner of each name at a time in microseconds, or now. Among rivals, the last to take the name owns it. */
+  /** Each name's owner at a time in microseconds, or now. In a conflict, the last to take the name wins. */
   ownersAt(time: number | null = null): NameOwner[] {
     const since = ({ periods, drop }: TenantRecord): number | undefined => {
       if (time === null) return drop === null ? periods.at(-1)?.from : undefined;

@@ -1,9 +1,11 @@
 /**
- * Folds an archive's manifest chain into its state, and defines which manifest may follow which. Every writer validates a
- * manifest here before writing it, and every reader after reading it. A chain that does not fold is corrupt.
+ * Folds an archive's manifest chain into its state, and defines which manifest may follow which. Every writer
+ * validates a manifest here before writing it, and every reader after reading it. A chain that does not fold
+ * is corrupt.
  *
- * Maintains H2 (no gap within a round, no conflicting overlap), H3 (numbers and the checkpoint SCN only grow, except where a
- * claim truncates) and H4 (after a claim only the new epoch writes; after a seal only a claim may follow).
+ * Maintains H2 (no gap within a round, no conflicting overlap), H3 (numbers and the checkpoint SCN only grow,
+ * except where a claim truncates) and H4 (after a claim only the new epoch writes; after a seal only a claim
+ * may follow).
  */
 import { must, unreachable } from '../../base/assert.ts';
 import type { LogPosition } from '../../base/log-access.ts';
@@ -19,12 +21,12 @@ import type {
 } from '../../codec/manifest.ts';
 import { archiveEpochsMax, archiveRoundsMax, forkedSegmentsMax, manifestMilestone } from '../limits.ts';
 
-/** The newest manifest somebody saw, and what the chain says up to it. */
+/** The newest manifest seen, and the state of the chain up to it. */
 export interface ChainHead {
   readonly state: ArchiveState;
   /** SHA-256 of manifest `state.number`, or zeros before the first */
   readonly hash: string;
-  /** the newest manifest with a full state; 0 before the first */
+  /** The newest manifest with a full state, or 0 before the first. */
   readonly fullAt: number;
 }
 
@@ -56,8 +58,8 @@ export const pieceOf = (round: PieceRule, scn: number): number =>
   round.basePieceId + Math.max(0, Math.floor((scn - round.startScn) / round.pieceSwitchMicros));
 
 /**
- * Manifests below this number may be removed once a manifest `number` is there: any newer head folds from a full state that is
- * at most `manifestWalkMax` older than its milestone. 0 when all must stay.
+ * Manifests below this number may be removed once a manifest `number` is there: any newer head folds from a
+ * full state that is at most `manifestWalkMax` older than its milestone. 0 when all must stay.
  */
 export const removableBelow = (number: number): number =>
   Math.max(0, number - (number % manifestMilestone) - manifestMilestone);
@@ -142,7 +144,10 @@ function applyClaim(
   return cutOff({ ...state, epochs }, record.cut);
 }
 
-/** Log above the cut was archived by an epoch that ended before; it is kept aside and is nobody's past. */
+/**
+ * Log above the fork point was archived by an epoch that ended earlier. It is set aside and belongs to no
+ * history.
+ */
 function cutOff(state: ArchiveState, cut: LogPosition | null): ChainStep {
   if (cut === null || state.end === null || cut.lsn > state.end.lsn) return goOn(state);
   if (cut.lsn === state.end.lsn)

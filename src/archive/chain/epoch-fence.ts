@@ -1,7 +1,7 @@
 /**
- * The archive as the arbiter between primaries. The site that creates the next manifest with a claim of a higher role epoch
- * owns the archive, and the older epoch's archiver can write nothing after it (H4, W5). Needs no clock and no LIST. An idle
- * archiver writes nothing, so it is also sent a notice.
+ * The archive as the arbiter between primaries. The site that creates the next manifest with a claim of a
+ * higher role epoch owns the archive, and the older epoch's archiver can write nothing after it (H4, W5).
+ * Needs no clock and no LIST. An idle archiver writes nothing, so it is also sent a notice.
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { closedScnMarginMs } from '../../base/limits.ts';
@@ -23,7 +23,7 @@ import { completeScn } from '../watermark/core.ts';
 
 export type ClaimOutcome =
   | { readonly kind: 'claimed' }
-  /** somebody else's claim of this epoch or a higher one is there */
+  /** Another claim of this epoch or a higher one already exists. */
   | { readonly kind: 'lost'; readonly to: ClaimRecord };
 
 interface FenceOptions extends ArchiveAccess {
@@ -59,13 +59,13 @@ export class EpochFence {
     return headOf(tenant, (this.#recent.within(store, ageMsMax) ?? (await this.#read())).state);
   }
 
-  /** Reads the head after a seal, while writes are stopped. A busy primary has written a manifest or so a second. */
+  /** Reads the head after a seal, with writes stopped. A busy primary writes about one manifest a second. */
   async sealedHead(): Promise<ArchiveHead> {
     const { state } = await this.#read(Math.ceil(this.#recent.ageMs / 1_000));
     return headOf(this.#options.tenant, state);
   }
 
-  /** Only a write proves that a known head was still the newest, so a claim that would write nothing reads. */
+  /** Only a write proves that a cached head is the newest, so a claim that would write nothing rereads it. */
   async #headBelow(epoch: RoleEpoch): Promise<ChainHead> {
     const known = this.#recent.within(this.#options.store, justReadMs);
     const isUsable = known !== null && headEpochOf(known.state) < epoch && (await this.#chain.holds(known));
@@ -81,20 +81,20 @@ export class EpochFence {
   }
 
   /**
-   * Makes the archive `epoch`'s. The same claim again (same epoch, site and operation) is `claimed`. `cut` is the
-   * end of the log that the new primary takes over; what the archive has above it is nobody's past.
-   * Throws OBS_ARCHIVE_OUTCOME_UNKNOWN (call again: it reads back), OBS_ARCHIVE_UNAVAILABLE, OBS_ARCHIVE_DIVERGED (the
-   * cut is not on the archived history).
+   * Makes the archive `epoch`'s. The same claim again (same epoch, site and operation) is `claimed`. `cut` is
+   * the end of the log that the new primary takes over; what the archive has above it is nobody's past.
+   * Throws OBS_ARCHIVE_OUTCOME_UNKNOWN (call again: it reads back), OBS_ARCHIVE_UNAVAILABLE,
+   * OBS_ARCHIVE_DIVERGED (the cut is not on the archived history).
    */
   async claimEpoch(claim: {
     readonly epoch: RoleEpoch;
     readonly operationId: string;
     readonly cut?: LogPosition | null;
-    /** the site that shall own the epoch, if it is not this one: a sealed primary grants, a standby hands back */
+    /** The epoch's new owner, if not this site: a sealed primary grants an epoch, a standby hands it back. */
     readonly siteId?: string;
-    /** throw OBS_ARCHIVE_NO_TENANT instead of starting a chain: an empty location may be a missing mount */
+    /** Throws OBS_ARCHIVE_NO_TENANT instead of starting a chain: an empty location may be a missing mount. */
     readonly mustExist?: boolean;
-    /** the epoch has written no log yet, so what the archive says of the idle time before stays true */
+    /** The epoch has written no log yet, so the archive's record of the preceding idle time stays valid. */
     readonly precedesWrites?: boolean;
   }): Promise<ClaimOutcome> {
     const { store, tenant, clock, inBackground } = this.#options;
@@ -138,9 +138,9 @@ export class EpochFence {
   }
 
   /**
-   * Claims for the sites that opened them the epochs that the archive has to hear of before `next`, so that log which a
-   * failover left behind is cut off where it was left. True when there were any. `known` is a head that the caller has just read.
-   * Throws what `claimEpoch` throws.
+   * Claims for the sites that opened them the epochs that the archive has to hear of before `next`, so that
+   * log which a failover left behind is cut off where it was left. True when there were any. `known` is a
+   * head that the caller has just read. Throws what `claimEpoch` throws.
    */
   async claimMissed(
     history: OwnHistory,
@@ -165,14 +165,14 @@ export class EpochFence {
   }
 
   /**
-   * Sends idle archivers a notice of a claim that was made; true if the tenant has markers. A failure must not stop a failover:
-   * they then find the claim in an audit.
+   * Sends idle archivers a notice of a claim that was made; true if the tenant has markers. A failure must
+   * not stop a failover: they then find the claim in an audit.
    */
   async announce(epoch: RoleEpoch): Promise<boolean> {
     return (await optional(this.#markers.announceClaim(epoch))) === true;
   }
 
-  /** `cut` is given if the epoch has written nothing yet. It may begin to write as soon as this call is made. */
+  /** `cut` is given if the epoch has written nothing yet. It may start writing as soon as this is called. */
   async #afterClaim(before: ArchiveState, epoch: RoleEpoch, cut: LogPosition | null): Promise<void> {
     const idleScnMax = this.#options.clock.wall() - closedScnMarginMs * 1_000;
     // Without the hint readers only search a little longer.

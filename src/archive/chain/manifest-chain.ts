@@ -1,15 +1,16 @@
 /**
- * The manifest chain in the store: finds its head, reads it and appends to it. The writer that creates manifest n+1 decides
- * what follows n; this exclusive creation is the epoch fence. The head is found by probing numbers, never by LIST. A hint
- * gives the starting point, and may be stale or missing.
+ * The manifest chain in the store: finds its head, reads it and appends to it. The writer that creates
+ * manifest n+1 decides what follows n; this exclusive creation is the epoch fence. The head is found by
+ * probing numbers, never by LIST. A hint gives the starting point, and may be stale or missing.
  *
- * Old manifests are deleted, so an absent number may have existed: a writer paused for days on an old head could create it
- * again and mistake it for the next one. Milestones (multiples of `manifestMilestone`) prevent that. They are never deleted,
- * and a manifest between two milestones is deleted only after the upper one was created. The upper milestone is therefore
- * checked AFTER a number was found absent or was created. If it is absent, nothing in this range had been deleted: the
- * absent number never existed, and the created manifest is the first with its number. If it is present, the result is
- * discarded and the head is searched again from the milestones, which have no gaps from the first. This needs no clock, hint
- * or LIST, only the read-after-write consistency that `putIfAbsent` already requires.
+ * Old manifests are deleted, so an absent number may have existed: a writer paused for days on an old head
+ * could create it again and mistake it for the next one. Milestones (multiples of `manifestMilestone`)
+ * prevent that. They are never deleted, and a manifest between two milestones is deleted only after the upper
+ * one was created. The upper milestone is therefore checked AFTER a number was found absent or was created.
+ * If it is absent, nothing in this range had been deleted: the absent number never existed, and the created
+ * manifest is the first with its number. If it is present, the result is discarded and the head is searched
+ * again from the milestones, which have no gaps from the first. This needs no clock, hint or LIST, only the
+ * read-after-write consistency that `putIfAbsent` already requires.
  *
  * Maintains H3 and H4. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
  */
@@ -60,7 +61,7 @@ export class ManifestChain {
     this.#log = log;
   }
 
-  /** The newest manifest. `known` is a head seen before: then usually two requests tell that nothing is newer. */
+  /** Loads the newest manifest. Given a `known` head, two requests usually confirm that none is newer. */
   async load(known: ChainHead | null = null): Promise<ChainHead> {
     if (known !== null && known.state.number > 0) {
       const followed = await this.#follow(known);
@@ -125,8 +126,10 @@ export class ManifestChain {
   }
 
   /**
-   * Creates the manifest after `head`. Returns the new head, or `lost` when another manifest of that number was there
-   * first, or the chain went on so far that only a `load` tells. Throws OBS_ARCHIVE_DIVERGED (a claim's cut is not on the archived history), OBS_ARCHIVE_OUTCOME_UNKNOWN or OBS_ARCHIVE_UNAVAILABLE; then only a fresh `load` tells.
+   * Creates the manifest after `head`. Returns the new head, or `lost` when another manifest of that number
+   * was there first, or the chain went on so far that only a `load` tells. Throws OBS_ARCHIVE_DIVERGED (a
+   * claim's cut is not on the archived history), OBS_ARCHIVE_OUTCOME_UNKNOWN or OBS_ARCHIVE_UNAVAILABLE; then
+   * only a fresh `load` tells.
    */
   async append(head: ChainHead, draft: ManifestDraft, inline?: Uint8Array): Promise<ChainHead | 'lost'> {
     const number = head.state.number + 1;
@@ -141,7 +144,7 @@ export class ManifestChain {
     if (step.kind === 'broken') {
       const [first] = draft.records;
       assert(first?.kind === 'claim' && first.cut !== null, `an own manifest follows the chain: ${step.why}`);
-      // the caller's history never was the archived one
+      // The caller's history was never the archived one.
       throw new ObError('OBS_ARCHIVE_DIVERGED', { dest: this.#store.name, lsn: first.cut.lsn });
     }
     const { state } = step;
@@ -161,8 +164,9 @@ export class ManifestChain {
   }
 
   /**
-   * Removes manifests from number `from` (null: the first that is left) to below `below`, at most `max` and lowest first, but
-   * for the milestones. Returns where to go on. `below` is what `removableBelow` says of a head that was there.
+   * Removes manifests from number `from` (null: the first that is left) to below `below`, at most `max` and
+   * lowest first, but for the milestones. Returns where to go on. `below` is what `removableBelow` says of a
+   * head that was there.
    */
   async removeOld(from: number | null, below: number, max: number): Promise<number> {
     assert(below % manifestMilestone === 0, 'whole stretches are removed');
@@ -176,7 +180,7 @@ export class ManifestChain {
   /** The number from which on every manifest up to `newest` is there. */
   async oldest(newest: number): Promise<number> {
     let at = newest - (newest % manifestMilestone);
-    // Lowest are removed first. One alone may be of a writer that slept: nobody follows it.
+    // Deletion starts at the lowest. A lone manifest may be from a stalled writer, and has no successor.
     while (
       at > 0 &&
       (await this.#exists(at - manifestMilestone + 1)) &&
@@ -243,7 +247,10 @@ export class ManifestChain {
     });
   }
 
-  /** The number of the newest manifest, 0 if there is none: from the hint, and where that leads astray from the newest milestone. */
+  /**
+   * Returns the number of the newest manifest, or 0 if there is none. The search starts at the hint, or at
+   * the newest milestone if the hint is wrong.
+   */
   async newest(): Promise<number> {
     const hint = await this.#readHint();
     const [isValid, last] = await Promise.all([hint === 0 || this.#exists(hint), this.#lastOf(hint, 1)]);
@@ -253,7 +260,10 @@ export class ManifestChain {
     return newest;
   }
 
-  /** The last that exists of `from` and the numbers after it in steps of `unit`, which are dense: steps double, then halve. */
+  /**
+   * Finds the last existing number in the gapless sequence that starts at `from` and advances by `unit`. The
+   * search steps double, then halve.
+   */
   async #lastOf(from: number, unit: number): Promise<number> {
     let low = from;
     let step = unit;
@@ -271,7 +281,7 @@ export class ManifestChain {
     return low;
   }
 
-  /** Whether the milestone above `number` was created: only then may manifests around it have been removed. */
+  /** Whether the milestone above `number` was created. Only then may nearby manifests have been deleted. */
   #isPassed(number: number): Promise<boolean> {
     return this.#exists(number - (number % manifestMilestone) + manifestMilestone);
   }

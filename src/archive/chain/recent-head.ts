@@ -1,4 +1,4 @@
-/** The head of a tenant's chain that its leader read or wrote last, so that the next reader need not fold the chain again. */
+/** Caches the chain head that a tenant's leader last read or wrote, so readers need not refold the chain. */
 import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { ChainHead } from './chain-core.ts';

@@ -1,6 +1,6 @@
 /**
- * Rejects an archive that overlaps the server's data directory: an object name could collide with a future log or database
- * file.
+ * Rejects an archive that overlaps the server's data directory: an object name could collide with a future
+ * log or database file.
  */
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, join, sep } from 'node:path';

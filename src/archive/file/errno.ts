@@ -1,4 +1,4 @@
-/** Maps operating system errors on archive storage to catalogued errors. None of them is fatal to the process. */
+/** Maps operating system errors on archive storage to catalogued errors. None is fatal to the process. */
 import { ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
 

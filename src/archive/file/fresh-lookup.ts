@@ -1,11 +1,13 @@
 /**
- * Confirms "no such file" with the file server. An NFS client caches a failed lookup for as long as it trusts the attributes
- * of the parent directory, 30 to 60 s by default. The end of a manifest chain is a failed lookup, so a cached one hides log.
+ * Confirms "no such file" with the file server. An NFS client caches a failed lookup for as long as it trusts
+ * the attributes of the parent directory, 30 to 60 s by default. The end of a manifest chain is a failed
+ * lookup, so a cached one hides log.
  *
- * Opening a directory makes the Linux client fetch its attributes (close-to-open consistency), and changed attributes
- * invalidate the lookups cached under it. That needs no write access. Any directory on the path may be cached as missing, so
- * they are opened from the top down. For clients that keep the failed lookup anyway, the directory listing is a second
- * source: a name that is listed is never reported as missing. A local file system needs none of this.
+ * Opening a directory makes the Linux client fetch its attributes (close-to-open consistency), and changed
+ * attributes invalidate the lookups cached under it. That needs no write access. Any directory on the path
+ * may be cached as missing, so they are opened from the top down. For clients that keep the failed lookup
+ * anyway, the directory listing is a second source: a name that is listed is never reported as missing. A
+ * local file system needs none of this.
  */
 import { open, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
@@ -22,10 +24,10 @@ const localTypes: ReadonlySet<number> = new Set([
 ]);
 
 interface Listing {
-  /** the directory's identity and timestamps */
+  /** The directory's identity and timestamps. */
   readonly version: string;
   readonly versionSeenAt: number;
-  /** taken late enough to hold every change of this version */
+  /** Whether this was read late enough to include every change of this version. */
   readonly isFinal: boolean;
   readonly names: ReadonlySet<string>;
 }
@@ -38,7 +40,7 @@ export class FreshLookup {
     this.#root = root;
   }
 
-  /** The result of `access`, or undefined if `path` does not exist on the server. Throws if the client cannot tell. */
+  /** The result of `access`, or undefined if the server lacks `path`. Throws if the client cannot tell. */
   async find<T>(path: string, access: () => Promise<T>): Promise<T | undefined> {
     // ESTALE: another client replaced or deleted the file after it was opened
     const attempt = (): Promise<T | undefined> =>
@@ -57,7 +59,10 @@ export class FreshLookup {
     throw hidden(path);
   }
 
-  /** Asked each time, because a mount may come or go. Objects are linked into place, so they are on the root's file system. */
+  /**
+   * Checks on every call, because mounts may change. Objects are linked into place, so they are on the root's
+   * file system.
+   */
   async #isLocal(): Promise<boolean> {
     return localTypes.has((await statfs(this.#root).catch(absent))?.type ?? 0);
   }

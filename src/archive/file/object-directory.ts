@@ -1,10 +1,12 @@
 /**
- * Stores objects as files in a directory, such as an NFS mount. Writes are atomic: an object is written under a temporary
- * name, flushed, and linked or renamed into place, and then the directory is flushed. An exclusive write uses link(2), which
- * fails if the name exists, also on NFS; an overwrite uses rename. If NFS retransmits a link whose reply was lost, the
- * outcome is resolved by reading back. "No such object" is never taken from the NFS client's cache (`fresh-lookup.ts`).
+ * Stores objects as files in a directory, such as an NFS mount. Writes are atomic: an object is written under
+ * a temporary name, flushed, and linked or renamed into place, and then the directory is flushed. An
+ * exclusive write uses link(2), which fails if the name exists, also on NFS; an overwrite uses rename. If NFS
+ * retransmits a link whose reply was lost, the outcome is resolved by reading back. "No such object" is never
+ * taken from the NFS client's cache (`fresh-lookup.ts`).
  *
- * New objects are private, unless a mode is given or the directory has the setgid bit. Then its group gets the same access to them.
+ * New objects are private, unless a mode is given or the directory has the setgid bit. Then its group gets
+ * the same access to them.
  *
  * Runs in a child process, where a hung call does not affect the server (`media.ts`).
  */
@@ -39,7 +41,7 @@ const stagingKeepMs = 86_400_000;
 
 export class ObjectDirectory {
   readonly name: string;
-  /** absolute */
+  /** An absolute path. */
   readonly #directory: string;
   readonly #knownDirectories = new Set<string>();
   readonly #lookup: FreshLookup;
@@ -58,7 +60,10 @@ export class ObjectDirectory {
     return this.#probe('realpath', this.#directory, mustBeApart(this.#directory, dataDirectory));
   }
 
-  /** Checks each needed file operation, and names the call and path that failed. Only `create` creates a missing directory. */
+  /**
+   * Checks each required file operation, and reports the call and path that failed. A missing directory is
+   * created only with `create`.
+   */
   async preflight(access: StoreAccess, create: boolean): Promise<void> {
     const [dest, directory] = [this.name, this.#directory];
     if (access === 'read') {
@@ -115,7 +120,7 @@ export class ObjectDirectory {
     if (outcome === 'created') return outcome;
     const there = await this.get(key);
     if (there === undefined || !sameBytes(there, bytes)) return 'exists';
-    // ours, from before a crash or a lost answer: its directory entry may not be durable yet
+    // We wrote this object before a crash or a lost response, so its directory entry may not be durable yet.
     await flushDirectory(dirname(path));
     return 'created';
   }
@@ -175,8 +180,9 @@ export class ObjectDirectory {
   }
 
   /**
-   * A mount that went away must not be replaced by a directory of the disk below it. Where the mount point itself is the
-   * archive, an empty directory is left of it: so writes ask for the staging directory, which only the first preflight makes.
+   * A mount that went away must not be replaced by a directory of the disk below it. Where the mount point
+   * itself is the archive, an empty directory is left of it: so writes ask for the staging directory, which
+   * only the first preflight makes.
    */
   async #requireDirectory(directory: string): Promise<void> {
     const found = await this.#lookup.find(directory, () => stat(directory));
@@ -194,7 +200,7 @@ export class ObjectDirectory {
     while ((await stat(parent).catch(absent)) === undefined) parent = dirname(parent);
     const mode = this.#givenMode ?? sharedMode((await stat(parent)).mode);
     const first = await mkdir(this.#directory, { recursive: true, mode });
-    // mkdir ignores the setgid bit.
+    // `mkdir` ignores the setgid bit.
     if (first !== undefined && (mode & setgid) !== 0) await chmod(this.#directory, mode);
   }
 
@@ -214,7 +220,7 @@ export class ObjectDirectory {
     folder: string,
     search: { prefix: string; after: string; max: number; keys: string[] },
   ): Promise<void> {
-    // a directory's keys sort as its name with a slash
+    // A directory's keys sort as its name followed by a slash.
     const folders = [folder];
     const pending: string[] = [];
     for (;;) {

@@ -1,7 +1,8 @@
 /**
- * An object store in an S3-compatible bucket. The SDK's retries are disabled: an attempt whose response was lost may have
- * succeeded, and a blind retry would turn that success into "exists". Every ambiguous outcome (5xx, timeout, dropped
- * connection, 409, 412) is resolved by reading back and comparing bytes. A request times out when nothing moves.
+ * An object store in an S3-compatible bucket. The SDK's retries are disabled: an attempt whose response was
+ * lost may have succeeded, and a blind retry would turn that success into "exists". Every ambiguous outcome
+ * (5xx, timeout, dropped connection, 409, 412) is resolved by reading back and comparing bytes. A request
+ * times out when nothing moves.
  *
  * Must never need a permission outside the archive's prefix.
  */
@@ -31,7 +32,7 @@ import { contentMd5, Transfer } from './transfer.ts';
 
 export interface S3StoreOptions extends StoreSurroundings {
   readonly location: S3Location;
-  /** to start with; the store may redirect */
+  /** The initial region. The store may redirect to another. */
   readonly region: string;
 }
 
@@ -107,7 +108,7 @@ export class S3ObjectStore implements ObjectStore {
       if (doubt === undefined) return 'created';
       if (doubt.kind === 'refused') throw this.#error(`PUT ${key}`, doubt);
       why = doubt.why;
-      // whatever the doubt is, what lies there now decides
+      // Whatever made the outcome uncertain, the object now in the store decides it.
       const there = await this.#readBack(key, giveUpAt as MonoMs);
       if (there !== undefined && there !== 'silent') return sameBytes(there, bytes) ? 'created' : 'exists';
       if (clock.now() >= giveUpAt)
@@ -237,7 +238,7 @@ export class S3ObjectStore implements ObjectStore {
     if (id !== undefined && id !== 'null') this.traits.keepsVersions = await this.#mayKeepVersions(transfer);
   }
 
-  /** Some stores return version ids without keeping versions. One that does not say is assumed to keep them. */
+  /** Some stores return version ids but keep no versions. One that does not say is assumed to keep them. */
   #mayKeepVersions(transfer: Transfer): Promise<boolean> {
     this.#versioning ??= this.#connection.client
       .send(new GetBucketVersioningCommand({ Bucket: this.#bucket }), transfer.options)
@@ -248,7 +249,7 @@ export class S3ObjectStore implements ObjectStore {
     return this.#versioning;
   }
 
-  /** The object's bytes, undefined if it is not there, `silent` if the store does not tell before the deadline. */
+  /** Returns the object's bytes, undefined if it is missing, or `silent` if still unknown at the deadline. */
   async #readBack(key: string, giveUpAt: MonoMs): Promise<Uint8Array | undefined | 'silent'> {
     const { clock, random } = this.#options;
     for (let attempt = 0; ; attempt += 1) {
@@ -286,7 +287,7 @@ export class S3ObjectStore implements ObjectStore {
     }
   }
 
-  /** A refused request had no effect, so it is sent again after its region, clock offset or credentials are corrected. */
+  /** A refused request had no effect, so it is resent with corrected region, clock offset or credentials. */
   async #once<T>(attempt: (transfer: Transfer) => Promise<T>): Promise<T> {
     const { clock, timing } = this.#options;
     const corrected = new Set<S3Failure['cause']>();

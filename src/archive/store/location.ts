@@ -4,10 +4,10 @@
  *     file:///absolute/directory[?create=true][&mode=0770]
  *     s3://bucket/prefix?endpoint=http://host:port&region=us-east-1[&access_id=…&access_key=…][&create=true]
  *
- * `host=` is OceanBase's name for the endpoint. Keys may instead come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, but
- * only for the endpoint in AWS_ENDPOINT_URL_S3: a tenant's administrator can specify any other endpoint and would receive
- * them. `tenant=` selects one of several tenants in an archive, by name, or by incarnation if several had that name. The
- * printed form never includes keys.
+ * `host=` is OceanBase's name for the endpoint. Keys may instead come from AWS_ACCESS_KEY_ID and
+ * AWS_SECRET_ACCESS_KEY, but only for the endpoint in AWS_ENDPOINT_URL_S3: a tenant's administrator can
+ * specify any other endpoint and would receive them. `tenant=` selects one of several tenants in an archive,
+ * by name, or by incarnation if several had that name. The printed form never includes keys.
  */
 import { ObError } from '../../base/errors.ts';
 import { locationForms, locationUri } from '../../base/location.ts';
@@ -19,9 +19,10 @@ interface S3Credentials {
 }
 
 /**
- * `read`: only that it is there is tried; works with read-only credentials. `write`: all that an archiver or a claim needs, at a
- * place that was written to before: what is empty now is not that place, but what a mount leaves when it goes away. `begin`: the
- * same at a place that is new to the tenant, where what is missing may be made.
+ * `read`: only that it is there is tried; works with read-only credentials. `write`: all that an archiver or
+ * a claim needs, at a place that was written to before: what is empty now is not that place, but what a mount
+ * leaves when it goes away. `begin`: the same at a place that is new to the tenant, where what is missing may
+ * be made.
  */
 export type StoreAccess = 'read' | 'write' | 'begin';
 
@@ -29,9 +30,9 @@ export type StoreLocation =
   | {
       readonly kind: 'file';
       readonly directory: string;
-      /** The path with its percent escapes as written, if it has any. Version 0.1.0 stored archives under that name. */
+      /** The path with its percent escapes undecoded, if it has any. Version 0.1.0 stored archives there. */
       readonly undecodedDirectory?: string;
-      /** permissions of new directories; files get the same without execute */
+      /** The permissions of new directories. Files get the same without the execute bits. */
       readonly mode?: number;
       readonly keyFile?: string;
       readonly create: boolean;
@@ -40,15 +41,15 @@ export type StoreLocation =
   | {
       readonly kind: 's3';
       readonly bucket: string;
-      /** without slashes at its ends; may be empty */
+      /** The prefix has no leading or trailing slash, and may be empty. */
       readonly prefix: string;
       readonly endpoint: string | null;
-      /** null: that of the AWS profile */
+      /** If null, the region of the AWS profile is used. */
       readonly region: string | null;
-      /** default: only with an endpoint */
+      /** By default, path style is used only if an endpoint is given. */
       readonly pathStyle?: boolean;
       readonly keyFile?: string;
-      /** null: whatever the SDK finds on this machine (instance role, shared file) */
+      /** If null, the SDK looks for credentials on this machine (instance role, shared file). */
       readonly credentials: S3Credentials | null;
       readonly create: boolean;
       readonly tenant: string | null;
@@ -151,19 +152,20 @@ export const printStoreLocation = (location: StoreLocation): string =>
       }`;
 
 /**
- * Any text of a location, for people: without user info, and with those parameters only that are known to be no secret.
- * What was never a valid location may hold a key under any name.
+ * Any text of a location, for people: without user info, and with those parameters only that are known to be
+ * no secret. What was never a valid location may hold a key under any name.
  */
 export function publicLocation(text: string): string {
   const uri = locationUri(text) ?? text.trim();
   const isDirectory = uri.startsWith('file:///');
   const [, scheme = '', rest = '', query = ''] =
     (isDirectory ? /^(file:\/\/)([^?]*)(.*)$/s : /^(\w+:\/\/)?([^?&]*)(.*)$/s).exec(uri) ?? [];
-  // A key may have slashes: all before the last @ is user info. A directory has none, and may have an @ in its name.
+  // A key may contain slashes, so everything before the last @ is user info. A directory has no user info,
+  // and its name may contain an @.
   const place = isDirectory ? rest : rest.slice(rest.lastIndexOf('@') + 1);
   const shown = query
     .split(/[?&]/)
-    // an endpoint is a URL, which may have user info of its own
+    // An endpoint is a URL, which may have its own user info.
     .filter(pair => publicKeys.has(pair.replace(/=.*$/s, '')) && !decode(pair).includes('@'));
   return `${scheme}${place}${shown.length === 0 ? '' : `?${shown.join('&')}`}`;
 }
@@ -184,7 +186,7 @@ function parseQuery(query: string): Map<string, string> {
     if (pair === '') continue;
     const at = pair.indexOf('=');
     const name = at < 0 ? pair : pair.slice(0, at);
-    // a plus is part of a key here, not a blank
+    // A plus sign is part of a key here, not a space.
     parameters.set(name, decode(at < 0 ? '' : pair.slice(at + 1)));
   }
   return parameters;

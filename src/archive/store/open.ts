@@ -16,18 +16,19 @@ export interface StoreEnvironment {
   readonly random: Random;
   /** AWS_* variables */
   readonly variables: Readonly<Record<string, string | undefined>>;
-  /** the server's own, which no archive may share; null where there is no server */
+  /** The server's data directory, which no archive may share. Null if there is no server. */
   readonly dataDirectory: string | null;
   readonly timing?: StoreTiming;
   readonly access: StoreAccess;
-  /** when each store last passed the probe of concurrent writes; shared by the opens of one server */
+  /** When each store last passed the concurrent write probe. All opens on a server share this map. */
   readonly probedAt?: Map<string, number>;
 }
 
 /**
- * Opens `file:///dir` or `s3://bucket/prefix?…`. Throws OBS_ARCHIVE_URI_INVALID, OBS_ARCHIVE_IN_DATA_DIRECTORY,
- * OBS_ARCHIVE_NO_DESTINATION, OBS_ARCHIVE_PREFLIGHT_FAILED, OBS_ARCHIVE_NO_CONDITIONAL_WRITES,
- * OBS_ARCHIVE_BUCKET_VERSIONED, OBS_ARCHIVE_KEY_FILE, OBS_ARCHIVE_DENIED, OBS_ARCHIVE_UNAVAILABLE.
+ * Opens `file:///dir` or `s3://bucket/prefix?…`. Throws OBS_ARCHIVE_URI_INVALID,
+ * OBS_ARCHIVE_IN_DATA_DIRECTORY, OBS_ARCHIVE_NO_DESTINATION, OBS_ARCHIVE_PREFLIGHT_FAILED,
+ * OBS_ARCHIVE_NO_CONDITIONAL_WRITES, OBS_ARCHIVE_BUCKET_VERSIONED, OBS_ARCHIVE_KEY_FILE, OBS_ARCHIVE_DENIED,
+ * OBS_ARCHIVE_UNAVAILABLE.
  */
 export async function openObjectStore(location: string, environment: StoreEnvironment): Promise<ObjectStore> {
   const parsed = parseStoreLocation(location, environment.variables);
@@ -91,12 +92,12 @@ export async function checkLocation(
   try {
     await fileStore(parsed, environment).apart();
   } catch (error) {
-    // Whoever opens it asks again.
+    // The check is repeated when the store is opened.
     if (!isObError(error) || error.code === 'OBS_ARCHIVE_IN_DATA_DIRECTORY') throw error;
   }
 }
 
-/** Prefers a directory whose name has the percent escapes literally, because an earlier version may have archived there. */
+/** Prefers a directory named with literal percent escapes, as an earlier version may have archived there. */
 async function existingFileStore(
   location: Extract<StoreLocation, { kind: 'file' }>,
   environment: StoreEnvironment,

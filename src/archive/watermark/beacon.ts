@@ -1,7 +1,7 @@
 /**
  * A beacon is the marker of a busy tenant that holds its log back (`archiver/long-lag.ts`). Its ticket shows
- * that the primary is alive, and lets readers and claims reach it. Its end is one that no log has, so it never
- * vouches for completeness (H6), in any release. Pure.
+ * that the primary is alive, and lets readers and claims reach it. Its end is one that no log has, so it
+ * never vouches for completeness (H6), in any release. Pure.
  */
 import type { LogPosition } from '../../base/log-access.ts';
 import { lsn, type RoleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';

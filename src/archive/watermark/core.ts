@@ -1,13 +1,15 @@
 /**
  * How an archive shows that an idle tenant's log is complete beyond its last entry. Pure.
  *
- * When a log stands still, its archiver takes a ticket from its server's watermark writer, and stores a quiet marker: the log
- * end, the role epoch and the ticket. The writer then renews one watermark for all its tickets: "these logs still ended there
- * as of this SCN". A ticket is closed for good when its log moves, or its archiver stops or is fenced.
+ * When a log stands still, its archiver takes a ticket from its server's watermark writer, and stores a quiet
+ * marker: the log end, the role epoch and the ticket. The writer then renews one watermark for all its
+ * tickets: "these logs still ended there as of this SCN". A ticket is closed for good when its log moves, or
+ * its archiver stops or is fenced.
  *
- * Maintains H6: no history that the archive knows of has an entry beyond the archived end with an SCN at or below the complete
- * SCN. A marker counts only for the very end and epoch that the chain has, and the chain must be read AFTER the watermark. A
- * fenced or deposed writer, or a store that was put back, can therefore only vouch for too little.
+ * Maintains H6: no history that the archive knows of has an entry beyond the archived end with an SCN at or
+ * below the complete SCN. A marker counts only for the very end and epoch that the chain has, and the chain
+ * must be read AFTER the watermark. A fenced or deposed writer, or a store that was put back, can therefore
+ * only vouch for too little.
  */
 import { type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
@@ -25,7 +27,7 @@ export interface QuietEvidence {
 /** The writer's record of its tickets. */
 export class TicketBook {
   #next = 0;
-  /** by ascending number */
+  /** The open tickets, in ascending order. */
   readonly #open = new Map<number, Scn>();
   readonly #closed = new Map<number, Scn>();
 

@@ -1,6 +1,7 @@
 /**
- * The stored form of quiet markers and watermarks (`watermark-core.ts` explains them): a line of JSON, and a line with its
- * checksum. An object that is damaged or of a newer version decodes to nothing, and so vouches for nothing.
+ * The stored form of quiet markers and watermarks (`watermark/core.ts` explains them): a line of JSON, and a
+ * line with its checksum. An object that is damaged or of a newer version decodes to nothing, and so vouches
+ * for nothing.
  */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
@@ -14,25 +15,25 @@ export interface Ticket {
   readonly number: number;
 }
 
-/** The tenant's log ended at `end` as of `scn`. A watermark that lists the ticket extends that to a later SCN. */
+/** The tenant's log ended at `end` as of `scn`. A watermark listing the ticket advances that SCN. */
 export interface QuietMarker {
   readonly epoch: RoleEpoch;
   readonly end: LogPosition;
   readonly scn: Scn;
-  /** null once the idle period is over */
+  /** Null once the idle period is over. */
   readonly ticket: Ticket | null;
-  /** The ticket of a cold tenant's standby, whose site opens it if it takes the tenant over without waking it. */
+  /** The ticket of a cold tenant's standby. Its site opens it on a takeover that does not wake the tenant. */
   readonly standbyTicket?: Ticket | undefined;
 }
 
 export interface Watermark {
-  /** holds for every open ticket */
+  /** The SCN that applies to every open ticket. */
   readonly scn: Scn;
-  /** the interval at which the writer renews it */
+  /** The interval at which the writer renews the watermark. */
   readonly renewMs: number;
   /** Run lengths of ticket numbers from 0 on, alternately not open and open. */
   readonly open: readonly number[];
-  /** tickets that ended recently, each with its last SCN */
+  /** The recently closed tickets, each with its last SCN. */
   readonly closed: readonly (readonly [ticket: number, scn: Scn])[];
 }
 

@@ -1,4 +1,7 @@
-/** A tenant's quiet markers in the store (`watermark-core.ts`): writes and reads them, and reaches the writers that they name. */
+/**
+ * A tenant's quiet markers in the store (`watermark/core.ts`): writes and reads them, and reaches the writers
+ * that they name.
+ */
 import type { RoleEpoch } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { parseMarkerKey, TenantLayout, WriterLayout } from '../layout.ts';
@@ -32,7 +35,7 @@ export class QuietMarkers {
     this.#layout = new TenantLayout(incarnation);
   }
 
-  /** Stores the marker and deletes those before it. Each has its own key, so a late write replaces nothing. */
+  /** Stores the marker and deletes earlier ones. Each has its own key, so a late write replaces nothing. */
   async write(marker: QuietMarker): Promise<void> {
     const key = this.#layout.marker(marker);
     await this.#store.put(key, encodeMarker(marker));
@@ -60,8 +63,8 @@ export class QuietMarkers {
   }
 
   /**
-   * Tells the idle archivers of older epochs to read the chain; true if there are markers. Call after the claim: an archiver
-   * reads the chain after it has stored its marker, so one of the two sees the other.
+   * Tells the idle archivers of older epochs to read the chain; true if there are markers. Call after the
+   * claim: an archiver reads the chain after it has stored its marker, so one of the two sees the other.
    */
   async announceClaim(epoch: RoleEpoch): Promise<boolean> {
     const keys = await this.#keys();

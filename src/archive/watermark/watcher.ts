@@ -1,9 +1,11 @@
 /**
- * Polls the watermarks of one destination for all standbys of a server whose primary is idle, so that they need not poll their
- * chains (`watermark-core.ts`). A standby is released, and polls by itself again, as soon as the watermark does not vouch for it.
+ * Polls the watermarks of one destination for all standbys of a server whose primary is idle, so that they
+ * need not poll their chains (`watermark/core.ts`). A standby is released, and polls by itself again, as soon
+ * as the watermark does not vouch for it.
  *
- * A writer that dies does not close its tickets, and the next leader may write before the watermark is overdue. One standby per
- * poll therefore also checks its chain, which finds that at once unless there are very many.
+ * A writer that dies does not close its tickets, and the next leader may write before the watermark is
+ * overdue. One standby per poll therefore also checks its chain, which finds that at once unless there are
+ * very many.
  */
 import { isSurvivable } from '../../base/errors.ts';
 import type { Scn } from '../../base/scalars.ts';
@@ -35,7 +37,7 @@ export interface WatermarkWatcherOptions {
 
 export class WatermarkWatcher {
   readonly #options: WatermarkWatcherOptions;
-  /** the longest without a check of its chain first */
+  /** The watches, starting with the one whose chain was checked least recently. */
   readonly #watches = new Set<WatermarkWatch>();
   /** The standbys of a primary without a sign of life, in the order of their next read. */
   readonly #turns = new Set<() => void>();

@@ -1,13 +1,14 @@
 /**
- * Does the periodic work of all idle tenants that one server archives to one destination, with one timer and a request rate
- * that does not grow with their number (`watermark-core.ts`).
+ * Does the periodic work of all idle tenants that one server archives to one destination, with one timer and
+ * a request rate that does not grow with their number (`watermark/core.ts`).
  *
- * Each round lists the writer's own objects, and then renews the watermark. The listing shows notices of claims. It also shows
- * the anchor, an object that is newer than the members' markers: if that is missing, the store was emptied or put back. Between
- * rounds the writer publishes closed tickets for readers that wait, and audits one member at a time.
+ * Each round lists the writer's own objects, and then renews the watermark. The listing shows notices of
+ * claims. It also shows the anchor, an object that is newer than the members' markers: if that is missing,
+ * the store was emptied or put back. Between rounds the writer publishes closed tickets for readers that
+ * wait, and audits one member at a time.
  *
- * Must never publish an SCN that was taken after the listing: a reader that follows only the watermark relies on the writer
- * having seen every claim up to that SCN.
+ * Must never publish an SCN that was taken after the listing: a reader that follows only the watermark relies
+ * on the writer having seen every claim up to that SCN.
  */
 import { isSurvivable } from '../../base/errors.ts';
 import { areOutliers } from '../../base/outliers.ts';
@@ -55,7 +56,7 @@ export interface WatermarkMember {
 
 export interface WatermarkWriterOptions {
   readonly store: ObjectStore;
-  /** never used before */
+  /** An id that has never been used before. */
   readonly id: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -66,14 +67,14 @@ export class WatermarkWriter {
   readonly #options: WatermarkWriterOptions;
   readonly #layout: WriterLayout;
   readonly #book = new TicketBook();
-  /** the longest without an audit first */
+  /** The members, least recently audited first. */
   readonly #members = new Map<number, WatermarkMember>();
   readonly #unsettled = new Map<number, WatermarkMember>();
   readonly #beacons = new Set<number>();
   readonly #calls: Periodic;
   #published = { scn: scn(0), issued: 0 };
   #isChanged = false;
-  /** of the anchor that is known to be stored; 0 for none */
+  /** The number of the anchor that is known to be stored, or 0 if there is none. */
   #anchor = 0;
   #needsAnchor = false;
   #rounds = 0;
@@ -137,7 +138,7 @@ export class WatermarkWriter {
     this.#changed();
   }
 
-  /** For a ticket whose marker may not be stored. A store that takes no writes must not make these pile up. */
+  /** Withdraws a ticket whose marker may not be stored. These must not pile up while store writes fail. */
   withdraw(ticket: number): void {
     this.leave(ticket);
     this.#forget(ticket);
@@ -289,7 +290,7 @@ export class WatermarkWriter {
     this.#isChoreRunning = false;
   }
 
-  /** Takes all closed tickets: with a limit per round, they would pile up when tenants wake faster than that. */
+  /** Settles all closed tickets. With a limit per round, they would pile up when tenants wake faster. */
   async #settle(): Promise<void> {
     const settling = pipelined([...this.#book.closed], piecesInFlightMax, async ([ticket, lastScn]) => {
       await this.#unsettled.get(ticket)?.settle(lastScn);

@@ -1,4 +1,4 @@
-/** Errors and warnings of queries: streamed results, client character sets, settings, named locks and functions. */
+/** Query errors and warnings: streamed results, client character sets, settings, named locks, functions. */
 import type { CatalogueRow } from '../error-kind.ts';
 
 export const queryErrors = {

@@ -1,4 +1,7 @@
-/** Errors of the root service: bootstrap and servers (OBS_CLUSTER_*), locality and leader placement (OBS_LOCALITY_*). */
+/**
+ * Errors of the root service: bootstrap and servers (OBS_CLUSTER_*), locality and leader placement
+ * (OBS_LOCALITY_*).
+ */
 import type { CatalogueRow } from '../error-kind.ts';
 
 export const rootErrors = {

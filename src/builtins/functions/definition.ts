@@ -1,6 +1,6 @@
 /**
- * The form of a SQL function that is written in JavaScript, and how it reports warnings. A function fails its statement by
- * throwing an `ObError`.
+ * The form of a SQL function that is written in JavaScript, and how it reports warnings. A function fails its
+ * statement by throwing an `ObError`.
  */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';

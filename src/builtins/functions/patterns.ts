@@ -1,4 +1,4 @@
-/** MySQL's regular expression functions. A match has a time limit, because a pattern can backtrack for years. */
+/** MySQL's regular expression functions. A match has a time limit, as a pattern can backtrack for years. */
 import { type Context, createContext, Script } from 'node:vm';
 import { ObError } from '../../base/errors.ts';
 import { patternMatchMsMax } from '../limits.ts';
@@ -43,7 +43,7 @@ const unicodeClasses: Readonly<Record<string, string>> = {
   '\\B': `(?!${boundary})`,
 };
 
-/** JavaScript's classes of words and digits contain only ASCII characters, and MySQL's those of all scripts. */
+/** JavaScript's word and digit classes match only ASCII, whereas MySQL's match all scripts. */
 const withUnicodeClasses = (source: string): string =>
   source.replaceAll(
     /\[(?:\\.|[^\\\]])*\]|\\./gs,
@@ -75,7 +75,10 @@ let context: Context | undefined;
 
 const quickStepsMax = 1e7;
 
-/** Unless a group repeats, each quantifier multiplies the steps by the text's length at most, and each alternative by two. */
+/**
+ * Unless a group repeats, each quantifier multiplies the steps by at most the text's length, and each
+ * alternative doubles them.
+ */
 function isQuick({ source }: RegExp, text: string): boolean {
   const count = (pattern: RegExp): number => source.match(pattern)?.length ?? 0;
   const steps = source.length * (text.length + 1) ** (1 + count(/[*+{]|\\\d/g)) * 2 ** count(/[|?]/g);

@@ -1,6 +1,7 @@
 /**
- * Registers the JavaScript functions on a connection. Replication is physical, so a replica never evaluates them. Other
- * programs lack them, so the statement guard keeps them out of tables and indexes, except those of collations.
+ * Registers the JavaScript functions on a connection. Replication is physical, so a replica never evaluates
+ * them. Other programs lack them, so the statement guard keeps them out of tables and indexes, except those
+ * of collations.
  */
 import type { Database } from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';

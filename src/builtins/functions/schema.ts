@@ -77,7 +77,7 @@ export const schemaFunctions: FunctionTable = {
   },
   view_query: { scalar: sql => viewQuery(String(sql)) },
   declared_trigger: { scalar: (name, sql) => JSON.stringify(triggerOf(String(name), String(sql))) },
-  // mysqldump writes no rows for a FEDERATED table.
+  // `mysqldump` writes no rows for a FEDERATED table.
   table_engine: {
     scalar: sql => {
       const virtual = virtualTableOf(String(sql));

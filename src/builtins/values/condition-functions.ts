@@ -10,7 +10,7 @@ import { comparableDatetime } from './temporal.ts';
 
 const lastCharacter = '\u{10ffff}';
 
-/** Ranges that contain every text whose leading number is `value`: '12', but also ' 012', '12a' and '1.2e1'. */
+/** Ranges covering every text whose leading number is `value`: '12', but also ' 012', '12a' and '1.2e1'. */
 export function numeralRanges(value: string): readonly (readonly [string, string])[] {
   if (Number(value) < 0) return [['', '1']];
   if (!/^[1-9]\d{0,18}$/.test(value)) return [['', lastCharacter.repeat(2)]];

@@ -1,6 +1,6 @@
 /**
- * Compares text by the character weights of MySQL's collations. Indexes store the keys, so they must never depend on the version of
- * Node or ICU: only `weight-tables.ts` is consulted.
+ * Compares text by the character weights of MySQL's collations. Indexes store the keys, so they must never
+ * depend on the version of Node or ICU: only `weight-tables.ts` is consulted.
  */
 import { brotliDecompressSync } from 'node:zlib';
 import type { Cell } from '../../base/cell.ts';
@@ -56,7 +56,7 @@ function appendWeights(text: string, level: Level, into: number[]): number[] {
   return into;
 }
 
-/** The weights of the letters, without those of accents. The collations before 9.0.0 ignore trailing spaces. */
+/** The weights of the letters, excluding accents. Collations before 9.0.0 ignore trailing spaces. */
 function letterWeights(text: string, weights: Weights): number[] {
   if (weights === 'uca900' || weights === 'uca900as') return appendWeights(text, 'uca900', []);
   const all = appendWeights(text, weights, []);
@@ -73,8 +73,8 @@ export function weightsOfText(text: string, weights: Weights): number[] {
 }
 
 /**
- * Returns the position of `wanted` in characters from 1, or 0. MySQL compares it with each stretch that has as many bytes,
- * so it finds 'ss' in 'ß', but not 'e' in 'é'.
+ * Returns the position of `wanted` in characters from 1, or 0. MySQL compares it with each stretch that has
+ * as many bytes, so it finds 'ss' in 'ß', but not 'e' in 'é'.
  */
 export function positionIn(text: string, wanted: string, weights: Exclude<Weights, 'uca900as'>): number {
   const size = Buffer.byteLength(wanted);

@@ -1,4 +1,4 @@
-/** The SQL functions through which statements apply MySQL's column types to values that only SQLite computes. */
+/** The SQL functions that apply MySQL's column types to values that only SQLite computes. */
 import type { Cell } from '../../base/cell.ts';
 import { doubleText, fixedText } from '../../base/decimal.ts';
 import { ObError } from '../../base/errors.ts';
@@ -17,7 +17,7 @@ import { valueType } from './value-type.ts';
 
 /** `(value, type, column, roundsToEven?)`: the value as the column stores it, or the error of strict mode */
 export const storeFunction = `${functionPrefix}store`;
-/** the same under IGNORE: the nearest valid value and a warning take the place of the error */
+/** Like `storeFunction`, but for IGNORE: the nearest valid value and a warning replace the error. */
 export const adjustFunction = `${functionPrefix}adjust`;
 /** `(column)`: fails, because the column takes no NULL */
 export const nullErrorFunction = `${functionPrefix}null_error`;
@@ -31,7 +31,10 @@ export const divisorFunction = `${functionPrefix}divisor`;
 export const numberFunction = `${functionPrefix}number`;
 /** `(value, scale)`: a number as MySQL writes it; without a scale, as a DOUBLE */
 export const textFunction = `${functionPrefix}text`;
-/** `(value, isUnsigned)`: the result of integer arithmetic; fails where SQLite has overflowed into floating point, or below zero */
+/**
+ * `(value, isUnsigned)`: the result of integer arithmetic. Fails if SQLite overflowed into floating point, or
+ * if an unsigned result is negative.
+ */
 export const integerFunction = `${functionPrefix}integer`;
 /** `(value)`: the same value, with a warning if it is negative where MySQL's is unsigned */
 export const unsignedFunction = `${functionPrefix}unsigned`;
@@ -51,7 +54,10 @@ export const unpackFunction = `${functionPrefix}unpack`;
 /** `(datetime, zone)`: from UTC to the zone, and back */
 export const localFunction = `${functionPrefix}local`;
 export const utcFunction = `${functionPrefix}utc`;
-/** `(value, zone, storesUtc)`: a datetime that a session in the zone gives to a TIMESTAMP (1) or a DATETIME (0) column */
+/**
+ * `(value, zone, storesUtc)`: a datetime that a session in `zone` assigns to a TIMESTAMP (1) or DATETIME (0)
+ * column.
+ */
 export const zonedFunction = `${functionPrefix}zoned`;
 
 /** An invalid value stays as it is, for the store function to refuse. */

@@ -1,4 +1,4 @@
-/** The command line of an action on many tenants: `TENANT|GLOB|--all`, a progress bar, one result table and the exit code. */
+/** The command line of a bulk action: `TENANT|GLOB|--all`, progress bar, result table and exit code. */
 import { missingOutcome } from '../../api/site/catalogue-types.ts';
 import {
   type ActionResult,
@@ -133,7 +133,10 @@ export function reportOutcomes(
   return batchExitCode(outcomes);
 }
 
-/** An unknown outcome counts most. Otherwise a partial success is incomplete, and a total failure has its errors' code. */
+/**
+ * An unknown outcome takes precedence. Otherwise a partial success is incomplete, and a total failure uses
+ * the code of its errors.
+ */
 function batchExitCode(outcomes: readonly TenantOutcome[]): number {
   const codes = outcomes.flatMap(({ error }) => (error === undefined ? [] : exitCodeOf(reviveError(error))));
   if (codes.includes(exitCodes.unknown)) return exitCodes.unknown;

@@ -1,4 +1,4 @@
-/** `obstandby init`: writes a configuration for one server, and the password of root@sys. Must never overwrite a file. */
+/** `obstandby init`: writes one server's configuration and root@sys password. Must never overwrite a file. */
 import { randomBytes } from 'node:crypto';
 import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * `obstandby join`: accepts an invitation, writes a configuration if there is none, and runs the program. After a crash the
- * same command finishes the work; after success it only starts the program, and does not need the inviting site.
+ * `obstandby join`: accepts an invitation, writes a configuration if there is none, and runs the program.
+ * After a crash the same command finishes the work; after success it only starts the program, and does not
+ * need the inviting site.
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -303,7 +304,7 @@ async function joinAsObserver(joining: Joining): Promise<number> {
   return ended;
 }
 
-/** Files that were just written are removed if their ports are taken, so that the command can be repeated with another `--port`. */
+/** Removes the new files if their ports are in use, so the command can be repeated with another `--port`. */
 async function checkedConfig(
   { output, steps, path }: Joining,
   written: readonly string[],

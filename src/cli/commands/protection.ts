@@ -1,4 +1,4 @@
-/** `obstandby protection`: shows or sets a tenant's protection mode, or with `--all` the policy of a pairing. */
+/** `obstandby protection`: shows or sets a tenant's protection mode, or with `--all` a pairing's policy. */
 import { Argument } from 'commander';
 import {
   type ProtectionInfo,

@@ -1,6 +1,6 @@
 /**
- * `obstandby switchover|failover|resume|rollback`: role changes. Each step is shown as it runs, and an interrupted
- * change can be resumed.
+ * `obstandby switchover|failover|resume|rollback`: role changes. Each step is shown as it runs, and an
+ * interrupted change can be resumed.
  */
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import type { OperationInput, OperationName, OperationResult } from '../../api/operations.ts';
@@ -35,8 +35,8 @@ import { stepText } from '../output.ts';
 import { durationMs } from '../options/times.ts';
 
 /**
- * Runs a role change. A failure partway through is reported as OBS_CLI_ROLE_CHANGE_STOPPED, whatever its cause,
- * so that scripts know to resume or roll back.
+ * Runs a role change. A failure partway through is reported as OBS_CLI_ROLE_CHANGE_STOPPED, whatever its
+ * cause, so that scripts know to resume or roll back.
  */
 async function changeRole<Name extends OperationName>(
   api: ApiClient,
@@ -308,8 +308,8 @@ function endText(steps: readonly StepReport[], done: string): string {
 }
 
 /**
- * Prints what a new primary still needs, such as an archive. True if it has a damaged page, and so refuses statements. The
- * promotion has succeeded, so API errors are ignored.
+ * Prints what a new primary still needs, such as an archive. True if it has a damaged page, and so refuses
+ * statements. The promotion has succeeded, so API errors are ignored.
  */
 async function noteNextStep({ api, output }: CommandContext, name: string): Promise<boolean> {
   const info = await api.call('tenant-show', { name }).catch(nullOnObError);

@@ -1,4 +1,4 @@
-/** `obstandby status`: shows each tenant's role, standbys and lag, what it survives, and the required actions. */
+/** `obstandby status`: shows each tenant's role, standbys, lag, fault tolerance and required actions. */
 
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
 import { assessSite, type Finding, needsAction, newFinding } from '../../api/status/findings.ts';
@@ -137,7 +137,10 @@ const siteSteps = (findings: readonly Finding[]): string[] =>
 const byTenant = (findings: readonly Finding[]): ReadonlyMap<string | null, Finding> =>
   new Map(findings.filter(({ area }) => area === 'tenant').map(each => [each.tenant, each]));
 
-/** The rest of the status matters more: it is shown even if the scheduler is unreachable, or is of a release without jobs. */
+/**
+ * The rest of the status matters more, so it is shown even if the scheduler is unreachable or its release has
+ * no jobs.
+ */
 const jobReport = (api: ApiClient, tenant: string | null): Promise<JobReport> =>
   api.call('jobs', { tenant, problemsOnly: true }).catch(nullOnObError);
 
@@ -162,7 +165,10 @@ function pendingModeLines(output: Output, tenants: readonly TenantInfo[]): strin
   return names.length === 0 ? [] : [text];
 }
 
-/** For a replica that failed to open or is damaged, the cluster's steps give more detail. A missing lease is reported once. */
+/**
+ * The cluster's steps give more detail for a replica that is damaged or failed to open. A missing lease is
+ * reported once.
+ */
 function tenantSteps(tenants: readonly TenantInfo[], findings: readonly Finding[]): string[] {
   const found = byTenant(findings);
   return tenants.flatMap(({ name, nextStep, failure, damage, lacksLease }) => {

@@ -1,4 +1,4 @@
-/** `obstandby token create|list|revoke`: manages the named API tokens of a cluster, and the tokens of its tenants. */
+/** `obstandby token create|list|revoke`: manages a cluster's named API tokens and its tenants' tokens. */
 import { Option } from 'commander';
 import { type TokenScope, tokenScopes } from '../../api/cluster/token-types.ts';
 import { timeText } from '../../client/time-text.ts';

@@ -1,7 +1,7 @@
 /**
- * Selects the server that a command calls: a local one, by its configuration or data directory, or any server by URL.
- * The token comes from a file or the environment, never from an argument, because other users can read arguments.
- * A server's certificate is always verified.
+ * Selects the server that a command calls: a local one, by its configuration or data directory, or any server
+ * by URL. The token comes from a file or the environment, never from an argument, because other users can
+ * read arguments. A server's certificate is always verified.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +32,10 @@ const runningServer = z.object({
   httpCaFile: z.string().optional(),
 });
 
-/** `hasOtherTls`: the command also makes a TLS connection of its own. Throws OBS_CLI_NO_SERVER, OBS_CLI_NOT_RUNNING, OBS_CLI_USAGE, OBS_CONFIG_*. */
+/**
+ * `hasOtherTls` means that the command also opens its own TLS connection. Throws OBS_CLI_NO_SERVER,
+ * OBS_CLI_NOT_RUNNING, OBS_CLI_USAGE, OBS_CONFIG_*.
+ */
 export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiClient {
   const caFile = caFileOf(options);
   const givenToken = options.tokenFile === undefined ? undefined : readToken(options.tokenFile);

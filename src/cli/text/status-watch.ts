@@ -13,7 +13,7 @@ import { survivalLines } from './survival-lines.ts';
 const overdueMs = 3_000;
 const bars = '▁▂▃▄▅▆▇█';
 
-/** `connect` is called for each update, since a restarted server may listen elsewhere. Throws if the first update fails. */
+/** Calls `connect` for each update, as a restarted server may listen elsewhere. Throws if the first fails. */
 export async function watchStatus(connect: () => ApiClient, output: Output): Promise<never> {
   const isScreen = process.stdout.isTTY && !output.json;
   const clear = (): boolean => isScreen && process.stdout.write('\u001b[H\u001b[2J');

@@ -51,9 +51,9 @@ export async function connect(options: ClientOptions): Promise<Client> {
 
 export class Client {
   readonly #dispatcher: Dispatcher;
-  /** counts the calls that may have written */
+  /** The number of calls that may have written. */
   #writes = 0;
-  /** an SCN that covers the first `writes` of them */
+  /** An SCN that covers the first `writes` of those calls. */
   #written = { writes: 0, scn: 0 };
 
   constructor(dispatcher: Dispatcher) {
@@ -75,7 +75,7 @@ export class Client {
     return { affectedRows, insertId };
   }
 
-  /** Commits when `work` resolves, and rolls back when it rejects. `work` may run several times, but commits at most once. */
+  /** Commits if `work` resolves, and otherwise rolls back. `work` may be rerun, but commits at most once. */
   async transaction<Result>(
     work: TransactionWork<Result>,
     options: TransactionOptions = {},
@@ -134,7 +134,7 @@ export class Client {
     return statement.kind === 'read' ? outcome : outcome.finally(() => this.#writes++);
   }
 
-  /** The replica checks the bound itself. The leader has the last word on any failure, because a replica's schema may be old. */
+  /** The replica checks the bound. The leader decides on any failure, as a replica's schema may be stale. */
   async #readWeakly(
     call: Call,
     permit: Permit,

@@ -10,7 +10,7 @@ interface CommonOptions {
   /** Without `@tenant`. Default: `root`. */
   readonly user?: string;
   readonly password: string;
-  /** TLS for SQL connections, as in mysql2, except that `verifyIdentity` defaults to true. Read for each new connection. */
+  /** TLS options as in mysql2, but `verifyIdentity` defaults to true. Each new SQL connection reads them. */
   readonly ssl?: SslOptions;
   /** How many calls run at once; the others wait. Default: 10. */
   readonly poolSize?: number;
@@ -18,7 +18,7 @@ interface CommonOptions {
   readonly timeoutMs?: number;
   /** How long past its deadline or abort a call may take to learn the outcome of a write. Default: 10,000. */
   readonly resolveMs?: number;
-  /** False: writes carry no request id, and an interrupted one fails with an unknown outcome. Default: true. */
+  /** If false, writes carry no request id, and fail with an unknown outcome if interrupted. Default: true. */
   readonly exactlyOnce?: boolean;
   /** Default: 1,000. */
   readonly probeIntervalMs?: number;

@@ -9,7 +9,7 @@ export interface Statement {
   readonly values: readonly Value[];
   /** `read` and `repeatable` may be sent twice. A `write` can carry a request id. */
   readonly kind: 'read' | 'repeatable' | 'write' | 'other';
-  /** a replica may serve it */
+  /** Whether a replica may serve the statement. */
   readonly isPlainSelect?: boolean;
   readonly hasWeakHint?: boolean;
 }

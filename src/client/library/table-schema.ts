@@ -1,4 +1,4 @@
-/** The table model of OBKV-HBase: each column family is a SQL table `table$family`, with one row for each version of a cell. */
+/** The OBKV-HBase model: each column family is a SQL table `table$family`, with one row per cell version. */
 import { procedureCall } from '../../api/client-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import { familiesMax, qualifierBytesMax, rowKeyBytesMax } from './limits.ts';
@@ -28,7 +28,7 @@ export interface TableHost {
 
 export interface Family {
   readonly name: string;
-  /** quoted */
+  /** The quoted name of the SQL table. */
   readonly sqlName: string;
   readonly maxVersions: number;
   /** 0: none */
@@ -37,7 +37,7 @@ export interface Family {
 
 export interface Column {
   readonly family: Family;
-  /** undefined: the whole family */
+  /** If undefined, the whole family is selected. */
   readonly qualifier: Buffer | undefined;
 }
 
@@ -68,7 +68,7 @@ export function keyOf(key: Bytes): Buffer {
   return bytes;
 }
 
-/** T holds the negated timestamp, so that the newest version sorts first. Versions with a greater T have expired. */
+/** T is the negated timestamp, so the newest version sorts first. Versions with a greater T have expired. */
 export const liveUpTo = ({ ttlSeconds }: Family): number =>
   ttlSeconds === 0 ? 0 : ttlSeconds * 1_000 - Date.now();
 
@@ -104,8 +104,8 @@ export const familyQuery = (table: string): Statement => ({
 });
 
 /**
- * SQL names ignore case, so a name that differs only in case would redefine an existing table or family. `existing` is the result
- * of `familyQuery`, which lacks the table's name up to release 0.3.0.
+ * SQL names ignore case, so a name that differs only in case would redefine an existing table or family.
+ * `existing` is the result of `familyQuery`, which lacks the table's name up to release 0.3.0.
  */
 export function checkSpelling(table: string, families: readonly string[], existing: readonly Row[]): void {
   const check = (what: string, name: string, known: readonly unknown[]): void => {

@@ -44,7 +44,7 @@ export class Table {
     return selection.rowsOf(rows)[0];
   }
 
-  /** Reads page by page, each after the last key of the one before. No server holds state, so a leader change only delays it. */
+  /** Reads each page after the last key read. Servers hold no state, so a leader change only delays it. */
   async *scan(options: ScanOptions = {}): AsyncGenerator<TableRow, void> {
     const { reverse = false, limit, pageSize = scanPageRowsDefault } = options;
     let remaining = limit === undefined ? Infinity : wholeNumber('limit', limit, 0);
@@ -113,8 +113,8 @@ export class Table {
   }
 
   /**
-   * A family may have been added before the transaction took the writer, and a deleted row must lose its cells there too. Repeating
-   * the mutations changes nothing in the other families.
+   * A family may have been added before the transaction took the writer, and a deleted row must lose its
+   * cells there too. Repeating the mutations changes nothing in the other families.
    */
   async #apply(
     open: Transaction,
@@ -219,7 +219,7 @@ export class Table {
     return this.#withSchema(options, schema => new Selection(schema, options), needsAll);
   }
 
-  /** Another client may have added a family, so the cache serves neither an unknown one nor a call that needs them all. */
+  /** Another client may have added a family, so calls for an unknown one or for all bypass the cache. */
   async #withSchema<Result>(
     { timeoutMs, signal }: CallOptions,
     use: (schema: TableSchema) => Result,
@@ -242,7 +242,7 @@ async function runAll(transaction: Transaction, statements: readonly Statement[]
   for (const { sql, values } of statements) await transaction.execute(sql, values);
 }
 
-/** `now` is not before the cell's timestamp, so that its next version is the newest even if this machine's clock is behind. */
+/** `now` is at least the cell's timestamp, so its next version is the newest even if the local clock lags. */
 async function readNewest(
   transaction: Transaction,
   schema: TableSchema,

@@ -1,6 +1,6 @@
 /**
- * The root service's rows for the arbitration service: the arbiter, the tasks that enable and disable it for tenants, the
- * parameters, and the server event history. Read and written on the leader of the sys tenant.
+ * The root service's rows for the arbitration service: the arbiter, the tasks that enable and disable it for
+ * tenants, the parameters, and the server event history. Read and written on the leader of the sys tenant.
  */
 import type { ArbitrationRecords } from '../../api/cluster/cluster-types.ts';
 import type { ArbitrationState, ParameterName } from '../../api/cluster/parameters.ts';
@@ -71,7 +71,7 @@ export class ArbitrationStore {
         now,
         now,
       );
-      // An arbiter that moved or returned is no longer a replaced one, and any earlier one at its address is gone.
+      // An arbiter that moved or returned no longer counts as replaced. Any older one at its address is gone.
       await run('DELETE FROM __obs_arbiter_replaced WHERE node_id = ? OR address = ?', node, address);
     });
   }
@@ -97,7 +97,7 @@ export class ArbitrationStore {
     );
   }
 
-  /** Changes the tenant's state from one of `from` to `to`, and begins or ends its task. False if it was in none. */
+  /** Moves the tenant to state `to` and starts or ends its task. False if its state was not in `from`. */
   async setState(
     tenant: TenantId,
     from: readonly ArbitrationState[],

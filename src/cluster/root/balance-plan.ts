@@ -1,6 +1,7 @@
 /**
- * Plans the moves that spread full replicas over the servers of each zone, and leaders over the servers that may lead them.
- * Pure. No replica leaves its zone, so every locality holds, and a balanced cluster gets an empty plan.
+ * Plans the moves that spread full replicas over the servers of each zone, and leaders over the servers that
+ * may lead them. Pure. No replica leaves its zone, so every locality holds, and a balanced cluster gets an
+ * empty plan.
  */
 import { must } from '../../base/assert.ts';
 import type { NodeId } from '../../base/scalars.ts';
@@ -101,8 +102,8 @@ function spreadReplicas(nodes: readonly NodeId[], kinds: readonly Draft[][], mov
 }
 
 /**
- * Takes one leader off `start`, for a server that has at least two fewer. The two may share no tenant, so it searches for the
- * shortest chain of servers in which each passes a leader to the next.
+ * Takes one leader off `start`, for a server that has at least two fewer. The two may share no tenant, so it
+ * searches for the shortest chain of servers in which each passes a leader to the next.
  */
 function shedLeader(spread: Spread, start: NodeId, mayLead: (tenant: Draft) => NodeId[]): boolean {
   const chains = new Map<NodeId, readonly { tenant: Draft; from: NodeId; to: NodeId }[]>([[start, []]]);

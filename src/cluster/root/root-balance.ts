@@ -1,6 +1,7 @@
 /**
- * Carries out the plan of `balance-plan.ts`, on request or on a schedule. A replica moves by an ordinary task, which the next
- * root service leader continues. The plan itself is not stored, because planning again finds the moves that remain.
+ * Carries out the plan of `balance-plan.ts`, on request or on a schedule. A replica moves by an ordinary
+ * task, which the next root service leader continues. The plan itself is not stored, because planning again
+ * finds the moves that remain.
  */
 import { z } from 'zod';
 import type {

@@ -148,7 +148,7 @@ export class RootServers {
     await transferLeader(this.#context, tenant, server);
   }
 
-  /** Transfers a leader to the best other server. A stopped server's priority has the same effect, but later. */
+  /** Transfers leadership to the best other server. A stopped server's priority does the same, but later. */
   async #moveLeader({ nodeId }: ServerEntry, { id }: StoredTenant): Promise<void> {
     const { rootState, options } = this.#context;
     const full = rootState.replicasOf(id).filter(({ type, node }) => type === 'F' && node !== nodeId);
@@ -183,8 +183,9 @@ export class RootServers {
   }
 
   /**
-   * Throws OBS_CLUSTER_SERVER_NEEDED if the tenant would have no majority without the server. The voters come from the
-   * leader's report, because a row exists before its replica does, and gets its new type only when the task ends.
+   * Throws OBS_CLUSTER_SERVER_NEEDED if the tenant would have no majority without the server. The voters come
+   * from the leader's report, because a row exists before its replica does, and gets its new type only when
+   * the task ends.
    */
   #mustDoWithout({ nodeId, address }: ServerEntry, tenant: StoredTenant): void {
     const { rootState, watch } = this.#context;
@@ -203,7 +204,8 @@ export class RootServers {
     );
     const others = running.filter(node => watch.replicas(node).get(tenant.id)?.isUnopened !== true);
     if (others.length > Math.floor(full.length / 2)) return;
-    // With an arbiter, half can continue by degrading the stopped replica. A task may have removed the arbiter for now.
+    // With an arbiter, half of the replicas can continue by degrading the stopped one. A task may have
+    // removed the arbiter temporarily.
     const isHalf = others.length === full.length / 2;
     if (isHalf && arbiter !== null && rootState.arbitrationOf(tenant.id) === 'ENABLED') return;
     const until = others.length < running.length ? ', until its dormant replicas have opened' : '';

@@ -1,7 +1,7 @@
 /**
- * The root service, which runs on the leader of the sys tenant. It receives heartbeats, maintains the rows of servers and
- * replicas, runs the tasks that move replicas, and executes operator commands. It starts and stops with the leadership; all
- * work in progress is stored in its rows.
+ * The root service, which runs on the leader of the sys tenant. It receives heartbeats, maintains the rows of
+ * servers and replicas, runs the tasks that move replicas, and executes operator commands. It starts and
+ * stops with the leadership; all work in progress is stored in its rows.
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
@@ -63,7 +63,7 @@ export class RootService {
     return root;
   }
 
-  /** Running work ends by itself: the rows now belong to another leader, and its further commands are refused. */
+  /** Running work ends by itself: another leader now owns the rows, and further commands are refused. */
   stop(): void {
     this.#ticks.stop();
     this.#context.end();
@@ -150,8 +150,8 @@ export class RootService {
   }
 
   /**
-   * Repeats the adoption periodically: the arbiter may have missed a change of the lease, and the status shows its
-   * health.
+   * Repeats the adoption periodically: the arbiter may have missed a change of the lease, and the status
+   * shows its health.
    */
   async #readopt(): Promise<void> {
     const { now } = this.#context;

@@ -1,6 +1,7 @@
 /**
- * The root service leader's view of the cluster: its rows, reloaded tenant by tenant after each change, and which servers are alive. Builds the
- * topology that is sent to all servers, and the server list used for placement. Makes no decisions.
+ * The root service leader's view of the cluster: its rows, reloaded tenant by tenant after each change, and
+ * which servers are alive. Builds the topology that is sent to all servers, and the server list used for
+ * placement. Makes no decisions.
  */
 import type { ArbitrationState } from '../../api/cluster/parameters.ts';
 import { coalesced } from '../../base/coalesced.ts';
@@ -222,7 +223,10 @@ export class RootState {
     return this.jobsOf(tenant).find(({ status }) => status === 'INPROGRESS');
   }
 
-  /** Throws OBS_CLUSTER_FULL, or OBS_CLUSTER_TENANTS_MAX if a server that is not upgraded could not read a larger topology. */
+  /**
+   * Throws OBS_CLUSTER_FULL, or OBS_CLUSTER_TENANTS_MAX if a server on an older release could not read a
+   * larger topology.
+   */
   mustHaveRoom(): void {
     const count = this.#rows.size;
     if (count > tenantsMax) throw new ObError('OBS_CLUSTER_FULL', { limit: tenantsMax });
@@ -391,7 +395,7 @@ export class RootState {
 /** A stored primary zone; its zones were checked when it was set and may be gone since. */
 const primaryZoneOf = (text: string): PrimaryZone => parsePrimaryZone(text, new Set(text.split(/[;,]/)));
 
-/** The election priority of a tenant's replica at a server; lower is preferred. Undefined if the topology lacks either. */
+/** A replica's election priority; lower is better. Undefined if the topology lacks the server or tenant. */
 export function replicaPriority(topology: Topology, node: NodeId, tenant: TenantId): number | undefined {
   const server = topology.servers.find(({ nodeId }) => nodeId === node);
   const entry = tenantEntry(topology, tenant);

@@ -1,7 +1,7 @@
 /**
- * The root service's rows: servers, the locations of each tenant's replicas, and the tasks that move them. Read and written on
- * the leader of the sys tenant; every method resolves when its change is committed. Changes that two servers could make
- * concurrently use compare-and-set.
+ * The root service's rows: servers, the locations of each tenant's replicas, and the tasks that move them.
+ * Read and written on the leader of the sys tenant; every method resolves when its change is committed.
+ * Changes that two servers could make concurrently use compare-and-set.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ArbitrationState } from '../../api/cluster/parameters.ts';
@@ -189,8 +189,9 @@ export class RootStore {
   }
 
   /**
-   * Gives the name and the parameters of `old` to its replacement, and marks `old` for removal. Throws OBS_REINSTATE_FAILED if
-   * the role of `old` is no longer as `planned`: it may have been promoted. Without its role row it never can be.
+   * Gives the name and the parameters of `old` to its replacement, and marks `old` for removal. Throws
+   * OBS_REINSTATE_FAILED if the role of `old` is no longer as `planned`: it may have been promoted. Without
+   * its role row it never can be.
    */
   async replaceTenant(
     old: { readonly id: TenantId; readonly name: string },
@@ -248,8 +249,9 @@ export class RootStore {
   }
 
   /**
-   * Begins a locality change, or rolls back the running one. Returns null if the tenant already has that locality.
-   * Throws OBS_LOCALITY_BUSY during a change to another one, and OBS_SERVER_NO_SUCH_TENANT if it was dropped.
+   * Begins a locality change, or rolls back the running one. Returns null if the tenant already has that
+   * locality. Throws OBS_LOCALITY_BUSY during a change to another one, and OBS_SERVER_NO_SUCH_TENANT if it
+   * was dropped.
    */
   async alterLocality(
     tenant: { readonly id: TenantId; readonly name: string },
@@ -301,7 +303,8 @@ export class RootStore {
   }
 
   /**
-   * Begins a task that moves replicas off ineligible servers, or returns the running task. Null for a dropped tenant.
+   * Begins a task that moves replicas off ineligible servers, or returns the running task. Null for a dropped
+   * tenant.
    */
   async moveReplicas(tenant: TenantId, now: WallMicros): Promise<RootJob | null> {
     return this.#session.transaction(async statements => {
@@ -318,7 +321,7 @@ export class RootStore {
     });
   }
 
-  /** Begins a task that moves one replica. Does nothing if the tenant has a task, or its replicas no longer allow the move. */
+  /** Starts a task to move one replica, unless the tenant has a task or its replicas no longer allow it. */
   async moveReplica(tenant: TenantId, from: NodeId, to: NodeId, now: WallMicros): Promise<void> {
     await this.#session.transaction(async statements => {
       const { query, run } = statements;
@@ -340,7 +343,7 @@ export class RootStore {
     });
   }
 
-  /** Stores the servers that a task chose, adding a replica row where needed. Throws OBS_CLUSTER_STALE_ORDER. */
+  /** Stores the servers that a task chose, adding replica rows as needed. Throws OBS_CLUSTER_STALE_ORDER. */
   async assign(job: RootJob, revision: number, choices: readonly Choice[], now: WallMicros): Promise<void> {
     await this.#session.transaction(async statements => {
       const { run } = statements;
@@ -506,7 +509,7 @@ const insertServer = (run: Statements['run'], server: NewServer, now: WallMicros
     server.version,
   );
 
-/** True if a standby has only heard of other sites between the two rows, and has neither begun nor promised anything. */
+/** True if a standby only learned of other sites between the two rows, and began and promised nothing. */
 function hasOnlyLearned(before: RoleRow, after: RoleRow): boolean {
   const { revision, epoch, openings, fenced, primary, leaving, heirs } = after;
   const news = { revision, epoch, openings, fenced, primary, leaving, heirs };

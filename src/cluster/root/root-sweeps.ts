@@ -1,5 +1,6 @@
 /**
- * Background work of the root service: updates server status, removes orphaned replicas, and finishes server removals.
+ * Background work of the root service: updates server status, removes orphaned replicas, and finishes server
+ * removals.
  *
  * Must never remove a replica that is in its stream's configuration, or whose id appears in a row.
  */
@@ -30,11 +31,11 @@ export class RootSweeps {
     this.#marked = context.markedTenants();
   }
 
-  /** Creates the rows of a new cluster's servers and replicas, or of a standalone server that predates these tables. */
+  /** Creates the server and replica rows of a new cluster, or a standalone server older than these tables. */
   async makeFirstRows(): Promise<void> {
     const { store, first, clock, tenants, calls, self } = this.#context.options;
     const placed = new Set((await store.streams()).map(({ tenantId }) => tenantId));
-    // The sys tenant's row is written last, so without it an earlier leader may have added only some of the servers.
+    // The sys tenant's row is written last. Without it, an earlier leader may have added only some servers.
     if (!placed.has(sysTenant.id))
       for (const server of first.servers) await store.addServer(server, clock.wall());
     const place = async (
@@ -81,7 +82,7 @@ export class RootSweeps {
     if (changed) await rootState.refreshCluster();
   }
 
-  /** Gives unnumbered replicas their row's id, and removes those that were dropped while their server was down. */
+  /** Gives unnumbered replicas their row's id, and removes replicas dropped while their server was down. */
   async orderReplicas(): Promise<void> {
     const { rootState } = this.#context;
     const suspects = this.#strays();
@@ -130,7 +131,7 @@ export class RootSweeps {
     return { node, tenantId, replicaId, number: replicaId === 0 ? (own.at(0)?.replicaId ?? null) : null };
   }
 
-  /** True if the leader's configuration names the node, or if the tenant exists but no leader has reported. */
+  /** True if the leader's configuration names the node, or the tenant exists but no leader has reported. */
   #mayTakePart(tenant: TenantId, node: NodeId): boolean {
     const { rootState } = this.#context;
     if (rootState.withId(tenant) === undefined) return false;

@@ -1,9 +1,9 @@
 /**
- * Creates, moves and drops tenants in the root service. Unfinished work is stored in the rows. The next root service leader
- * removes a partly created or partly dropped tenant; no client has been told that it exists.
+ * Creates, moves and drops tenants in the root service. Unfinished work is stored in the rows. The next root
+ * service leader removes a partly created or partly dropped tenant; no client has been told that it exists.
  *
- * Must never let a tenant exist before all its settings are in the rows: the next leader relies on the rows, and repeating the
- * command would be rejected.
+ * Must never let a tenant exist before all its settings are in the rows: the next leader relies on the rows,
+ * and repeating the command would be rejected.
  */
 import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
@@ -53,8 +53,8 @@ export class RootTenants {
   }
 
   /**
-   * Resolves when the tenant accepts writes. A zone without a reachable server gets its replica later, from a task,
-   * provided that a majority of the full replicas can be created now.
+   * Resolves when the tenant accepts writes. A zone without a reachable server gets its replica later, from a
+   * task, provided that a majority of the full replicas can be created now.
    */
   async createTenant(
     request: TenantPlace & {
@@ -99,8 +99,8 @@ export class RootTenants {
   }
 
   /**
-   * Moves a new tenant's leader to its PRIMARY_ZONE before clients connect, if a slow server lost the first election. If
-   * this fails, the leader moves by itself later.
+   * Moves a new tenant's leader to its PRIMARY_ZONE before clients connect, if a slow server lost the first
+   * election. If this fails, the leader moves by itself later.
    */
   async #leadFromBest(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
     const { rootState, options } = this.#context;
@@ -117,7 +117,7 @@ export class RootTenants {
     await this.#context.attempt({ tenant: name }, () => transferLeader(this.#context, tenant, to));
   }
 
-  /** A standby, or a restored or adopted tenant: copied by one server, then brought to its locality by a task. */
+  /** One server copies a standby, restored or adopted tenant, and a task then brings it to its locality. */
   async copyTenant(
     name: string,
     incarnation: string,
@@ -193,8 +193,8 @@ export class RootTenants {
   }
 
   /**
-   * The replacement counts as partly created until one transaction gives it the tenant's name. `removeHalfMade` removes
-   * it after any failure before that, and the old tenant after any failure later.
+   * The replacement counts as partly created until one transaction gives it the tenant's name.
+   * `removeHalfMade` removes it after any failure before that, and the old tenant after any failure later.
    */
   async #replace(
     old: StoredTenant,
@@ -311,8 +311,8 @@ export class RootTenants {
   }
 
   /**
-   * Requests the tenant's info from its leader. If the request has woken a primary, its standbys get time to reconnect. Throws
-   * OBS_CLUSTER_NO_LEADER.
+   * Requests the tenant's info from its leader. If the request has woken a primary, its standbys get time to
+   * reconnect. Throws OBS_CLUSTER_NO_LEADER.
    */
   async leaderInfo({ id, name }: StoredTenant): Promise<TenantInfo> {
     const { leaders, tenants } = this.#context.options;
@@ -376,8 +376,8 @@ export class RootTenants {
   }
 
   /**
-   * Removes the remains of a partly created tenant, so that its name can be reused. Throws OBS_SERVER_TENANT_BUSY if it
-   * is being created or removed right now.
+   * Removes the remains of a partly created tenant, so that its name can be reused. Throws
+   * OBS_SERVER_TENANT_BUSY if it is being created or removed right now.
    */
   async clearName(name: string): Promise<void> {
     const tenant = this.#context.rootState.named(name);
@@ -410,9 +410,9 @@ export class RootTenants {
   }
 
   /**
-   * Resolves when the replicas are in place, or throws OBS_LOCALITY_PENDING on timeout. A command that is refused in
-   * any part changes nothing. Throws OBS_SERVER_TENANT_BUSY for a tenant that is being created or removed, since its
-   * creation sets its own locality.
+   * Resolves when the replicas are in place, or throws OBS_LOCALITY_PENDING on timeout. A command that is
+   * refused in any part changes nothing. Throws OBS_SERVER_TENANT_BUSY for a tenant that is being created or
+   * removed, since its creation sets its own locality.
    */
   async alterTenant(name: string, place: TenantPlace, progress: Progress): Promise<void> {
     const { rootState, options, tasks } = this.#context;
@@ -434,7 +434,7 @@ export class RootTenants {
     if (job === null && place.arbitration === true) await this.#arbitration.mustBeReady(tenant);
     if (primaryZone !== null) await options.store.setPrimaryZone(tenant.id, primaryZone);
     await rootState.refreshTenant(tenant.id);
-    // The locality change may outlive this command, so the arbitration change that follows it is recorded now.
+    // The locality change may outlive this command, so the subsequent arbitration change is recorded now.
     if (job !== null && place.arbitration === true) await this.#arbitration.note(tenant);
     if (target !== null && !isArbitrable(fullReplicas(target))) await this.#arbitration.takeBack(tenant);
     if (job !== null) {
@@ -498,7 +498,7 @@ const replacementName = ({ id }: StoredTenant): string => `~reinstate-${id}`;
 
 const fullReplicas = (locality: string): number => countOf(parseLocality(locality), 'F');
 
-/** Returns the part of a locality that reachable servers can hold now, or all of it if that is no majority of F. */
+/** The part of a locality that reachable servers can host now, or all of it if that part is no F majority. */
 function reachable(locality: Locality, servers: readonly PlacementServer[]): Locality {
   const free = new Map<string, number>();
   for (const { zone, takes, keeps } of servers) if (takes && keeps) free.set(zone, (free.get(zone) ?? 0) + 1);

@@ -1,6 +1,6 @@
 /**
- * Decodes one b-tree page of a SQLite database (sqlite.org/fileformat.html, "B-tree Pages") into its children and a 64-bit hash of
- * each row. Records are not decoded: SQLite reads the rows whose hashes have changed.
+ * Decodes one b-tree page of a SQLite database (sqlite.org/fileformat.html, "B-tree Pages") into its children
+ * and a 64-bit hash of each row. Records are not decoded: SQLite reads the rows whose hashes have changed.
  */
 import { assert } from '../../base/assert.ts';
 import { localBytes, pageType, readVarint } from '../../tenant/pages/btree-format.ts';

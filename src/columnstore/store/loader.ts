@@ -1,9 +1,10 @@
 /**
- * Brings the DuckDB file to a snapshot of the SQLite database, in one transaction that also stores the snapshot's SCN.
+ * Brings the DuckDB file to a snapshot of the SQLite database, in one transaction that also stores the
+ * snapshot's SCN.
  *
- * A table is stored in the schema `__obs_rows` with the rowid `k`, the hash `h` and the columns `c0`, `c1`, …; queries see a view. The
- * stored hashes let a new process find what differs, whatever has happened to the database meanwhile. A table that cannot be copied
- * exactly is dropped, so that no query can read it.
+ * A table is stored in the schema `__obs_rows` with the rowid `k`, the hash `h` and the columns `c0`, `c1`,
+ * …; queries see a view. The stored hashes let a new process find what differs, whatever has happened to the
+ * database meanwhile. A table that cannot be copied exactly is dropped, so that no query can read it.
  */
 import { randomInt } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -142,7 +143,7 @@ export class Loader {
     return table;
   }
 
-  /** False if the table must be loaded instead. That chooses its types again, and finds out whether it is unfit. */
+  /** False if the table must be loaded instead, which chooses its types again and detects if it is unfit. */
   async #patch(
     snapshot: Snapshot,
     source: SourceTable,

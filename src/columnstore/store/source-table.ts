@@ -115,13 +115,16 @@ export class TableReader {
     return this.#connection.prepare<unknown[], Cell[]>(sql).raw().safeIntegers();
   }
 
-  /** The names of the storage classes sort as blob, integer, real, text. So integers among reals give `real`, which may hold both. */
+  /**
+   * Storage class names sort as blob, integer, real, text. A mix of integers and reals therefore gives
+   * `real`, which can hold both.
+   */
   #typeOfValues(index: number, declared: string): ColumnType {
     const column = quoted(this.columns[index] ?? '');
     const sql = `SELECT max(typeof(${column})), ${this.#rowid} FROM ${this.#table} WHERE ${column} IS NOT NULL`;
     const [kind, rowid] = this.#prepare(sql).get() ?? [];
     if (typeof rowid === 'bigint') this.#examples.set(index, rowid);
-    // Without values the declaration is the best guess. A first value of another type makes the loader choose again.
+    // Without values, guess from the declaration. The loader chooses again if the first value's type differs.
     if (kind === null && /DEC|NUM|FIXED|MONEY|BOOL|BIT|YEAR|SERIAL/i.test(declared))
       return { kind: 'integer' };
     return { kind: kind === 'blob' || kind === 'integer' || kind === 'real' ? kind : 'text' };
@@ -141,7 +144,7 @@ export class TableReader {
     return stored;
   }
 
-  /** The binding replaces invalid bytes with U+FFFD. Text that really has that character still equals what is stored. */
+  /** The binding turns invalid bytes into U+FFFD. Text with a real U+FFFD still equals the stored value. */
   #isStoredAs(row: readonly Cell[], index: number): boolean {
     let check = this.#textChecks.get(index);
     if (check === undefined) {

@@ -1,7 +1,9 @@
 /**
- * Writes this site's records to the archives of its tenants, and reads the records of followed sites from theirs.
+ * Writes this site's records to the archives of its tenants, and reads the records of followed sites from
+ * theirs.
  *
- * Must never write other records than a tenant's own to a location that only the tenant's administrator has chosen.
+ * Must never write other records than a tenant's own to a location that only the tenant's administrator has
+ * chosen.
  */
 import { readCatalogue, readNewRecords, writeRecords } from '../../archive/catalogue/objects.ts';
 import { Catalogue, keyOf } from '../../archive/catalogue/records.ts';
@@ -19,7 +21,7 @@ export class ArchiveExchange {
   /** By pairing. */
   readonly reads: Attempts;
   readonly #ports: CataloguePorts;
-  /** The number up to which each location has this site's records. Without it, the location is read and compared. */
+  /** The number up to which each location has this site's records. An unlisted one is read and compared. */
   readonly #written = new Map<string, number>();
   readonly #read = new Map<string, { readonly keys: ReadonlySet<string>; readonly at: number }>();
   #owed = new Map<string, readonly StoredEntry[]>();
@@ -106,7 +108,7 @@ export class ArchiveExchange {
     this.#read.set(site, { keys, at: clock.now() });
   }
 
-  /** As `read`, for a site that may be lost. An archive that does not respond delays only the first failovers. */
+  /** Like `read`, for a site that may be lost. An unresponsive archive delays only the first failovers. */
   async refresh(pairing: Pairing, retry: 'when-due' | 'now' = 'when-due'): Promise<void> {
     const { clock, onFatal } = this.#ports;
     const { site, archive, reportedArchive } = pairing;

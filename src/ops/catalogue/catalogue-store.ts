@@ -1,6 +1,6 @@
 /**
- * The catalogue in the sys tenant, on the root service's leader. It derives this site's records from the rows of its
- * tenants, so it opens none of them. Triggers note which rows have changed.
+ * The catalogue in the sys tenant, on the root service's leader. It derives this site's records from the rows
+ * of its tenants, so it opens none of them. Triggers note which rows have changed.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type CatalogueRecord, keyOf, type SiteRecord, supersedes } from '../../archive/catalogue/records.ts';

@@ -125,8 +125,8 @@ export class Chores {
   }
 
   /**
-   * A tenant brings its schedules along in a role change. With the last tenant of a wholly paired site come that site's
-   * schedules and tokens, and the retention of its dropped tenants.
+   * A tenant brings its schedules along in a role change. With the last tenant of a wholly paired site come
+   * that site's schedules and tokens, and the retention of its dropped tenants.
    */
   async #inherit(): Promise<void> {
     const { store, site, logger } = this.#ports;

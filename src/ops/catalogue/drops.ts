@@ -52,8 +52,9 @@ export const droppedAmong = (entries: readonly Entry[], name: string | null): Te
     .sort((one, other) => dropTimeOf(other) - dropTimeOf(one));
 
 /**
- * The tenant returns as a standby of its archive and is promoted. So it keeps its incarnation and its history, and the
- * archive decides between two sites that both try. A repeated command continues from the standby.
+ * The tenant returns as a standby of its archive and is promoted. So it keeps its incarnation and its
+ * history, and the archive decides between two sites that both try. A repeated command continues from the
+ * standby.
  */
 export async function undrop(
   ports: CataloguePorts,

@@ -120,8 +120,8 @@ export function endedIn(record: CatalogueRecord): number | null {
 }
 
 /**
- * What becomes of a copy here of a dropped tenant. A standby stays while it may be the only complete copy, and so does
- * a fenced primary, which may have commits that the dropped history lacks.
+ * What becomes of a copy here of a dropped tenant. A standby stays while it may be the only complete copy,
+ * and so does a fenced primary, which may have commits that the dropped history lacks.
  */
 export function fateOf(copy: Copy, { drop, epoch }: TenantRecord): 'keep' | 'fence' | 'remove' {
   if (drop === null || copy.epoch > epoch || copy.isChangingRole) return 'keep';

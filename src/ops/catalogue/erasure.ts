@@ -1,8 +1,9 @@
 /**
- * Deletes what is left of erased and expired tenants. The decision is stored first, with the work that it leaves, so any
- * later leader of the root service finishes it.
+ * Deletes what is left of erased and expired tenants. The decision is stored first, with the work that it
+ * leaves, so any later leader of the root service finishes it.
  *
- * Must never delete an archive or a primary of a newer epoch than the decision's: another site has opened that tenant.
+ * Must never delete an archive or a primary of a newer epoch than the decision's: another site has opened
+ * that tenant.
  */
 import type { ErasedPlace, ErasedTenant, EraseRequest } from '../../api/site/catalogue-types.ts';
 import { writeRecords } from '../../archive/catalogue/objects.ts';
@@ -131,7 +132,7 @@ export class Erasure {
     return places.map(place => (isPending(place) ? { ...place, state: 'manual' } : place));
   }
 
-  /** The incarnations of a name. One that an earlier release dropped has no record, and is found in the archives. */
+  /** A name's incarnations. One dropped by an earlier release has no record, and is found in the archives. */
   async #find(name: string): Promise<Map<string, { epoch: number; archives: string[] }>> {
     const { store, withArchive, siteId, clock } = this.#ports;
     const keys = [
@@ -252,7 +253,7 @@ export class Erasure {
             state: 'manual',
             detail: `site ${claim.siteId} has opened the tenant since; erase it there`,
           };
-        // A write also fails where a mount is missing, which would look like an archive with nothing to delete.
+        // A write also detects a missing mount, which would look like an archive with nothing to delete.
         if (!planOnly) await writeRecords(archive, [record], () => random.uuid());
         const detail = `${await eraseObjects(archive, { incarnation, names: cleanup?.names ?? [] }, { planOnly })} objects`;
         if (archive.traits?.keepsVersions !== true) return { state: planOnly ? 'planned' : 'done', detail };

@@ -1,6 +1,6 @@
 /** Fixed limits of the site's catalogue. */
 
-/** How often the root service looks for changed rows. It reads nothing while the sys tenant's log stands still. */
+/** How often the root service polls for changed rows. It reads nothing while the sys tenant's log is idle. */
 export const catalogueTickMs = 1_000;
 /** The rows in one query or transaction. */
 export const catalogueRowsMax = 1_000;
@@ -21,9 +21,9 @@ export const refreshValidMs = 2_000;
 /** How long a drop waits for its record to be stored elsewhere, and an erase for the paired sites. */
 export const publishWaitMs = 5_000;
 export const erasePollMs = 100;
-/** How long a drop waits for open transactions, and for the archive. An abandoned drop ends after `dropHoldMs`. */
+/** How long a drop waits for open transactions and the archive. An abandoned drop ends after `dropHoldMs`. */
 export const dropDrainMs = 1_000;
 export const dropFlushMs = 10_000;
 export const dropHoldMs = 30_000;
-/** A leader of the root service expires no tenant in its first hour, so that a wrong clock can be corrected. */
+/** A root service leader expires no tenant in its first hour, so that a wrong clock can be corrected. */
 export const expiryGraceMs = 3_600_000;

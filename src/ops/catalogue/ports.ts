@@ -14,7 +14,7 @@ import type { CatalogueStore } from './catalogue-store.ts';
 import type { Copy } from './entries.ts';
 
 export type LeaderOrder =
-  /** Stops writes and archives the rest of the log. The result tells whether the archive can restore it all. */
+  /** Stops writes and archives the remaining log. The result says whether the archive can restore it all. */
   | { readonly kind: 'close' }
   | { readonly kind: 'fence'; readonly epoch: number; readonly site: string }
   | { readonly kind: 'protect'; readonly protection: NonNullable<TenantRecord['protection']> };

@@ -1,6 +1,7 @@
 /**
- * Applies the settings of a catalogue to this site: after a restore, an undrop or a role change. A schedule that an
- * operator has set here stays. Every function can be repeated, and returns a note for each setting that was refused.
+ * Applies the settings of a catalogue to this site: after a restore, an undrop or a role change. A schedule
+ * that an operator has set here stays. Every function can be repeated, and returns a note for each setting
+ * that was refused.
  */
 import { jobKinds } from '../../api/cluster/job-types.ts';
 import {

@@ -1,4 +1,4 @@
-/** The site's catalogue while this server leads the root service: its operations, and the loop that keeps it current. */
+/** The site catalogue's operations and update loop, which run while this server leads the root service. */
 import {
   type CatalogueOperations,
   type DropOptions,
@@ -204,7 +204,7 @@ export class SiteCatalogue {
     });
   }
 
-  /** Runs a role change of many tenants, and adds an outcome for each tenant of the catalogue that it did not find. */
+  /** Runs a bulk role change, and adds an outcome for each catalogued tenant that it did not find. */
   async account(
     request: SiteRoleChange,
     change: () => Promise<readonly RoleChangeOutcome[]>,
@@ -247,8 +247,8 @@ export class SiteCatalogue {
   }
 
   /**
-   * Gives the primaries that were restored from `catalogue` their settings, and this site those of their sites.
-   * It also records that they have taken the place of `tenants`. Returns notes on what was refused.
+   * Gives the primaries that were restored from `catalogue` their settings, and this site those of their
+   * sites. It also records that they have taken the place of `tenants`. Returns notes on what was refused.
    */
   async adopt(
     catalogue: Catalogue,

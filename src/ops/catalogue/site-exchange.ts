@@ -1,6 +1,7 @@
 /**
- * Exchanges the changes of the catalogue with the paired sites. A request and its response have the same form, so either
- * site may call. A site calls when it starts and when its records change, and polls only a site that cannot call back.
+ * Exchanges the changes of the catalogue with the paired sites. A request and its response have the same
+ * form, so either site may call. A site calls when it starts and when its records change, and polls only a
+ * site that cannot call back.
  */
 import { z } from 'zod';
 import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from '../../archive/catalogue/records.ts';

@@ -1,7 +1,8 @@
 /**
- * The beat: a root service follows the cold records of a paired site, and compares them with its own. A token that
- * stands there shows that the other copy has not changed. That keeps a cold standby current, and answers a cold
- * primary's restart check. Must never store a contact before the records that it does not cover are dealt with (Z5).
+ * The beat: a root service follows the cold records of a paired site, and compares them with its own. A token
+ * that stands there shows that the other copy has not changed. That keeps a cold standby current, and answers
+ * a cold primary's restart check. Must never store a contact before the records that it does not cover are
+ * dealt with (Z5).
  */
 import { z } from 'zod';
 import { ObError } from '../../base/errors.ts';
@@ -52,7 +53,7 @@ export const beatPageOf = (
 
 type Verdict = 'keep' | 'confirm' | 'release' | 'wake' | 'doubt' | 'trust';
 
-/** `remote` was read after `own`. A standby's record is stored after its primary's, and before that one stands. */
+/** `remote` was read after `own`. A standby's record is stored after its primary's, while that is pending. */
 function verdictOn(own: ColdEntry, remote: Remote | undefined, site: ColdSite): Verdict {
   if (own.role !== 'PRIMARY' || own.isOrdered) {
     if (remote === undefined) return 'release';

@@ -1,4 +1,7 @@
-/** The root service's work for cold tenants: a beat for each paired site, a watermark for each location, and their audits. */
+/**
+ * The root service's work for cold tenants: a heartbeat for each paired site, a watermark for each location,
+ * and their audits.
+ */
 import { publicLocation } from '../../archive/store/location.ts';
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { isSilence } from '../../base/silence.ts';
@@ -152,7 +155,10 @@ export class ColdKeeper {
     }
   }
 
-  /** Wakes the tenants that may no longer be cold, and the one whose audit is due. Opening checks its pages and its archive. */
+  /**
+   * Wakes the tenants that may no longer be cold, and the one whose audit is due. Opening a tenant checks its
+   * pages and its archive.
+   */
   async #review(): Promise<void> {
     const { host, table, view } = this.#options;
     const topology = this.#options.topology();

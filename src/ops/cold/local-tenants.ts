@@ -1,4 +1,4 @@
-/** The cold replicas of this server: reports them without waking them, and wakes those whose records have gone or are due. */
+/** Reports this server's cold replicas without waking them, and wakes those whose records are gone or due. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { unlessFailed } from '../../base/errors.ts';
 import type { TenantId } from '../../base/scalars.ts';
@@ -58,8 +58,8 @@ export class LocalColdTenants implements ColdReports {
   }
 
   /**
-   * Another site asks for a cold primary, and takes it for dead if it has no leader for long. So its record goes
-   * now, and its clearance expires before then (W1). The other site repeats its request if this fails.
+   * Another site asks for a cold primary, and takes it for dead if it has no leader for long. So its record
+   * goes now, and its clearance expires before then (W1). The other site repeats its request if this fails.
    */
   noteProbe(id: TenantId): void {
     const { host, view } = this.#options;

@@ -4,7 +4,10 @@ import { replicaPriority } from '../../cluster/root/root-state.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { tenantEntry } from '../../cluster/topology-copy.ts';
 
-/** Null if the tenant must be warm. A replica that does not vote could not wake the others, and older releases know no records. */
+/**
+ * Returns null if the tenant must be warm: a non-voting replica could not wake the others, and older releases
+ * do not support cold records.
+ */
 export function coldVoters(topology: Topology | null, id: TenantId): NodeId[] | null {
   const entry = tenantEntry(topology, id);
   if (entry?.status !== 'NORMAL' || entry.previousLocality !== null || entry.arbitration !== 'DISABLED')

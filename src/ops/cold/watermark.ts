@@ -1,9 +1,10 @@
 /**
- * The root service's watermark for the cold primaries of one archive location (`archive/watermark/core.ts`). Their
- * tickets are the numbers of their records, so the next leader continues without a request for any tenant.
+ * The root service's watermark for the cold primaries of one archive location (`archive/watermark/core.ts`).
+ * Their tickets are the numbers of their records, so the next leader continues without a request for any
+ * tenant.
  *
- * Must never publish an SCN that was taken after the notices of claims were listed (H7), or one that the records of
- * the open tickets were not standing at (Z5).
+ * Must never publish an SCN that was taken after the notices of claims were listed (H7), or one that the
+ * records of the open tickets were not standing at (Z5).
  */
 import type { Destination } from '../../archive/destination-pool.ts';
 import { WriterLayout } from '../../archive/layout.ts';

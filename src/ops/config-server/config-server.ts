@@ -1,6 +1,7 @@
 /**
- * The config server, a role of every server: it serves the root-service list and the route table to proxies and clients. Servers
- * and placement come from the sys tenant, through the topology; leaders and roles come from the leaders themselves.
+ * The config server, a role of every server: it serves the root-service list and the route table to proxies
+ * and clients. Servers and placement come from the sys tenant, through the topology; leaders and roles come
+ * from the leaders themselves.
  */
 import type { NodeId } from '../../base/scalars.ts';
 import { Periodic } from '../../platform/periodic.ts';
@@ -20,7 +21,7 @@ export type ConfigServerOptions = Omit<
   readonly random: Random;
   readonly fleets: FleetService;
   readonly isProxyTokenRequired: boolean;
-  /** the cluster's servers until the root service has sent a topology */
+  /** The cluster's servers, used until the root service has sent a topology. */
   readonly knownServers: readonly NodeId[];
 };
 

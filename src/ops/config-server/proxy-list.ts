@@ -1,4 +1,4 @@
-/** The proxies that report to this server, for the dashboard. Each proxy reports to every config server, so nothing is relayed. */
+/** Lists reporting proxies for the dashboard. Each reports to every config server, so nothing is relayed. */
 import type { ProxySummary } from '../../api/status/overview-types.ts';
 import type { ProxyReport } from '../../api/proxy/route-protocol.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -10,7 +10,7 @@ export const twoPrimariesOf = (proxies: readonly ProxySummary[]): string[] =>
 
 export class ProxyList {
   readonly #clock: Clock;
-  /** by name; the longest silent first */
+  /** The proxies by name, least recently seen first. */
   readonly #proxies = new Map<string, { readonly report: ProxyReport; readonly at: number }>();
 
   constructor(clock: Clock) {

@@ -1,7 +1,8 @@
 /**
- * Publishes the routes of the tenants that this server leads. Only a leader writes a tenant's route, so its term and a counter order
- * the records. The route is sampled, because several components decide whether a leader accepts writes: often just after a change
- * of leader or role, once a second while the tenant is written or a replica lags, and otherwise in a slow rotation.
+ * Publishes the routes of the tenants that this server leads. Only a leader writes a tenant's route, so its
+ * term and a counter order the records. The route is sampled, because several components decide whether a
+ * leader accepts writes: often just after a change of leader or role, once a second while the tenant is
+ * written or a replica lags, and otherwise in a slow rotation.
  */
 import type { TenantRoute } from '../../api/proxy/route-types.ts';
 import { ChangeCursor } from '../../base/change-cursor.ts';
@@ -20,19 +21,19 @@ import {
 import { isSameRoute, siteRecordOf, unreportedRoute } from './records-core.ts';
 import type { RouteFeed } from './route-feed.ts';
 
-/** This many unannounced changes in one round suggest a common cause, such as a server or a source that is down. */
+/** This many unannounced changes in one round suggest a common cause, such as a failed server or source. */
 const commonCauseChanges = 3;
 
 /** The state that a tenant's leader reports. */
 export interface LeaderState extends Pick<TenantRoute, 'role' | 'writable' | 'epoch' | 'term'> {
-  /** the lag behind the primary; null if unknown */
+  /** The lag behind the primary, or null if unknown. */
   readonly lagMs: number | null;
 }
 
 export interface PublisherOptions {
   readonly self: NodeId;
   readonly clusterName: string;
-  /** the scheme of this server's HTTP listener, which is assumed for the other servers too */
+  /** The scheme of this server's HTTP listener. The other servers are assumed to use the same. */
   readonly scheme: 'http' | 'https';
   /** Returns undefined unless every server's peer port serves proxies. */
   readonly pin?: () => string | undefined;
@@ -41,26 +42,26 @@ export interface PublisherOptions {
   readonly feed: RouteFeed;
   readonly clock: Clock;
   readonly topology: () => Topology | null;
-  /** null unless this server leads the tenant */
+  /** Returns null unless this server leads the tenant. */
   readonly leaderState: (tenant: TenantEntry) => LeaderState | null;
-  /** how far a replica is behind this server's; null if unknown */
+  /** How far a replica lags behind this server's, or null if unknown. */
   readonly replicaLagMs: (tenantId: number, server: string) => number | null;
-  /** measures the lag of the replicas of `led`, and forgets that of `others` */
+  /** Measures the replica lag of the tenants in `led`, and discards that of `others`. */
   readonly measureLag: (led: readonly number[], others: readonly number[]) => Promise<void>;
-  /** called with each new route, and each periodic sample, of a tenant that this server leads */
+  /** Called with each new route and each periodic sample of a tenant that this server leads. */
   readonly onLeading: (route: TenantRoute) => void;
 }
 
 export class RoutePublisher {
   readonly #options: PublisherOptions;
   #topology: Topology | null = null;
-  /** the earliest time at which a changing tenant causes the topology to be sampled again */
+  /** The earliest time at which a changing tenant triggers another sample of the topology. */
   #topologyDueAt = 0;
-  /** the tenants of the catalog, and those of them that have routes */
+  /** The tenants in the catalog, and the subset that has routes. */
   readonly #listed = new Set<number>();
   readonly #tenants = new Map<number, TenantEntry>();
   readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants, { slowsDown: true });
-  /** tenants that changed recently, and until when they are sampled often */
+  /** The recently changed tenants, each with the time until which it is sampled frequently. */
   readonly #changing = new Map<number, number>();
   #timer: Timer | null = null;
   #stopped = false;

@@ -5,7 +5,10 @@ import { sysTenantId } from '../../base/scalars.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../../cluster/topology.ts';
 import { tenantEntry } from '../../cluster/topology-copy.ts';
 
-/** A wildcard listen address gets the host at which other servers or sites reach this one. Failing that, the watcher fills it in. */
+/**
+ * Replaces a wildcard listen address with the host at which other servers or sites reach this server. If that
+ * is unknown, the watcher fills it in.
+ */
 function reachable(text: string | null, server: ServerEntry): string | null {
   const address = parseAddress(text ?? '');
   if (address === undefined) return null;
@@ -74,7 +77,10 @@ export const isSameRoute = (one: TenantRoute, other: TenantRoute): boolean =>
     return server === replica?.server && type === replica.type && lagMs === replica.lagMs;
   });
 
-/** Coarse, so that a healthy replica causes no updates and a stalled one ever fewer: 0, 2 s, 3 s … 10 s, 20 s … 100 s, 200 s … */
+/**
+ * Rounds coarsely, so that a healthy replica causes no updates and a stalled one progressively fewer: 0, 2 s,
+ * 3 s … 10 s, 20 s … 100 s, 200 s and so on.
+ */
 export function roundedLagMs(lagMs: number | null): number | null {
   if (lagMs === null) return null;
   if (lagMs < 1_000) return 0;

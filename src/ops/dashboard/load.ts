@@ -1,6 +1,7 @@
 /**
- * Measures the load of this server at a fixed interval, from the counters behind its metrics, and collects that of the others on
- * request. A sample touches only the tenants that ran a statement since the previous one.
+ * Measures the load of this server at a fixed interval, from the counters behind its metrics, and collects
+ * that of the others on request. A sample touches only the tenants that ran a statement since the previous
+ * one.
  */
 import type { ServerLoad, SiteLoad } from '../../api/status/overview-types.ts';
 import { isObError } from '../../base/errors.ts';
@@ -11,7 +12,7 @@ import { busiestTenantsMax, loadCallMs, loadSampleMs, loadSamplesMax } from '../
 
 /** The work since the previous call. */
 export interface Work {
-  /** by tenant */
+  /** The number of statements, by tenant. */
   readonly statements: ReadonlyMap<string, number>;
   readonly commits: number;
   readonly commitSeconds: number;
@@ -19,7 +20,7 @@ export interface Work {
 
 export interface LoadMeterOptions {
   readonly takeWork: () => Work;
-  /** the processor time of this process so far */
+  /** The CPU time that this process has used so far. */
   readonly cpuMs: () => number;
   readonly cores: number;
   /** NaN if the disk does not respond */

@@ -1,7 +1,7 @@
 /**
- * Samples the status of all tenants of the site, records their lag, and publishes overviews. All viewers share one sample, and the
- * interval grows with the number of tenants, so the cost of watching stays bounded. If a sample fails, nothing is published and
- * viewers see their data go stale.
+ * Samples the status of all tenants of the site, records their lag, and publishes overviews. All viewers
+ * share one sample, and the interval grows with the number of tenants, so the cost of watching stays bounded.
+ * If a sample fails, nothing is published and viewers see their data go stale.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { lagsOf } from '../../api/status/lags.ts';
@@ -26,7 +26,7 @@ import { overviewOf, replicasOf, type SiteStatus } from './overview.ts';
 
 export interface MonitorOptions {
   readonly operations: Pick<ServerOperations, 'tenants' | 'cluster' | 'jobs' | 'site'>;
-  /** much cheaper than the status of the tenants */
+  /** This call is much cheaper than getting the tenants' status. */
   readonly lags: () => Promise<readonly TenantLags[]>;
   readonly siteNames: () => Overview['siteNames'];
   readonly proxies: () => Overview['proxies'];
@@ -41,7 +41,7 @@ export interface MonitorOptions {
 interface Sample {
   readonly status: SiteStatus;
   readonly overview: Overview;
-  /** on the monotonic clock */
+  /** The expiry time on the monotonic clock. */
   readonly expires: number;
 }
 

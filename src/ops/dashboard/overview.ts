@@ -30,13 +30,13 @@ import { overviewStepsMax } from '../limits.ts';
 import { summarize } from './protection.ts';
 
 export interface SiteStatus {
-  /** milliseconds since 1970 */
+  /** Milliseconds since 1970. */
   readonly time: number;
   readonly jobs: JobReport;
   readonly site: SiteInfo | null;
   readonly tenants: readonly TenantInfo[];
   readonly cluster: ClusterInfo;
-  /** what the tenants' copies at other sites have registered */
+  /** The links that the tenants' copies at other sites have registered. */
   readonly registered: readonly RouteLink[];
   readonly siteNames: Overview['siteNames'];
   readonly proxies: Overview['proxies'];

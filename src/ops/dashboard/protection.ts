@@ -6,7 +6,7 @@ import { isUnprotected } from '../../api/status/site-attention.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 
 export interface TenantContext {
-  /** milliseconds since 1970 */
+  /** Milliseconds since 1970. */
   readonly time: number;
   readonly trend: TenantSummary['trend'];
   readonly survival: TenantSummary['survival'];

@@ -1,8 +1,9 @@
 /**
- * Audit records: one event for each call of an operation that changes something, through HTTP or SQL, and for each export.
+ * Audit records: one event for each call of an operation that changes something, through HTTP or SQL, and for
+ * each export.
  *
- * Must never record a secret. A source or destination is reduced to its address, and a failure to its code, because the message may
- * quote the input.
+ * Must never record a secret. A source or destination is reduced to its address, and a failure to its code,
+ * because the message may quote the input.
  */
 import type { Caller } from '../../api/cluster/event-types.ts';
 import { operations, type ServerOperations } from '../../api/operations.ts';

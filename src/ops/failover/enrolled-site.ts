@@ -1,6 +1,6 @@
 /**
- * Driver of `role/observer/site-core.ts` for one enrolment, while this server leads the root service: renews the lease with both
- * grantors, answers the servers and the other site, and runs the failover.
+ * Driver of `role/observer/site-core.ts` for one enrolment, while this server leads the root service: renews
+ * the lease with both grantors, answers the servers and the other site, and runs the failover.
  *
  * Must never act on a result of the core before `#settled` has passed it.
  */
@@ -114,7 +114,7 @@ export class EnrolledSite {
     return this.#settled(this.core.confirms(revocation));
   }
 
-  /** Withdraws the assurance for a manual failover. The revocation follows from its role row, in `#consider`. */
+  /** Withdraws the assurance for a manual failover. `#consider` derives the revocation from its role row. */
   async revoke({ site, planOnly }: RevokeRequest): Promise<PeerLease | null> {
     const { core } = this;
     const { clock } = this.#ports;
@@ -122,7 +122,7 @@ export class EnrolledSite {
       this.#manualAt = clock.now();
       core.assure(false);
     }
-    // An observer that does not respond must not stop an override. It is told by the next renewal that reaches it.
+    // An unresponsive observer must not block an override. The next renewal that reaches it notifies it.
     const isTold = (): boolean => {
       const { observer } = this.#heard;
       if (core.state.phase !== 'on' || observer instanceof ObError) return true;
@@ -193,7 +193,7 @@ export class EnrolledSite {
     this.peer.close();
   }
 
-  /** Resolves with `result` once the core's changes are durable, if this server still led after it was computed. */
+  /** Returns `result` once the core's changes are durable, if this server still led after computing it. */
   async #settled<Result>(result: Result): Promise<Result> {
     const { store, leads } = this.#ports;
     if (this.#isStopped)
@@ -248,7 +248,7 @@ export class EnrolledSite {
     return this.core.state.phase === 'off' ? null : assuranceReviewMs;
   }
 
-  /** Requires that every server honours the lease, so that a failover that the rows do not show reports itself. */
+  /** Requires every server to honour the lease, so that a failover missing from the rows reports itself. */
   async #reviewAssurance(): Promise<void> {
     const { core } = this;
     const { canAssure, store, clock } = this.#ports;
@@ -318,7 +318,7 @@ export class EnrolledSite {
   async #enforce(): Promise<null> {
     const { core } = this;
     if (core.state.phase !== 'starting') return null;
-    // After an interrupted command the other site may never enrol, and this one would depend on the observer alone.
+    // After an interrupted command the other site may never enrol, leaving this one only the observer.
     const { peer } = this.#heard;
     if (peer instanceof ObError || peer?.outcome !== 'granted') return null;
     const { observeOnly, others } = core.state.enrolment;

@@ -1,6 +1,7 @@
 /**
- * Enables and disables automatic failover, and answers the requests of the servers and of the paired site. Runs while this server
- * leads the root service. Enabling always makes a new enrolment, after the previous one has ended at both sites.
+ * Enables and disables automatic failover, and answers the requests of the servers and of the paired site.
+ * Runs while this server leads the root service. Enabling always makes a new enrolment, after the previous
+ * one has ended at both sites.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -143,7 +144,10 @@ export class FailoverControl implements AutoFailoverOperations {
     return infoOf(site.view, plan, outgoing);
   }
 
-  /** Like `info`, but waits for nothing. The lease is current; the tenants are judged in the background, and not ready until then. */
+  /**
+   * Like `info`, but never waits. The lease is current. The tenants are assessed in the background, and count
+   * as not ready until then.
+   */
   recentInfo(): AutoFailoverInfo | undefined {
     const { clock, onFatal } = this.#ports;
     const site = this.#enabled;

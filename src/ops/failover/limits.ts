@@ -2,18 +2,21 @@
 
 /** The time limit of one renewal. A shorter one would drop answers that still extend the lease. */
 export const renewalTimeoutMs = (thresholdMs: number): number => Math.min(5_000, thresholdMs / 2);
-/** A request of a command to the observer or a server, and one to the other site, which makes such requests itself. */
+/**
+ * Timeouts for a command's request to the observer or a server, and for one to the other site, which makes
+ * such requests itself.
+ */
 export const controlCallMs = 5_000;
 export const peerCommandMs = 30_000;
 /** How long a command or a waiver waits for a grantor, and how often it looks. */
 export const consentWaitMs = 8_000;
 export const consentPollMs = 20;
-/** The pause before a failed change of the sys tenant, or a failed pass over the tenants, is repeated. The second doubles. */
+/** The delay before retrying a failed sys tenant change or pass over the tenants. It doubles for a pass. */
 export const retryMs = 500;
 export const retryMsMax = 30_000;
 /** How often a site checks whether it can give its assurance. */
 export const assuranceReviewMs = 5_000;
-/** Automatic promotions wait this long after a manual failover, so that they do not collide with `failover --all`. */
+/** Automatic promotions wait this long after a manual failover, to avoid colliding with `failover --all`. */
 export const manualQuietMs = 3_000;
 export const promotionsParallel = 32;
 export const reinstatementsParallel = 3;

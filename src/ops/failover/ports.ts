@@ -34,10 +34,13 @@ export interface FailoverPorts {
   readonly connectPeer: (user: string) => PeerLink;
   /** The incarnations of the paired site's tenants. */
   readonly listPeer: (user: string) => Promise<readonly string[]>;
-  /** Asks every server whether it honours the lease. With `reset`, each drops its own and needs a new one. Throws OBS_FAILOVER_REFUSED. */
+  /**
+   * Checks that every server honours the lease. With `reset`, each drops its lease and needs a new one.
+   * Throws OBS_FAILOVER_REFUSED.
+   */
   readonly askServers: (reset: boolean) => Promise<void>;
   readonly sightings?: SiteSightings;
-  /** Whether every server's release reports manual failovers, and no site other than `peer` follows this one. */
+  /** Whether every server's release reports manual failovers, and no site except `peer` follows this one. */
   readonly canAssure: (peer: string) => Promise<boolean>;
   readonly record: (event: NewEvent) => void;
   readonly clock: Clock;

@@ -1,4 +1,4 @@
-/** The work on tenants that follows a revocation: promoting them here, and reinstating them at the site that was replaced. */
+/** Handles tenants after a revocation: promotes them here, and reinstates them at the replaced site. */
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { reviveError, unlessFailed } from '../../base/errors.ts';
@@ -71,7 +71,7 @@ export async function promoteTenants(
   const groups = new Map<string, Promise<GroupOutcome>>();
   const promoteGroup = (name: string): Promise<GroupOutcome> => {
     const members = rows.filter(row => row.group?.name === name && isMember(row));
-    // The members that have begun would keep the other site from its lease, so they give up if the rest may not follow.
+    // Members that have started would block the other site's lease, so they abort if the rest may not follow.
     const mayFinish = members.every(
       row => holdsWrites(row) || (due.includes(row) && row.operation?.kind !== 'undo-activate'),
     );
@@ -111,7 +111,7 @@ export async function promoteTenants(
   return forEach(ports, due, promotionsParallel, promoteOne, ports.promotions);
 }
 
-/** The promoted tenants that the other site may still take for its own. They are woken, so that they notify it. */
+/** The promoted tenants that the other site may still consider its own. They are woken to notify it. */
 export async function unfencedTenants(ports: FailoverPorts, peer: string, user: string): Promise<string[]> {
   const { store, operations, listPeer } = ports;
   const blocking = (await store.rows()).filter(row => blocksReturn(row, peer));

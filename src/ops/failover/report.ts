@@ -12,7 +12,7 @@ import { namesMax } from './limits.ts';
 export interface SiteView {
   readonly core: SiteCore;
   readonly name: string;
-  /** the observer's */
+  /** The observer's address. */
   readonly address: string;
   readonly heard: Readonly<Record<Grantor, Answer | ObError | null>>;
   readonly undone: SiteFinding | null;
@@ -116,7 +116,10 @@ export function incomingTakeover(view: SiteView, plan: FailoverPlan): Takeover |
     : { ...takeover, lacksObserver: true };
 }
 
-/** Why this site does not take over from a silent one, in words that stay the same while the cause does. Null if it is about to. */
+/**
+ * Why this site does not take over from an unreachable one, or null if it is about to. The text changes only
+ * when the cause does.
+ */
 export function refusalOf({ core, name, heard, now }: SiteView, plan: FailoverPlan): string | null {
   const other = heard.observer instanceof ObError ? undefined : heard.observer?.other;
   const { thresholdMs } = core.state.enrolment;

@@ -1,6 +1,6 @@
 /**
- * Makes a group one unit in a role change of many tenants. The first call for a member runs the group's role change, and every
- * member gets its own part of the outcome.
+ * Makes a group one unit in a role change of many tenants. The first call for a member runs the group's role
+ * change, and every member gets its own part of the outcome.
  */
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
@@ -19,8 +19,8 @@ export interface RoleOperations extends Pick<ServerOperations, 'resume' | 'rollb
 }
 
 /**
- * `groups`: the site's tenants by group. A member whose group is only partly `selected` is asked alone, and refuses with the
- * command for its group.
+ * `groups`: the site's tenants by group. A member whose group is only partly `selected` is asked alone, and
+ * refuses with the command for its group.
  */
 export function withGroups(
   operations: RoleOperations & Pick<ServerOperations, 'tenant'>,

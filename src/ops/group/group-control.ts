@@ -1,6 +1,6 @@
 /**
- * The operations on tenant groups, and the driver of `role/group/role-change.ts`. Runs while this server leads the root service,
- * and ends the role changes that a failed command or an earlier leader left behind.
+ * The operations on tenant groups, and the driver of `role/group/role-change.ts`. Runs while this server
+ * leads the root service, and ends the role changes that a failed command or an earlier leader left behind.
  */
 import type { GroupOperations, GroupOutcome, GroupRoleChange } from '../../api/site/group-types.ts';
 import type { InternalCalls, ServerOperations } from '../../api/operations.ts';
@@ -119,8 +119,8 @@ export class GroupControl {
   }
 
   /**
-   * A member that a forced failover left behind must get no standby here. That standby would confirm its old primary, which would
-   * then accept writes beside the promoted members (Y1). Throws OBS_GROUP_REFUSED.
+   * A member that a forced failover left behind must get no standby here. That standby would confirm its old
+   * primary, which would then accept writes beside the promoted members (Y1). Throws OBS_GROUP_REFUSED.
    */
   async refuseLeftMember(name: string): Promise<void> {
     for (const row of await this.#options.table.rows(null)) {

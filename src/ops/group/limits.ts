@@ -5,6 +5,6 @@ export const standbyWaitMs = 10_000;
 export const standbyPollMs = 50;
 /** Attempts to change the members' rows while something else changes them too. */
 export const storeAttemptsMax = 8;
-/** The pause before the groups are searched again for unfinished role changes: if there were some, and if not. */
+/** The delay before groups are rescanned for unfinished role changes: after finding some, and after none. */
 export const recoveryPauseMs = 2_000;
 export const recoveryIdleMs = 10_000;

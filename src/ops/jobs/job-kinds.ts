@@ -1,4 +1,4 @@
-/** Implements each kind of job: it calls one operation, and turns the result or the error into the report of a run. */
+/** Implements the job kinds. Each calls one operation and turns its result or error into a run report. */
 import type { JobKind } from '../../api/cluster/job-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -143,7 +143,10 @@ const jobs: Readonly<Record<JobKind, Job>> = {
   },
 };
 
-/** Release 0.1.0 refuses their operations as bad requests. For another job that error is a failure: a result was too large. */
+/**
+ * Release 0.1.0 refuses the operations of these jobs as bad requests. For other jobs, that error is a failure
+ * caused by an oversized result.
+ */
 const newerKinds: ReadonlySet<JobKind> = new Set([
   'verify',
   'restore-test',
@@ -180,7 +183,7 @@ export async function executeJob(operations: JobOperations, assignment: Assignme
   }
 }
 
-/** A leader that is starting or stopping, or a role change, also fails an operation in ways that look permanent. */
+/** A starting or stopping leader, or a role change, can also cause errors that look permanent. */
 const isTransient = ({ kind, code }: ObError): boolean =>
   ['unavailable', 'unknown', 'not-leader', 'fenced'].includes(kind) ||
   ['OBS_ARCHIVE_NOT_RUNNING', 'OBS_ARCHIVE_STOPPED', 'OBS_SERVER_TENANT_BUSY', 'OBS_ROLE_STOPPED'].includes(

@@ -13,7 +13,10 @@ export const overdueMsMin = 60_000;
 /** A stored time that lies further in the future was written by a wrong clock, and is ignored. */
 export const clockSkewMsMax = 3_600_000;
 
-/** Scheduled runs work on at most this many tenants in `paceMs`, for each slot of `jobs.concurrency`. Skipped runs do not count. */
+/**
+ * The most tenants that scheduled runs process per `paceMs` and `jobs.concurrency` slot. Skipped runs do not
+ * count.
+ */
 export const pacedTenantsPerSlot = 50;
 export const paceMs = 60_000;
 
@@ -24,7 +27,7 @@ export const retryMsMax = 300_000;
 
 /** Finished runs that the site keeps, in addition to the last run of each job. */
 export const historyRunsMax = 10_000;
-/** Jobs in one page of a list, and characters in each text of a run: a page must fit in one message between servers. */
+/** Jobs per page of a list, and characters per text of a run. A page must fit in one inter-server message. */
 export const jobsPerPage = 100;
 export const runTextLengthMax = 400;
 /** Base backups in one listing of an archive, for the same reason. */
@@ -33,12 +36,12 @@ export const listedBackupsMax = 3_000;
 /** Timeout of a call from a worker to the scheduler, and how long the worker looks for it. */
 export const workerCallMs = 10_000;
 
-/** Timeout of one Redis request, and the interval between reconnections and between checks of the eviction policy. */
+/** The timeout of a Redis request, and the interval for reconnecting and for checking the eviction policy. */
 export const redisCallMs = 5_000;
 export const redisCheckMs = 1_000;
 /** How long a worker's request waits for a job. It must end well within `redisCallMs`. */
 export const redisBlockSeconds = 2;
-/** A worker's lock on a run. Another worker takes over the run within twice this time after the first one died. */
+/** A worker's lock on a run. If the worker dies, another takes over the run within twice this time. */
 export const redisLockMs = 10_000;
 
 /** Scheduled archive jobs may skip a tenant that has written no log for this long. */
@@ -46,5 +49,8 @@ export const idleTenantMs = 3_600_000;
 /** The unchanged archive of an idle tenant is still verified and purged at this interval. */
 export const idleJobRepeatMs = 28 * 86_400_000;
 
-/** A standby that lags by more takes no backup, and cannot tell whether the last one is current. An idle archive shows up to 40 s. */
+/**
+ * A standby that lags by more than this takes no backup, and cannot tell whether the last one is current. An
+ * idle archive shows a lag of up to 40 s.
+ */
 export const backupLagSecondsMax = 300;

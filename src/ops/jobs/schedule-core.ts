@@ -1,10 +1,11 @@
 /**
- * Decides which jobs run and when. Pure: each input returns the rows that it changed, and the driver stores them before it
- * acts. Times are wall-clock microseconds.
+ * Decides which jobs run and when. Pure: each input returns the rows that it changed, and the driver stores
+ * them before it acts. Times are wall-clock microseconds.
  *
- * A due job becomes a run only when it gets a slot, and the same row records that its occurrences up to then are used. So no
- * occurrence is lost or run twice across a leader change, missed occurrences make one run, and the backlog needs no storage.
- * A job has at most one unfinished run, and a tenant's runs execute one at a time.
+ * A due job becomes a run only when it gets a slot, and the same row records that its occurrences up to then
+ * are used. So no occurrence is lost or run twice across a leader change, missed occurrences make one run,
+ * and the backlog needs no storage. A job has at most one unfinished run, and a tenant's runs execute one at
+ * a time.
  */
 import { crc32 } from 'node:zlib';
 import {
@@ -67,15 +68,15 @@ function builtInOf(kind: JobKind, { retentionMs = 0, restoreTests = false }: Job
 export interface JobRow {
   readonly tenantId: number;
   readonly kind: JobKind;
-  /** null: inherited */
+  /** Null if the schedule is inherited. */
   readonly schedule: JobSchedule | null;
-  /** when the schedule last changed, or the site's scheduler first ran; intervals count from here */
+  /** When the schedule last changed, or the site's scheduler first ran. Intervals count from this time. */
   readonly anchor: number;
   readonly paused: boolean;
   /** Occurrences up to this time are used. */
   readonly since: number;
   readonly activeRun: JobRun | null;
-  /** the node that executes the active run */
+  /** The node that executes the active run. */
   readonly holder: string | null;
   readonly retryTime: number;
   readonly lastRun: JobRun | null;
@@ -102,10 +103,10 @@ export interface Assignment {
   readonly attempt: number;
   readonly keepMs: number | null;
   readonly reuse: BackupReuse;
-  /** absent for a manual run */
+  /** Absent for a manual run. */
   readonly scheduled?: {
     readonly isBuiltIn: boolean;
-    /** null if the job has never succeeded, or its last run failed */
+    /** Null if the job has never succeeded, or its last run failed. */
     readonly lastSuccessTime: WallMicros | null;
   };
 }
@@ -129,7 +130,7 @@ export interface ScheduleCoreOptions {
 interface Job {
   readonly tenant: ScheduledTenant;
   readonly kind: JobKind;
-  /** the next occurrence with its jitter; undefined until it is computed */
+  /** The next occurrence, including jitter. Undefined until it is computed. */
   due: number | undefined;
   /** `step` has nothing to do for the job before this time; 0 after a change */
   wakeTime: number;
@@ -142,17 +143,17 @@ export const jobError = ({ code, message, hint }: JobError): JobError => ({ code
 export class ScheduleCore {
   readonly #options: ScheduleCoreOptions;
   readonly #rows = new Map<string, JobRow>();
-  /** rows with an unfinished run, by run id */
+  /** The rows with an unfinished run, by run id. */
   readonly #active = new Map<number, JobRow>();
-  /** by tenant id, in the order of `jobKinds` */
+  /** The jobs by tenant id, in the order of `jobKinds`. */
   readonly #jobs = new Map<number, readonly Job[]>();
-  /** ids of the tenants that have rows */
+  /** The ids of the tenants that have rows. */
   readonly #stored = new Set<number>();
-  /** ids of the tenants that have a run that is unfinished or was the last and failed */
+  /** The ids of the tenants that have an unfinished run, or a job whose last run failed. */
   readonly #troubled = new Set<number>();
-  /** runs that hold a slot */
+  /** The runs that hold a slot. */
   readonly #dispatched = new Set<number>();
-  /** when a run last worked on each tenant, by tenant id, oldest first; kept for `paceMs` */
+  /** When a run last worked on each tenant, by tenant id, oldest first. Entries are kept for `paceMs`. */
   readonly #workTimes = new Map<number, number>();
   #changes: Changes = { rows: [], finished: [], droppedTenants: [] };
   #lastRunId: number;
@@ -233,7 +234,10 @@ export class ScheduleCore {
     this.#wakeTime = 0;
   }
 
-  /** Gives the free slots to the runs and due jobs that have waited longest. `archived`: tenants with an archive destination. */
+  /**
+   * Assigns free slots to the runs and due jobs that have waited longest. `archived` lists the tenants with
+   * an archive destination.
+   */
   step(archived: ReadonlySet<number>, now: WallMicros): void {
     if (now < this.#lastStepTime) this.#forgetDueTimes();
     this.#lastStepTime = now;
@@ -271,7 +275,10 @@ export class ScheduleCore {
     }
   }
 
-  /** When the next scheduled run may start. A database stays open after a run, so a backlog of short runs would open them all. */
+  /**
+   * When the next scheduled run may start. A database stays open after a run, so a backlog of short runs
+   * would otherwise open them all.
+   */
   #pacedUntil(now: WallMicros): number {
     for (const [tenantId, time] of this.#workTimes)
       if (time > now || time + paceMs * 1_000 <= now) this.#workTimes.delete(tenantId);
@@ -305,8 +312,8 @@ export class ScheduleCore {
   }
 
   /**
-   * Starts an attempt. Null if the run has ended or has no slot. The caller has checked that no other worker executes
-   * it.
+   * Starts an attempt. Null if the run has ended or has no slot. The caller has checked that no other worker
+   * executes it.
    */
   begin(
     runId: number,
@@ -376,7 +383,7 @@ export class ScheduleCore {
   setSchedule(tenantId: number, kind: JobKind, schedule: JobSchedule | null, now: WallMicros): void {
     if (schedule !== null) this.#check(kind, schedule, now);
     const row = this.#row(tenantId, kind);
-    // Configuration management may set the same interval again and again; that must not postpone the next run.
+    // Configuration management may set the same interval repeatedly, which must not postpone the next run.
     const isSame = row.schedule?.when === schedule?.when && row.schedule?.timeZone === schedule?.timeZone;
     this.#put({ ...row, schedule, anchor: isSame ? row.anchor : now });
     this.#forgetDueTimes();

@@ -1,6 +1,7 @@
 /**
- * Drives the schedule core on the leader of the sys tenant, and answers the job operations. It starts and stops with the
- * leadership. Changes are stored before they take effect; after a failed write the state is loaded again.
+ * Drives the schedule core on the leader of the sys tenant, and answers the job operations. It starts and
+ * stops with the leadership. Changes are stored before they take effect; after a failed write the state is
+ * loaded again.
  */
 import {
   type JobFilter,
@@ -35,7 +36,7 @@ import {
 export interface SchedulerOptions {
   readonly store: JobStore;
   readonly queue: JobQueue;
-  /** ordered by id; the same array until something changes */
+  /** The tenants, ordered by id. The same array is returned until something changes. */
   readonly tenants: () => readonly StoredTenant[];
   /** Whether that server still executes the run. False if it does not answer. */
   readonly holds: (node: string, runId: number) => Promise<boolean>;
@@ -54,7 +55,7 @@ export class Scheduler {
   #seenTenants: readonly StoredTenant[] | null = null;
   #tenants: readonly StoredTenant[] = [];
   #archived: ReadonlySet<number> = new Set();
-  /** when each dispatched run is offered next */
+  /** When each dispatched run is offered next. */
   #offerTimes = new Map<number, number>();
   readonly #ticks: Periodic;
   #loggedCode: string | null = null;

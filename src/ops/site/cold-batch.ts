@@ -1,6 +1,7 @@
 /**
- * The outcomes of a site's role change for its cold standbys. For a failover, one standby of each primary site and
- * archive is woken and promoted with every guard. Its probes, and the lease that it revokes, stand for the others.
+ * The outcomes of a site's role change for its cold standbys. For a failover, one standby of each primary
+ * site and archive is woken and promoted with every guard. Its probes, and the lease that it revokes, stand
+ * for the others.
  */
 import type { RoleChangeOutcome, SiteRoleChange } from '../../api/site/site-types.ts';
 import type { ActionResult } from '../../api/tenant-batch.ts';

@@ -1,7 +1,7 @@
 /**
- * The root service's part in role changes of cold tenants: it changes their role rows (`role/deferred.ts`) a page
- * at a time, and exchanges handovers with the paired site. A tenant that it leaves out is woken, and changes its
- * role as a warm one does.
+ * The root service's part in role changes of cold tenants: it changes their role rows (`role/deferred.ts`) a
+ * page at a time, and exchanges handovers with the paired site. A tenant that it leaves out is woken, and
+ * changes its role as a warm one does.
  *
  * Must never take a tenant that the other site has not given (Z2), or decide an order on a probe that began
  * before the order was stored (Z3).
@@ -128,8 +128,8 @@ export class ColdRoles {
   }
 
   /**
-   * Stores an order for each standby, and decides them if `isLost` then finds their primaries lost. Returns the
-   * rows of the decided ones, as promoted. A tenant that wakes meanwhile is left out.
+   * Stores an order for each standby, and decides them if `isLost` then finds their primaries lost. Returns
+   * the rows of the decided ones, as promoted. A tenant that wakes meanwhile is left out.
    */
   failOver(
     standbys: readonly ColdStandby[],
@@ -156,7 +156,7 @@ export class ColdRoles {
     });
   }
 
-  /** Lets the decided orders of these tenants do without an archive that was lost since. `settle` looks for it again. */
+  /** Lets these tenants' decided commands skip an archive that has since been lost. `settle` rechecks it. */
   async skipArchive(ids: readonly TenantId[]): Promise<void> {
     for (const page of pagesOf(ids))
       await this.#options.table.rewrite(page, row => {
@@ -214,8 +214,8 @@ export class ColdRoles {
   }
 
   /**
-   * Ends what no command drives. An undecided order is withdrawn. A decided one is delivered as soon as the old
-   * site responds, and so is a request whose response was lost.
+   * Ends what no command drives. An undecided order is withdrawn. A decided one is delivered as soon as the
+   * old site responds, and so is a request whose response was lost.
    */
   async settle(): Promise<void> {
     const { table, view } = this.#options;
@@ -238,7 +238,7 @@ export class ColdRoles {
     return (await unlessFailed(this.ask(peer, []))) !== undefined;
   }
 
-  /** Sends the stored requests of these tenants. Those that are refused wake, and their leaders settle them. */
+  /** Sends these tenants' stored requests. A refused tenant wakes, and its leader settles the request. */
   async #take(peer: string, ids: readonly TenantId[]): Promise<RoleRow[]> {
     const { table } = this.#options;
     const requestIn = (row: RoleRow): Handover | undefined => decidedOrder(row) ?? row.handover;

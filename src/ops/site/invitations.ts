@@ -1,6 +1,7 @@
 /**
- * Issues and redeems invitations, on the root service's leader. The first caller's claim, a secret of its own, is committed to the
- * sys tenant before it is given anything. Only the same claim can repeat the request, after a crash or a lost response.
+ * Issues and redeems invitations, on the root service's leader. The first caller's claim, a secret of its
+ * own, is committed to the sys tenant before it is given anything. Only the same claim can repeat the
+ * request, after a crash or a lost response.
  *
  * Must never store an invitation's secret or a claim, only their hashes.
  */
@@ -32,7 +33,7 @@ import {
 } from './site-store.ts';
 
 export interface InvitationPorts extends ProxyAdmissionPorts {
-  /** this site's name and its peer addresses */
+  /** This site's name and its peer addresses. */
   readonly name: string;
   readonly advertise: () => string | null;
   /** What a new server needs; null on a standalone server. */
@@ -131,7 +132,10 @@ export class Invitations implements InvitationOperations {
     });
   }
 
-  /** Undefined if the invitation is unknown or revoked. One that is used or expired can still log in, and is told so. */
+  /**
+   * Returns undefined if the invitation is unknown or revoked. A used or expired one can still log in, and
+   * its holder is told that it is used or expired.
+   */
   findInvitation(user: string): StoredInvitation | undefined {
     // The pin in the name may be from before a rotation.
     return this.#kept().find(({ id }) => user.startsWith(`invite:${id}:`));

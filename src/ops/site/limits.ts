@@ -1,12 +1,12 @@
 /** Fixed limits of pairing and of role changes of many tenants. */
 
 /**
- * The interval between comparisons of this site's tenants with those of its paired sites: a minimum, and an amount per
- * tenant.
+ * The interval between comparisons of this site's tenants with those of its paired sites: a minimum, and an
+ * amount per tenant.
  */
 export const reconcileMs = 2_000;
 export const reconcileMsPerTenant = 20;
-/** Tenants that are set up at a time. A source serves four snapshots at once, and one is left for other uses. */
+/** Tenants set up concurrently. A source serves four snapshots at once, and one is left for other uses. */
 export const reconcileParallel = 3;
 /** The pause after a tenant's setup has failed doubles from `reconcileMs` up to this. */
 export const reconcileRetryMsMax = 60_000;
@@ -21,12 +21,12 @@ export const listingMax = 100_000;
 export const siteCallMs = 5_000;
 /** How long a failover of many tenants relies on one probe of their primary's site. */
 export const probeValidMs = 10_000;
-/** How long `resume` applies the overrides of an interrupted failover, other than the primary's, to tenants that had not started. */
+/** How long `resume` applies an interrupted failover's overrides, except `primary`, to unstarted tenants. */
 export const overridesValidMs = 600_000;
-/** The interval at which `standby unfollow` checks whether the standbys of protected primaries have reconnected. */
+/** How often `standby unfollow` checks whether the standbys of protected primaries have reconnected. */
 export const standbyPollMs = 500;
 export const invitationsMax = 64;
-/** How long an invitation is listed after its expiry. Until then, the machine that used it can repeat its command. */
+/** How long an expired invitation is listed. Until then, the machine that used it can repeat its command. */
 export const invitationKeepMs = 604_800_000;
 /** The use of an invitation, which may wait for a new server's first heartbeat. */
 export const invitationCallMs = 45_000;
@@ -36,13 +36,13 @@ export const admittedProxiesMax = 4_096;
 export const rotationsMax = 1_000;
 /** The interval at which a server refreshes its copy of the TLS keys and pins. */
 export const keyPollMs = 5_000;
-/** How often a site's failover polls each server for the tenants in demand, and how long a server relies on a poll. */
+/** How often a site failover polls each server for tenants in demand, and how long a server trusts a poll. */
 export const demandPollMs = 50;
 export const demandValidMs = 3_000;
 /** The tenants in one response to that poll, and the promotions that may run ahead of their turn. */
 export const demandNamesMax = 2_000;
 export const demandedParallel = 16;
-/** Tenants whose protection setting the policy changes at a time. Their changes share commits of the sys tenant. */
+/** Tenants whose protection setting the policy changes concurrently. The changes share sys tenant commits. */
 export const policyParallel = 16;
 /** The cold tenants whose roles change in one transaction, and in one request to the paired site. */
 export const coldRolesPageMax = 500;

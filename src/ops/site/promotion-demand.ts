@@ -1,4 +1,4 @@
-/** Collects the standbys that this server's clients ask for during a site's failover, for `promotion-queue.ts`. */
+/** Collects the standbys that this server's clients request in a site failover, for `promotion-queue.ts`. */
 import { z } from 'zod';
 import { admitWaitMs } from '../../base/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -29,7 +29,7 @@ export class PromotionDemand {
     if (this.#mayBeQueued(name)) this.#asked.add(name);
   }
 
-  /** Resolves when the tenant's promotion has ended, or after a bounded wait. Undefined if none is expected. */
+  /** Resolves when the tenant's promotion ends, or after a bounded wait. Undefined if none is expected. */
   wait(name: string): Promise<void> | undefined {
     if (!this.#mayBeQueued(name)) return undefined;
     const known = this.#waits.get(name);

@@ -28,7 +28,7 @@ export interface PromotionQueueOptions {
 interface Promotion {
   readonly start: () => Promise<unknown>;
   isStarted: boolean;
-  /** The polls that have named it. A waiting client is in each of them, and a proxy's routine probe in few. */
+  /** How many polls named the tenant. A waiting client appears in all, and a proxy's routine probe in few. */
   asks: number;
 }
 

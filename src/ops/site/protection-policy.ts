@@ -1,4 +1,4 @@
-/** Keeps the primaries of this site at the protection policies of its pairings. Their leaders raise the modes. */
+/** Applies the pairings' protection policies to this site's primaries. Their leaders raise the modes. */
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
 import { protectionInput } from '../../api/site/protection-types.ts';
@@ -32,7 +32,10 @@ interface PolicyTask extends Inheritance {
   readonly name: string;
 }
 
-/** Pure. `settings` has the primaries at rest, by tenant id. A policy is lowered even while the other site is away. */
+/**
+ * Pure. `settings` holds the primaries at rest, by tenant id. A policy is lowered even while the other site
+ * is unreachable.
+ */
 export function policyTasks(
   { state, local, remote }: Observation,
   settings: ReadonlyMap<number, ProtectionSetting>,
@@ -141,7 +144,7 @@ export class PolicyKeeper {
     this.#pass += 1;
   }
 
-  /** Resolves once the changes are planned. They are made in the background, and the next call repeats those that fail. */
+  /** Resolves once the changes are planned. They run in the background; the next call retries failed ones. */
   async apply(observation: Observation): Promise<void> {
     const { store, operations, ports, clock, onFatal } = this.#options;
     const { state, local, remote } = observation;

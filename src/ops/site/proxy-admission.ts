@@ -1,6 +1,7 @@
 /**
- * Admits invited proxies to this site and to the sites that are paired with it by an invitation, also to those that are paired
- * later. A site remembers the token names that it has admitted, so a proxy cannot return through another site after a revocation.
+ * Admits invited proxies to this site and to the sites that are paired with it by an invitation, also to
+ * those that are paired later. A site remembers the token names that it has admitted, so a proxy cannot
+ * return through another site after a revocation.
  */
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
@@ -33,7 +34,7 @@ interface ProxyAdmissionOptions {
 }
 
 const tokenName = z.string().regex(/^proxy-[0-9a-f]{8}$/);
-/** A joining proxy gets a new token. A running one brings the hash of its token, a request that release 0.3.0 refuses. */
+/** A joining proxy gets a new token. A running proxy sends its token's hash, which release 0.3.0 refuses. */
 const proxyRequest = z.union([
   z.object({ token: tokenName }),
   z.object({ name: tokenName, hash: hexDigits(64) }),
@@ -74,7 +75,7 @@ export class ProxyAdmission {
     return { pin: ports.pin, known, sites };
   }
 
-  /** Serves a paired site that has logged in as `user`. Returns an empty object if the proxy's token is not valid here. */
+  /** Serves a paired site logged in as `user`. Returns `{}` if the proxy's token is not valid here. */
   async serve(user: string, body: unknown, from: string): Promise<object> {
     const { store, ports, audited } = this.#options;
     const request = proxyRequest.safeParse(body).data;

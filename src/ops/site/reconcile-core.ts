@@ -14,7 +14,7 @@ import type { Pairing, SiteState } from './site-store.ts';
 export interface RemoteTenant {
   readonly name: string;
   readonly incarnation: string;
-  /** null if unknown: the tenant is in an archive, has no leader, or is being created or dropped */
+  /** Null if unknown: the tenant is in an archive, has no leader, or is being created or dropped. */
   readonly role: 'PRIMARY' | 'STANDBY' | null;
   /** Its archive has other tenants of the same name. */
   readonly isNameReused?: boolean;
@@ -26,7 +26,7 @@ export interface RemoteTenant {
 export interface Observation {
   readonly state: SiteState;
   readonly local: readonly TenantInfo[];
-  /** by pairing; a site that did not respond is absent */
+  /** The remote tenants, by pairing. A site that did not respond is absent. */
   readonly remote: ReadonlyMap<string, readonly RemoteTenant[]>;
 }
 
@@ -71,7 +71,7 @@ function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: r
   const shared = new Set(
     listed.flatMap(({ incarnation }) => (incarnations.has(incarnation) ? incarnation : [])),
   );
-  // The issuing site starts to follow once a role change has made the other site primary of a tenant that both have.
+  // The issuing site starts following once a role change makes the other site primary of a shared tenant.
   const follows =
     pairing.isFollower ||
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
@@ -170,7 +170,7 @@ function heirsOf(pairing: Pairing, { local, remote }: Observation, primaries: Te
     : [];
 }
 
-/** Only primaries archive. A site without a default continues the archive of a site that it has taken over. */
+/** Only primaries archive. A site without a default continues the archive of a site that it took over. */
 function archiveTasks(observation: Observation): Task[] {
   const { state, local } = observation;
   const primaries = local.filter(
@@ -195,7 +195,7 @@ function archiveTasks(observation: Observation): Task[] {
   });
 }
 
-/** Bounds the tasks that run at a time, and backs off from those that fail so that they cannot starve the others. */
+/** Limits concurrent tasks, and backs off from failing ones so that they cannot starve the others. */
 export class TaskQueue {
   #waiting: readonly Task[] = [];
   readonly #running = new Set<string>();

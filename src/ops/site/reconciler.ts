@@ -1,4 +1,4 @@
-/** Drives `reconcile-core.ts` on the root service's leader: observes both sites at intervals, and runs the tasks. */
+/** Drives `reconcile-core.ts` on the root service's leader: polls both sites and runs the tasks. */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';

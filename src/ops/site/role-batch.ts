@@ -1,8 +1,9 @@
 /**
- * Role changes of many tenants. Each tenant's own journal makes its change resumable; the site's journal adds the
- * tenants that had not started, so that `resume` can finish the whole command.
+ * Role changes of many tenants. Each tenant's own journal makes its change resumable; the site's journal adds
+ * the tenants that had not started, so that `resume` can finish the whole command.
  *
- * Must never resume the command for a tenant whose epoch has changed since: that would be an unrequested role change.
+ * Must never resume the command for a tenant whose epoch has changed since: that would be an unrequested role
+ * change.
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { BatchReport, RoleChangeOutcome, SiteInfo, SiteRoleChange } from '../../api/site/site-types.ts';
@@ -37,7 +38,7 @@ const skipped = (detail: string): Result => ({ state: 'skipped', detail });
 
 export class RoleBatch {
   readonly #options: RoleBatchOptions;
-  /** by the source's addresses */
+  /** The probes, keyed by the source's addresses. */
   readonly #probes = new Map<
     string,
     { readonly startedAt: number; readonly silent: Promise<SilentSite | null> }
@@ -200,7 +201,7 @@ export class RoleBatch {
     );
   }
 
-  /** An override states what the operator knew at the time. The primary may be back at any moment, so it is always probed. */
+  /** An override reflects what the operator knew then. The primary may return, so it is always probed. */
   #resumed(journal: BatchJournal, now: WallMicros): Order {
     const request = { ...journal.request, decidedAt: journal.startTime };
     const ageMs = Math.abs(now - journal.startTime) / 1_000;
@@ -250,7 +251,7 @@ export class RoleBatch {
     return skipped(info.role === 'PRIMARY' ? 'primary here; nothing to undo' : 'nothing to undo');
   }
 
-  /** Tenants with the same source share one probe, so a dead site costs one timeout instead of several for each tenant. */
+  /** Tenants with the same source share a probe, so a dead site costs one timeout, not several per tenant. */
   async #silentSource(info: TenantInfo, validMs: number = probeValidMs): Promise<SilentSite | null> {
     const { isSourceSilent, clock } = this.#options;
     const addresses = /^SERVICE=(\S+)/.exec(info.standby?.source ?? '')?.[1];
@@ -266,7 +267,7 @@ export class RoleBatch {
   }
 }
 
-/** Null for a tenant that a switchover or failover of the site applies to. Epoch 0 means that its role is not known. */
+/** Null if a site switchover or failover applies to the tenant. Epoch 0 means that its role is unknown. */
 function whyNotPromoted(tenant: TenantInfo): string | null {
   const { role, roleEpoch, switchoverStatus } = tenant;
   if (roleEpoch === 0 || switchoverStatus !== 'NORMAL') return null;

@@ -1,4 +1,4 @@
-/** The operations on the whole site, and the requests of paired sites. Runs while this server leads the root service. */
+/** Site-wide operations and requests from paired sites. Runs while this server leads the root service. */
 import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
@@ -48,7 +48,7 @@ import {
 
 /** Dependencies outside this site's root service. */
 export interface SitePorts extends InvitationPorts {
-  /** Uses the invitation in this site's name, and returns the site credential. A repeated call returns the same. */
+  /** Redeems the invitation for this site and returns the site credential. A retry returns the same one. */
   readonly accept: (invitation: Invitation) => Promise<string>;
   /** Logs in to a paired site, and returns its unchecked response to a listing request. */
   readonly requestListing: (from: string, secret: string, request: object) => Promise<unknown>;
@@ -129,7 +129,7 @@ export class SiteControl extends Invitations implements SiteOperations {
   readonly #reconciler: Reconciler;
   readonly #policies: PolicyKeeper;
   readonly #batch: RoleBatch;
-  /** by user, while a paired site reads one page after another: collecting the tenants is the expensive part */
+  /** Listings cached by user while a paired site pages through them, as collecting tenants is expensive. */
   readonly #listings = new Map<string, readonly RemoteTenant[]>();
   /** The addresses that each followed site last sent, by its name. */
   readonly #announced = new Map<string, string>();
@@ -316,7 +316,10 @@ export class SiteControl extends Invitations implements SiteOperations {
     if (user !== null) await ports.disconnect(user);
   }
 
-  /** A primary reports its standby's user only while that is connected, so dormant ones are woken and their standbys get time to return. */
+  /**
+   * A primary reports its standby's user only while the standby is connected, so dormant primaries are woken
+   * and their standbys get time to reconnect.
+   */
   async #protectedPrimaries(): Promise<readonly TenantInfo[]> {
     const { store, operations, clock } = this.#options;
     const roles = await store.roles();
@@ -425,7 +428,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     }));
   }
 
-  /** An announced address replaces the one that the operator gave only if that fails, and the new one works. */
+  /** An announced address replaces the operator's only if the old address fails and the new one works. */
   async #observe(pairing: Pairing): Promise<readonly RemoteTenant[]> {
     const { ports, logger } = this.#options;
     const announced = this.#announced.get(pairing.site);

@@ -1,9 +1,10 @@
 /**
- * This server's copy of the site's TLS keys, and of the pins that paired sites have announced. The sys tenant holds the original.
- * A file keeps the copy, so that it is complete without a majority.
+ * This server's copy of the site's TLS keys, and of the pins that paired sites have announced. The sys tenant
+ * holds the original. A file keeps the copy, so that it is complete without a majority.
  *
- * A rotation needs no agreement between sites. A server presents whichever of its keys a client names, and a client that has
- * learned of a new key accepts no other. A key must therefore never be announced before every server has stored it.
+ * A rotation needs no agreement between sites. A server presents whichever of its keys a client names, and a
+ * client that has learned of a new key accepts no other. A key must therefore never be announced before every
+ * server has stored it.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
@@ -38,7 +39,7 @@ export const keyStateOf = ({ keySeeds, rotations, pairings }: SiteState): KeySta
   }),
 });
 
-/** `distribute` throws unless every server has stored the state. A repeated rotation continues with the same key. */
+/** `distribute` throws unless every server has stored the state. A retried rotation reuses the same key. */
 export async function rotateKey(
   store: SiteStore,
   random: Random,

@@ -1,6 +1,7 @@
 /**
- * The site's pairings, invitations, default archive and unfinished role change, in the sys tenant. They are encrypted, because they hold
- * credentials. Only the root service's leader opens this store, so it can answer reads from memory.
+ * The site's pairings, invitations, default archive and unfinished role change, in the sys tenant. They are
+ * encrypted, because they hold credentials. Only the root service's leader opens this store, so it can answer
+ * reads from memory.
  */
 import type { InvitationInfo } from '../../api/site/invitation-types.ts';
 import type { SiteRoleChange } from '../../api/site/site-types.ts';
@@ -19,9 +20,9 @@ import { formerAddressesMax, pairingsMax } from './limits.ts';
 
 export interface Pairing {
   readonly site: string;
-  /** the site credential, which both sites accept; null for an archive alone */
+  /** The site credential, which both sites accept. Null for an archive-only pairing. */
   readonly secret: string | null;
-  /** the other site's peer addresses */
+  /** The other site's peer addresses. */
   readonly from: string | null;
   /** What it advertised when it was first reached at `from`. Behind a name or a tunnel, the two differ. */
   readonly advertised?: string | undefined;
@@ -29,9 +30,9 @@ export interface Pairing {
   readonly former?: readonly string[];
   readonly pattern: string;
   readonly archive: string | null;
-  /** the other site's default archive, without keys */
+  /** The other site's default archive, without keys. */
   readonly reportedArchive: string | null;
-  /** false at the site that issued the credential */
+  /** False at the site that issued the credential. */
   readonly isFollower: boolean;
   /** The pin that the other site last announced for its TLS key. */
   readonly pin?: string | undefined;
@@ -80,10 +81,10 @@ export function withPairing(pairings: readonly Pairing[], pairing: Pairing): Pai
 }
 
 export interface StoredInvitation extends Omit<InvitationInfo, 'state'> {
-  /** the SCRAM verifier of its secret, whose salt is the id */
+  /** The SCRAM verifier of the invitation's secret, salted with the id. */
   readonly storedKey: string;
   readonly serverKey: string;
-  /** the hash of the claim that used it */
+  /** The hash of the claim that used the invitation. */
   readonly claim: string | null;
 }
 
@@ -111,7 +112,7 @@ export interface SiteState {
   readonly pairings: readonly Pairing[];
   /** Release 0.2.0 keeps this field without reading it. */
   readonly invitations: readonly StoredInvitation[];
-  /** The token names of the invited proxies. Releases before 0.4.0 keep this field and the next three without reading them. */
+  /** Token names of invited proxies. Releases before 0.4.0 keep but ignore this field and the next three. */
   readonly proxies: readonly string[];
   /** The observer that last joined by an invitation. */
   readonly observer: { readonly address: string; readonly secret: string } | null;
@@ -119,7 +120,7 @@ export interface SiteState {
   readonly keySeeds: readonly string[];
   readonly rotations: number;
   readonly defaultArchive: string | null;
-  /** the incarnations whose archive the reconciler has begun to set up */
+  /** The incarnations whose archive the reconciler has begun to set up. */
   readonly archiving: readonly string[];
   readonly journal: BatchJournal | null;
   readonly restore?: RestoreJournal | undefined;

@@ -1,10 +1,11 @@
 /**
- * Cools the idle tenants that this server leads. A primary checks its replicas and its standby, stores a pending
- * record, closes them all, marks its archive, and confirms the record. The standby's leader does the same at its
- * site, where the beat confirms the record.
+ * Cools the idle tenants that this server leads. A primary checks its replicas and its standby, stores a
+ * pending record, closes them all, marks its archive, and confirms the record. The standby's leader does the
+ * same at its site, where the beat confirms the record.
  *
- * A request may wake the tenant at any point: its next leader removes the record, and the confirmation then does
- * nothing. Must never confirm unless the lease was held after the record was stored, and the log closed at its end (Z1).
+ * A request may wake the tenant at any point: its next leader removes the record, and the confirmation then
+ * does nothing. Must never confirm unless the lease was held after the record was stored, and the log closed
+ * at its end (Z1).
  */
 import { createHash } from 'node:crypto';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -279,7 +280,7 @@ export class Cooler {
     return true;
   }
 
-  /** Hands the archive's idle period to the root service. A claim either finds this marker, or is found here (H7). */
+  /** Hands the archive's idle period to the root service. A claim sees this marker or is seen here (H7). */
   async #markArchive(
     { log, record }: UserTenant,
     entry: ColdEntry,

@@ -1,4 +1,4 @@
-/** Decides whether an idle tenant may become cold. Any tenant that has work to do, or is not of the plainest kind, stays warm. Pure. */
+/** Decides whether an idle tenant may become cold. Only the simplest kind may, if it has no work. Pure. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';

@@ -1,6 +1,6 @@
 /** Fixed limits and intervals of cold tenants. */
 
-/** A server reads the changes of the cold records this often, and the root service those of each paired site. */
+/** How often a server polls for cold record changes, and the root service for those of each paired site. */
 export const coldPollMs = 500;
 /** The time limit of one request about cold tenants. */
 export const coldCallMs = 5_000;
@@ -15,10 +15,10 @@ export const coolSweepMs = 1_000;
 export const coolingsAtOnceMax = 8;
 /** A tenant whose record is still pending after this long is woken, because its leader has failed. */
 export const pendingMsMax = 30_000;
-/** A tenant that has been cold this long is woken to check its pages and its archive. A site wakes one in each gap. */
+/** A tenant that is cold this long is woken to check its pages and archive. A site wakes one per gap. */
 export const auditAfterMs = 86_400_000;
 export const auditGapMs = 10_000;
 /** A watermark lists a woken tenant this long, by when its archiver has stored log or a marker of its own. */
 export const closedTicketMs = 600_000;
-/** A stored watermark that is this much older than it should be shows that the archive was emptied or put back. */
+/** A stored watermark this much older than expected shows that the archive was emptied or rolled back. */
 export const watermarkLostMs = 60_000;

@@ -1,6 +1,6 @@
 /**
- * The status of a cold tenant: what its leader reported last, brought up to date with what the root service has
- * said on its behalf since. Pure. Must never advance an SCN for a record that is only pending.
+ * The status of a cold tenant: what its leader reported last, brought up to date with what the root service
+ * has said on its behalf since. Pure. Must never advance an SCN for a record that is only pending.
  */
 import type { ProtectionInfo } from '../../api/site/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';

@@ -1,6 +1,6 @@
 /**
- * This server's part in creating a tenant for the root service: initialises a new tenant that is led here, or creates the
- * first replica of a tenant copied from another source.
+ * This server's part in creating a tenant for the root service: initialises a new tenant that is led here, or
+ * creates the first replica of a tenant copied from another source.
  */
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
@@ -25,7 +25,10 @@ export interface LocalProvisionerOptions {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
   readonly staging: Staging;
-  /** Creates the users of a new tenant, and stores its default collation. The SQL front-end supplies it, since it owns both. */
+  /**
+   * Creates a new tenant's users and stores its default collation. Supplied by the SQL front-end, which owns
+   * both.
+   */
   readonly createUsers: (engine: TenantEngine, rootPassword: string, collation?: string) => Promise<void>;
 }
 
@@ -60,7 +63,7 @@ export class LocalProvisioner implements Provisioner {
     await untilWritable(host, userTenant);
     if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
     await createUsers(userTenant.engine, rootPassword, collation);
-    // After this checkpoint the files show that there was a log, so a missing one is an error and is not recreated.
+    // After this checkpoint the files show that a log existed, so a missing log is reported, not recreated.
     await userTenant.engine.checkpoint();
   }
 
@@ -151,8 +154,8 @@ export class LocalProvisioner implements Provisioner {
   }
 
   /**
-   * Checks that the tenant was not dropped during the copy while this server was unreachable. Call after its rows are
-   * written, so that a later drop finds them.
+   * Checks that the tenant was not dropped during the copy while this server was unreachable. Call after its
+   * rows are written, so that a later drop finds them.
    */
   async #mustBeWanted({ id, name }: StoredTenant): Promise<void> {
     const { store } = this.#options.host;

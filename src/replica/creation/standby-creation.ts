@@ -1,6 +1,7 @@
 /**
- * Creates the files of a new standby, from a network source or from an archive (the newest suitable base backup and the log
- * after it). The database file gets its final name only when it is complete; after a restart, the creation starts over.
+ * Creates the files of a new standby, from a network source or from an archive (the newest suitable base
+ * backup and the log after it). The database file gets its final name only when it is complete; after a
+ * restart, the creation starts over.
  */
 import { mkdirSync } from 'node:fs';
 import type { Progress } from '../../api/tenant-types.ts';
@@ -66,7 +67,10 @@ const pullPollMs = 20;
 
 type NewTenant = Pick<StoredTenant, 'id' | 'name'>;
 
-/** Copies from a running source; with a `base` file of the same tenant, only what differs from it. Throws OBS_PEER_*, OBS_STANDBY_SNAPSHOT_BROKEN. */
+/**
+ * Copies from a running source. Given a `base` file of the same tenant, it copies only the differences.
+ * Throws OBS_PEER_* or OBS_STANDBY_SNAPSHOT_BROKEN.
+ */
 export async function createFromNetwork(
   host: TenantHost,
   tenant: NewTenant,
@@ -163,8 +167,8 @@ export type CopyBound =
   | { readonly kind: 'scn'; readonly scn: Scn };
 
 /**
- * Copies from an archive: a standby of the tenant that writes there (`whole`), or a tenant of its own. Throws OBS_ARCHIVE_*.
- * A bound by SCN picks a backup from which it can be reached.
+ * Copies from an archive: a standby of the tenant that writes there (`whole`), or a tenant of its own. Throws
+ * OBS_ARCHIVE_*. A bound by SCN picks a backup from which it can be reached.
  */
 export async function createFromArchive(
   host: TenantHost,
@@ -182,7 +186,7 @@ export async function createFromArchive(
   try {
     const reader = new ArchiveReader({ store, clock, identity: wanted === null ? {} : { name: wanted } });
     const head = await reader.currentHead(until);
-    // A restored copy that is opened is another tenant: under the old identity it would fence the one it came from.
+    // A restored copy that is opened is a new tenant. Under the old identity it would fence the original.
     const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : (newIncarnation ?? random.uuid());
     const paths = makeDirectories(host, tenant);
     let first: FirstState = { lsn: lsn(0), pageBytes: null };
@@ -321,8 +325,8 @@ async function restoreFile(
 }
 
 /**
- * Pulls log until the copy is consistent and has reached any bound. The caller still owns the source. Throws the
- * archive's errors, and OBS_STANDBY_NOT_CAUGHT_UP if no log arrives for a long time.
+ * Pulls log until the copy is consistent and has reached any bound. The caller still owns the source. Throws
+ * the archive's errors, and OBS_STANDBY_NOT_CAUGHT_UP if no log arrives for a long time.
  */
 async function pullTo(
   host: TenantHost,

@@ -1,13 +1,15 @@
 /**
- * A follower's periodic poll of its leader. The response has the apply delay (a delayed standby is delayed on all its
- * replicas), the LSN from which log is retained for archives, standbys and snapshots (so that the log is still there if this
- * replica becomes leader), and whether the leader serves as primary, which implies that its restart check is done.
+ * A follower's periodic poll of its leader. The response has the apply delay (a delayed standby is delayed on
+ * all its replicas), the LSN from which log is retained for archives, standbys and snapshots (so that the log
+ * is still there if this replica becomes leader), and whether the leader serves as primary, which implies
+ * that its restart check is done.
  *
- * A follower whose log is parked (`palf/quiet-follower.ts`) polls once more, and then has no timer. That response stays true until
- * the log wakes, because the leader wakes its followers when the response changes. The follower also polls when that
- * retention exceeds its quota.
+ * A follower whose log is parked (`palf/quiet-follower.ts`) polls once more, and then has no timer. That
+ * response stays true until the log wakes, because the leader wakes its followers when the response changes.
+ * The follower also polls when that retention exceeds its quota.
  *
- * A new leader sends the same request to the other members, to learn when any of them last knew a serving leader.
+ * A new leader sends the same request to the other members, to learn when any of them last knew a serving
+ * leader.
  */
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
@@ -70,7 +72,7 @@ export interface Guidance {
   readonly serves: boolean;
   /** See `Leadership.owes`. A leader of an earlier release omits it. */
   readonly owes?: boolean | undefined;
-  /** The committed end of the log. It is null outside the lease, and absent from a leader of an earlier release. */
+  /** The committed end of the log. Null outside the lease; absent if the leader runs an earlier release. */
   readonly readIndex?: Lsn | null | undefined;
   /** The committed end with its closed SCN. A leader of an earlier release omits it. */
   readonly closed?: ClosedEnd | undefined;
@@ -126,7 +128,7 @@ export interface LeaderPollOptions {
   readonly polls: PollScheduler;
   /** `asked` is the time of the request, so the guidance held then or later. */
   readonly onTold: (told: Guidance, asked: Moment) => void;
-  /** Reports a time at which a leader served as primary: this replica, or its leader while it is not polling. */
+  /** Reports a time when this replica served as primary or, while it is not polling, when its leader did. */
   readonly onServed: (moment: Moment) => void;
   /** Returns what this replica reports to its followers, or null while it does not answer polls. */
   readonly policy: () => LeaderPolicy | null;
@@ -146,7 +148,7 @@ export async function askLeader(
   return told.success ? { guidance: told.data, asked } : null;
 }
 
-/** When that member last knew a serving leader, or a little earlier. Null if it knows none, or does not say. */
+/** When that member last knew a serving leader, or slightly earlier. Null if it knows or reports none. */
 export async function askLastServed({ host, links, tenant }: Asker, member: NodeId): Promise<Moment | null> {
   const asked = momentOf(host.clock);
   const body = { tenantId: tenant.id, incarnation: tenant.incarnation, want: 'last-served' };
@@ -188,7 +190,7 @@ export class LeaderPoll {
   #failingSince: MonoMs | null = null;
   /** Counts the log's state changes. */
   #changes = 0;
-  /** The last response, while it holds without further polls: at most until the log has passed `fitsUntil`. */
+  /** The last response, while it is valid without further polls: at most until the log passes `fitsUntil`. */
   #final: { readonly serves: boolean; readonly fitsUntil: number } | null = null;
 
   /** Retains the whole log until the leader reports how much is needed. */
@@ -212,7 +214,7 @@ export class LeaderPoll {
     this.#hold?.release();
   }
 
-  /** Call whenever the leader may stop serving, or its delay changes: a quiet one is otherwise seldom swept. */
+  /** Call whenever the leader may stop serving or its delay changes, since a quiet leader is seldom swept. */
   touch(): void {
     this.#options.polls.touch(this);
   }
@@ -288,7 +290,7 @@ export class LeaderPoll {
     return log.isQuiet;
   }
 
-  /** Wakes the followers if the policy has changed. Also for each response, since the policy may change back before a sweep. */
+  /** Wakes followers on a policy change. Also runs per response, as the policy may revert before a sweep. */
   notePolicy(now: LeaderPolicy | null): void {
     // Under overload the lease lapses often, and each woken follower would poll again.
     if (this.#options.log.isCutOff) {
@@ -307,8 +309,8 @@ export class LeaderPoll {
   }
 
   /**
-   * Keeps the old leader's retention until standbys and archives hold the log here, unless it is a guess or the disk is
-   * full.
+   * Keeps the old leader's retention until standbys and archives hold the log here, unless it is a guess or
+   * the disk is full.
    */
   #reviewHold(): void {
     if (this.#hold === null || this.#ledSince === null) return;
@@ -359,7 +361,7 @@ export class LeaderPoll {
     if (told === null) {
       this.#failingSince ??= now;
       this.#dueAt = now + Math.min(leaderPollMs, (now - this.#failingSince) / 4);
-      // The poll keeps its slot meanwhile, so that thousands of followers do not dial a dead server in a loop.
+      // The poll keeps its slot, so that thousands of followers do not dial a dead server in a loop.
       return sleep(host.clock, leaderPollRetryMs);
     }
     const { guidance, asked } = told;

@@ -1,6 +1,6 @@
 /**
- * Driver of `role/group/order.ts` for one server: raises the other servers' floors, and holds the replies that
- * wait for that. Each group has its own floor, so that one whose SCNs are ahead takes no other with it.
+ * Driver of `role/group/order.ts` for one server: raises the other servers' floors, and holds the replies
+ * that wait for that. Each group has its own floor, so that one whose SCNs are ahead takes no other with it.
  */
 import { z } from 'zod';
 import { isSurvivable } from '../../base/errors.ts';
@@ -123,8 +123,9 @@ class GroupFloor {
   }
 
   /**
-   * Holds a member's replies until any later commit gets a higher SCN than `shown`. `next` must pass a reply twice: at once,
-   * because it would take a write for a read after the leader has stepped down, and again when the reply leaves (X1).
+   * Holds a member's replies until any later commit gets a higher SCN than `shown`. `next` must pass a reply
+   * twice: at once, because it would take a write for a read after the leader has stepped down, and again
+   * when the reply leaves (X1).
    */
   before(next: ReplyHold, shown: () => Scn): ReplyHold {
     const isPassed = (): boolean => this.#order.isPassed(shown(), this.#options.others());

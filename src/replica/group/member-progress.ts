@@ -1,4 +1,4 @@
-/** Asks the leaders of a group's members how far their logs and their restart checks are, and answers that request. */
+/** Sends and serves the request for the log and restart check progress of each group member's leader. */
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type Scn, scn, type TenantId } from '../../base/scalars.ts';

@@ -11,7 +11,10 @@ export function mustNotBeAwaited(tenant: UserTenant, what: string): void {
     throw new ObError('OBS_PROTECTION_STANDBY_IN_USE', { tenant: tenant.record.name, what });
 }
 
-/** A new source must still be that primary, over the network and without a delay. Throws OBS_PROTECTION_STANDBY_IN_USE. */
+/**
+ * Throws OBS_PROTECTION_STANDBY_IN_USE unless the new source is still that primary, over the network and
+ * without a delay.
+ */
 export async function mustKeepConfirming(
   host: TenantHost,
   tenant: UserTenant,

@@ -57,7 +57,7 @@ export class SiteArchives implements KnownArchives {
       operation?.seal?.archiveName,
       opening?.archiveBefore,
     ].filter(name => typeof name === 'string');
-    // A new standby's destination may have the same path as its primary's and still be another, unused directory.
+    // A new standby's destination may have the same path as its primary's, yet be another, unused directory.
     const isExpected = (name: string): boolean =>
       (source !== null && name === publicLocation(source)) ||
       (reported.includes(name) && (opening !== null || !configured.includes(name)));
@@ -131,7 +131,10 @@ export class SiteArchives implements KnownArchives {
     });
   }
 
-  /** Costs requests, so it is left out if the subscription has just heard the primary, or if it cannot be read. */
+  /**
+   * The head costs requests, so it is omitted if the subscription has just heard from the primary. It is also
+   * omitted if it cannot be read.
+   */
   async #completeHead(reader: ArchiveReader): Promise<CompleteHead | null> {
     const { host, pull } = this.#options;
     const heardAt = pull.lastMessage?.at ?? Number.NEGATIVE_INFINITY;

@@ -1,4 +1,4 @@
-/** Creates the leader-only services of a user tenant for one term, and connects them to each other and to the sys tenant. */
+/** Creates a user tenant's leader-only services for one term, wired to each other and to the sys tenant. */
 import { must } from '../../base/assert.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
@@ -128,7 +128,7 @@ export class LeaderServices {
     return must(this.#role, 'a role manager that has started');
   }
 
-  /** A client or an operator wants the tenant: its retries, its restart check and its pull do not wait behind others. */
+  /** Prioritises the tenant's retries, restart check and pull, because a client or an operator needs it. */
   want(): void {
     this.retries.hurry();
     if (this.local.writable) return;

@@ -1,9 +1,9 @@
 /**
- * Withholds a primary's acknowledgements and strong reads while its server lacks the site's lease. A reply passes the protection
- * mode first, so that the lease is checked at the moment it leaves.
+ * Withholds a primary's acknowledgements and strong reads while its server lacks the site's lease. A reply
+ * passes the protection mode first, so that the lease is checked at the moment it leaves.
  *
- * Must never release a reply without the lease, or after an interruption of the lease in which the tenant may have been fenced
- * at another leader (X1).
+ * Must never release a reply without the lease, or after an interruption of the lease in which the tenant may
+ * have been fenced at another leader (X1).
  */
 import { ObError } from '../../base/errors.ts';
 import type { LogAccess } from '../../base/log-access.ts';
@@ -18,7 +18,7 @@ export interface LeaseHoldOptions {
   readonly log: Pick<LogAccess, 'holdsLease'>;
   readonly row: () => RoleRow;
   readonly isClosed: () => boolean;
-  /** The engine replays log, so its replies are reads: of a standby, a fenced tenant, or a primary that has not opened yet. */
+  /** True if the engine replays log and only serves reads: a standby, fenced tenant or unopened primary. */
   readonly isFollower: () => boolean;
 }
 

@@ -1,8 +1,9 @@
 /**
- * Builds the next step that `status` suggests when a tenant needs an operator, with the known names and addresses filled in.
- * Also detects log that has not been archived since a role change. Pure.
+ * Builds the next step that `status` suggests when a tenant needs an operator, with the known names and
+ * addresses filled in. Also detects log that has not been archived since a role change. Pure.
  *
- * Must never print a placeholder for a known value, or omit part of the current source: `standby source` replaces all of it.
+ * Must never print a placeholder for a known value, or omit part of the current source: `standby source`
+ * replaces all of it.
  */
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
@@ -65,8 +66,8 @@ interface Unarchived {
 }
 
 /**
- * Returns the archive from before this site's promotion. `followed` is the one reported to it as a standby. It may
- * predate the previous primary, because a primary that does not archive passes the name on.
+ * Returns the archive from before this site's promotion. `followed` is the one reported to it as a standby.
+ * It may predate the previous primary, because a primary that does not archive passes the name on.
  */
 export const archiveBefore = (
   { opening }: Pick<RoleRow, 'opening'>,
@@ -219,7 +220,7 @@ function pullStep(situation: TenantSituation, source: SourceSituation): string |
     case 'CHECK USER OR PASSWORD':
       if (addresses.length === 0) return null;
       return `Authentication to the source failed. Set the current password: ${follow(named)}`;
-    // Never suggest dropping it: a tenant recreated under the same name accepts writes, but has none of this data.
+    // Never suggest a drop: a tenant recreated under the same name accepts writes but has none of this data.
     case 'PRIMARY TENANT DROPPED':
       return (
         `The tenant no longer exists at the source. If another site is now primary, follow it: ${follow(other)}; ` +

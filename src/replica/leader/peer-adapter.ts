@@ -1,4 +1,4 @@
-/** Presents a tenant's leader to the log server, through which remote sites pull log and send role change requests. */
+/** Adapts a tenant's leader to the log server, where remote sites pull log and request role changes. */
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
@@ -48,7 +48,7 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
           row.sealed === null
             ? null
             : { ...row.sealed.position, epoch: row.sealed.epoch, operationId: row.sealed.operationId },
-        // These fields are lazy because only a login or a description reads them. Every chunk reads the others.
+        // These fields are lazy, as only logins and descriptions read them. Every chunk reads the others.
         get group() {
           return row.group && definitionOf(row.group);
         },
@@ -79,7 +79,7 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
     control: async (op, body, peer) => {
       if (op === protectionOp) return connections.poll(peer, body);
       if (op === forkPagesOp) return options.forkState.serve(body, pageBytes);
-      // A standby forwards the notice with the credential that it pulls with. Only a switchover may originate one.
+      // A standby forwards the notice with its pull credential. Only a switchover may originate a notice.
       const isForwarded = op === 'heir-notice' && !wroteHistory(role.view().row);
       if (!openOps.has(op) && !isForwarded && !(await host.mayChangeRoles(replica.engine, peer.user))) {
         throw new ObError('OBS_PEER_NOT_PRIVILEGED', { user: peer.user, tenant: record.name, op });
@@ -137,7 +137,7 @@ async function rememberPeer(
   }
 }
 
-/** Returns the archive of the primary's log, or the previous primary's archive if none was set since a role change. */
+/** Returns the primary's archive, or the previous primary's if none has been set since a role change. */
 function archivedTo({ role, pull, archive: { dest } }: TenantLeader): string | null {
   const { row } = role.view();
   if (!isOfOwnHistory(row)) return pull.archive;

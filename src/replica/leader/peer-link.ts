@@ -1,7 +1,8 @@
 /**
- * Connects to the tenant's other sites and chooses the credentials. A restore source has its own. Any other site is reached
- * with the keys it proved when it logged in here, which work because physical replicas have the same users. Either may
- * predate a password change, so the other known credentials are tried when a site rejects one.
+ * Connects to the tenant's other sites and chooses the credentials. A restore source has its own. Any other
+ * site is reached with the keys it proved when it logged in here, which work because physical replicas have
+ * the same users. Either may predate a password change, so the other known credentials are tried when a site
+ * rejects one.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -27,7 +28,7 @@ export interface PeerLinkOptions {
   /** Null accepts any incarnation, for a standby that is being created. */
   readonly incarnation: string | null;
   readonly isUnlisted?: true;
-  /** Its connections carry a request and its response, so they may share a tunnel. `source` is not affected. */
+  /** Connections carry one request and its response, so they may share a tunnel. `source` is unaffected. */
   readonly isShort?: true;
   /** Nothing waits for its logins, so they wake no dormant tenant. */
   readonly mayWait?: true;
@@ -40,7 +41,7 @@ export class PeerLink {
     this.#options = options;
   }
 
-  /** Returns a link that omits this site's address. A login with one is permanently listed as a standby there. */
+  /** Returns a link that omits this site's address, which would get it permanently listed as a standby. */
   unlisted(): PeerLink {
     return new PeerLink({ ...this.#options, isUnlisted: true });
   }
@@ -64,7 +65,7 @@ export class PeerLink {
     });
   }
 
-  /** Logs in by the first route whose credential the site accepts, within `timeoutMs` in all. Throws OBS_PEER_*. */
+  /** Logs in by the first route whose credential is accepted, all within `timeoutMs`. Throws OBS_PEER_*. */
   async login(
     address: string,
     routes: readonly PeerRoute[],
@@ -93,8 +94,8 @@ export class PeerLink {
   }
 
   /**
-   * Returns the route as a source to pull from. `nodes` has the nodes reported earlier, and listeners for new reports.
-   * `isUrgent`: the tenant is in use, so it reconnects before others and wakes a dormant source.
+   * Returns the route as a source to pull from. `nodes` has the nodes reported earlier, and listeners for new
+   * reports. `isUrgent`: the tenant is in use, so it reconnects before others and wakes a dormant source.
    */
   source(
     route: PeerRoute,
@@ -153,8 +154,8 @@ const leadsTo = (route: PeerRoute, address: string): boolean =>
   isSameSite(route.addresses, parseSiteAddress(address) ?? []);
 
 /**
- * Returns the routes to try for a site, in the order of `known`. A site with no known route has the same users, since
- * its database is the same, and the same tenant name unless its operator chose another.
+ * Returns the routes to try for a site, in the order of `known`. A site with no known route has the same
+ * users, since its database is the same, and the same tenant name unless its operator chose another.
  */
 export function routesTo(address: string, known: readonly PeerRoute[]): readonly PeerRoute[] {
   const there = known.filter(each => leadsTo(each, address));

@@ -1,7 +1,8 @@
 /**
- * Driver of `role/protection/primary-core.ts` for one leadership: queues the replies that wait for the standby, answers the
- * standbys' polls, and stores the core's transitions. In maximum performance it runs no timer, and the commit path only
- * reads `isOpen`. The queue is bounded by the engine's sessions, each of which waits for one reply.
+ * Driver of `role/protection/primary-core.ts` for one leadership: queues the replies that wait for the
+ * standby, answers the standbys' polls, and stores the core's transitions. In maximum performance it runs no
+ * timer, and the commit path only reads `isOpen`. The queue is bounded by the engine's sessions, each of
+ * which waits for one reply.
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { followersMax } from '../../base/limits.ts';
@@ -208,7 +209,10 @@ export class PrimaryProtection implements ReplyHold {
     this.#tick = { ms, cancel: () => timer.cancel() };
   }
 
-  /** With its mode in force and no reply waiting, a primary only watches for a silent standby in maximum availability. */
+  /**
+   * When its mode is in force and no reply is waiting, a primary only watches for an unreachable standby in
+   * maximum availability.
+   */
   #tickMs(): number {
     if (this.#held.length > 0) return protectionTickMs;
     const { mode, lease, standby, timeoutMs } = this.#core.record;

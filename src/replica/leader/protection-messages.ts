@@ -1,6 +1,6 @@
 /**
- * The protection poll: a standby asks its source over the connection that it pulls on, and the source holds the request
- * until it has news or a lease is due for renewal. Unknown fields are ignored.
+ * The protection poll: a standby asks its source over the connection that it pulls on, and the source holds
+ * the request until it has news or a lease is due for renewal. Unknown fields are ignored.
  */
 import { z } from 'zod';
 import { controlTextLengthMax } from '../../base/limits.ts';

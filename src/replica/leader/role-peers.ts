@@ -1,6 +1,6 @@
 /**
- * The role manager's port to the tenant's other sites. A control request has a login of its own, because a cached
- * one could be stale; only those of one switchover share it. The logins of many tenants share a tunnel
+ * The role manager's port to the tenant's other sites. A control request has a login of its own, because a
+ * cached one could be stale; only those of one switchover share it. The logins of many tenants share a tunnel
  * (`standby/network/tunnel.ts`).
  */
 import { isObError, ObError } from '../../base/errors.ts';
@@ -66,7 +66,7 @@ export class RolePeers implements Peers {
     this.#kept = null;
   }
 
-  /** Lists the configured addresses, then the reported ones: the configured nodes may be gone while the site lives. */
+  /** Lists configured addresses, then reported ones, since a site may outlive its configured nodes. */
   sourceAddresses(): Promise<readonly string[]> {
     const source = this.#options.source();
     const named = source === null ? null : siteAddressText(source.addresses);

@@ -1,9 +1,9 @@
 /**
- * The role manager's port to the leader replica of a tenant: its engine, log and log puller. Every call is idempotent, and
- * none makes a decision.
+ * The role manager's port to the leader replica of a tenant: its engine, log and log puller. Every call is
+ * idempotent, and none makes a decision.
  *
- * Maintains W1 locally: writes are refused in memory before anything is awaited, and only `promote` makes the engine
- * writable, in the term in which it was called.
+ * Maintains W1 locally: writes are refused in memory before anything is awaited, and only `promote` makes the
+ * engine writable, in the term in which it was called.
  */
 
 import { isObError, ObError } from '../../base/errors.ts';
@@ -185,7 +185,7 @@ export class RoleTarget implements LocalTenant {
   }
 
   async startPulling(): Promise<void> {
-    // A leader's engine already contains its log. Applying it again would look like damage and reopen the engine.
+    // A leader's engine already contains its log. Reapplying it would look like damage and reopen the engine.
     if (this.#replica.engine.state().mode === 'leader') {
       throw new ObError('OBS_ROLE_NOT_STANDBY', { tenant: this.#replica.tenant.name, role: 'PRIMARY' });
     }

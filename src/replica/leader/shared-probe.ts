@@ -1,9 +1,9 @@
 /**
  * Lets a failover rely on a probe that was made for many tenants, instead of waiting for its own timeouts.
  *
- * Must never hide a primary that has returned (W1). A restarted primary logs in here before it opens, so any login
- * since the probe began invalidates the probe. So does any message from the source since then, because a primary that
- * was only slow or partitioned does not log in.
+ * Must never hide a primary that has returned (W1). A restarted primary logs in here before it opens, so any
+ * login since the probe began invalidates the probe. So does any message from the source since then, because
+ * a primary that was only slow or partitioned does not log in.
  */
 import type { SilentSite } from '../../api/tenant-types.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -38,7 +38,7 @@ export class SharedProbe {
     }
   }
 
-  /** The tenants that share a probe of their source also wait only once for another standby that is silent. */
+  /** Tenants that share a probe of their source also share one wait for another, unreachable standby. */
   shareSilence<Reply>(address: string, probe: () => Promise<Reply>): Promise<Reply> {
     if (this.#silent === null || this.#sites === undefined) return probe();
     return this.#sites.unlessSilent(`${this.#silent.since} ${address}`, probe);

@@ -1,6 +1,6 @@
 /**
- * The standby's side of the protection modes: polls the source on the pull's connection, copies the setting and the tenant's
- * group into the role row, and keeps the lease by which a failover certifies zero loss.
+ * The standby's side of the protection modes: polls the source on the pull's connection, copies the setting
+ * and the tenant's group into the role row, and keeps the lease by which a failover certifies zero loss.
  *
  * Must never confirm a reply before it has replaced the lease and stored the setting.
  */
@@ -105,7 +105,7 @@ export class StandbyProtection {
         );
         await this.#copy(role, connection, reply);
         taken = { leader: reply.leader, serial: reply.serial, state: reply.state };
-        // With a bounded RPO the next reply would take long, and only a reply lets this standby accept the promise.
+        // With a bounded RPO the next reply is far off, and this standby needs one to accept the promise.
         if (
           reply.mode === 'bounded-rpo' &&
           reply.promise?.version !== protectionOf(role.view().row).promise?.version

@@ -1,10 +1,10 @@
 /**
- * Log pulling for one standby tenant: builds the puller's sources from the stored restore source, and runs one puller while
- * the tenant is a standby.
+ * Log pulling for one standby tenant: builds the puller's sources from the stored restore source, and runs
+ * one puller while the tenant is a standby.
  *
- * Stores what the source last reported: its log end, for the loss certificate of a later failover; its nodes, so that a
- * failover probes the current nodes and not only the configured ones; and the primary's archive, so that a new primary can
- * warn that the log is no longer archived.
+ * Stores what the source last reported: its log end, for the loss certificate of a later failover; its nodes,
+ * so that a failover probes the current nodes and not only the configured ones; and the primary's archive, so
+ * that a new primary can warn that the log is no longer archived.
  */
 
 import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
@@ -39,7 +39,7 @@ import { destinationsOf, openHostStore } from '../sites/host-store.ts';
 import { addressesOf, noRouteTo, type PeerLink } from './peer-link.ts';
 import type { TenantPull } from './role-target.ts';
 
-/** A connected source's end is stored only this often, because hundreds of standbys share the sys tenant's log. */
+/** A connected source's end is stored only this often, as hundreds of standbys share the sys tenant's log. */
 const sourceEndStoreMicros = 10_000_000;
 
 export interface StandbyPullOptions {
@@ -122,7 +122,7 @@ export class StandbyPull implements TenantPull {
     return siteAddressText(service.addresses) === site.source ? site.nodes : null;
   }
 
-  /** The archive of the log that this site follows, or followed until it became primary. Null if none is known. */
+  /** The archive of the log that this site follows, or followed until its promotion. Null if unknown. */
   get archive(): string | null {
     const location = this.#source?.location ?? null;
     return location === null ? this.#archive : publicLocation(location);
@@ -273,7 +273,7 @@ export class StandbyPull implements TenantPull {
     );
   }
 
-  /** Adds addresses that the source has announced. The others stay, since nothing has shown that these work. */
+  /** Adds addresses that the source announced. The old ones are kept, since the new ones are untested. */
   async addSourceNodes(address: string): Promise<void> {
     if (this.#site === null) return;
     const nodes = siteAddressText(joinAddresses(addressesOf(address), addressesOf(this.#site.nodes)));
@@ -282,7 +282,7 @@ export class StandbyPull implements TenantPull {
     await this.#reconnect();
   }
 
-  /** Stores the new addresses of a paired source. After a failure, the next connection attempt repeats this. */
+  /** Stores a paired source's new addresses. After a failure, the next connection attempt retries this. */
   async followMove(): Promise<void> {
     const service = this.#source?.service ?? null;
     if (service === null) return;
@@ -414,7 +414,7 @@ export class StandbyPull implements TenantPull {
     );
   }
 
-  /** Opens the archive at the first read, and again after a failure, so that a dead one does not block the network. */
+  /** Opens the archive on first read and after a failure, so a dead archive does not block network pulls. */
   #archiveSource(location: string): ArchiveSource {
     let opened: Promise<StandbyArchiveSource> | null = null;
     let ready: ArchiveSource | null = null;
@@ -489,7 +489,10 @@ export class StandbyPull implements TenantPull {
     return end === this.#sourceEnd ? null : end;
   }
 
-  /** Stores the newest end, one write at a time. A lost source's last end and a new node list are stored at once. */
+  /**
+   * Stores the newest end, one write at a time. A lost source's last end and a new node list are stored
+   * immediately.
+   */
   #keepSourceEnd(end: SourceEnd): void {
     this.#sourceEnd = end;
     const follows = this.#puller?.status().status === 'NORMAL';

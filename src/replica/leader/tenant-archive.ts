@@ -1,9 +1,9 @@
 /**
- * The archive of one tenant: its destination, the archiver that runs while the tenant is primary and in ARCHIVELOG mode, and
- * the manifest chain as the arbiter of role epochs (the role manager's `ArchiveFence`).
+ * The archive of one tenant: its destination, the archiver that runs while the tenant is primary and in
+ * ARCHIVELOG mode, and the manifest chain as the arbiter of role epochs (the role manager's `ArchiveFence`).
  *
- * Must never start archiving or access the chain after it is closed. By then another node of this site leads under the same
- * epoch, and the chain cannot distinguish the two.
+ * Must never start archiving or access the chain after it is closed. By then another node of this site leads
+ * under the same epoch, and the chain cannot distinguish the two.
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
@@ -75,7 +75,7 @@ export class TenantArchive implements ArchiveFence {
     readonly destination: Destination;
     readonly fence: EpochFence;
   } | null = null;
-  /** A switchover began under this leader and has not tried to write its seal, so the chain cannot have it. */
+  /** A switchover began under this leader and has not tried to write its seal, so the chain lacks it. */
   #isSealNew = false;
   #problem = '';
   #backupTime: WallMicros | undefined;
@@ -111,7 +111,7 @@ export class TenantArchive implements ArchiveFence {
     return this.#dest?.enabled === true && this.#problem !== '' ? 'unavailable' : null;
   }
 
-  /** When the newest base backup was completed; null if there is none, undefined if that is unknown. Makes no request. */
+  /** When the newest base backup finished: null if there is none, undefined if unknown. Sends no request. */
   get backupTime(): WallMicros | null | undefined {
     return this.#archiver === null ? this.#backupTime : this.#archiver.status().backupTime;
   }
@@ -170,7 +170,10 @@ export class TenantArchive implements ArchiveFence {
     await this.#reconcile(false);
   }
 
-  /** Resolves when log is archived from here. Throws OBS_ARCHIVE_NOT_RUNNING, OBS_ARCHIVE_STOPPED, OBS_ARCHIVE_UNAVAILABLE. */
+  /**
+   * Resolves when this leader is archiving log. Throws OBS_ARCHIVE_NOT_RUNNING, OBS_ARCHIVE_STOPPED or
+   * OBS_ARCHIVE_UNAVAILABLE.
+   */
   async running(): Promise<void> {
     await this.#turns.settled;
     const why =
@@ -182,7 +185,7 @@ export class TenantArchive implements ArchiveFence {
     this.#running();
   }
 
-  /** Resolves when the archive holds the log to there. Throws OBS_ARCHIVE_STOPPED, OBS_ARCHIVE_UNAVAILABLE. */
+  /** Resolves when the log is archived up to `to`. Throws OBS_ARCHIVE_STOPPED or OBS_ARCHIVE_UNAVAILABLE. */
   async flushTo(to: Lsn, withinMs: number): Promise<void> {
     await this.#turns.settled;
     await this.#running().flushTo(to, withinMs);
@@ -214,7 +217,10 @@ export class TenantArchive implements ArchiveFence {
     return Promise.resolve(location === null ? null : publicLocation(location));
   }
 
-  /** Shortens the pause of the switchover to this site that follows. A failure is left to the step that needs the archive. */
+  /**
+   * Shortens the pause of the coming switchover to this site. Failures are left to the step that needs the
+   * archive.
+   */
   async prepareSwitchover(): Promise<void> {
     if (this.#location() === null) return;
     try {
@@ -407,8 +413,8 @@ export class TenantArchive implements ArchiveFence {
   }
 
   /**
-   * Retains the log that a Mandatory archive lacks, even while it is unwritable (H5). For an Optional archive, log is
-   * retained only until the first attempt to open its storage.
+   * Retains the log that a Mandatory archive lacks, even while it is unwritable (H5). For an Optional
+   * archive, log is retained only until the first attempt to open its storage.
    */
   #holdLog(): void {
     const { log } = this.#options;
@@ -467,7 +473,7 @@ export class TenantArchive implements ArchiveFence {
   }
 }
 
-/** Nothing is archived to a deferred destination, whether archiving is on or not. Throws OBS_ARCHIVE_STOPPED. */
+/** Throws OBS_ARCHIVE_STOPPED for a deferred destination, which receives nothing even if archiving is on. */
 export function refuseDeferred({ location, deferred }: StoredArchiveDest): void {
   if (deferred)
     throw new ObError('OBS_ARCHIVE_STOPPED', { dest: publicLocation(location), state: 'deferred' });
@@ -491,8 +497,8 @@ export function chainHeadOf(head: ArchiveHead): ChainHead {
 }
 
 /**
- * Returns where each epoch of a chain began, as far back as that is certain. The chain's first epoch began no later
- * than its first round.
+ * Returns where each epoch of a chain began, as far back as that is certain. The chain's first epoch began no
+ * later than its first round.
  */
 export function openingsOf({ epochs, rounds }: Pick<ArchiveHead, 'epochs' | 'rounds'>): EpochStart[] {
   const openings: EpochStart[] = [];

@@ -1,9 +1,10 @@
 /**
- * Leader-only services of a user tenant: role manager, log puller and archiver. Started for one term and stopped when it
- * ends; the next leader resumes from the role row in the sys tenant.
+ * Leader-only services of a user tenant: role manager, log puller and archiver. Started for one term and
+ * stopped when it ends; the next leader resumes from the role row in the sys tenant.
  *
- * Makes no decisions: the role manager determines the role, and this class keeps the components consistent with it. A tenant
- * starts every term as a follower, whatever its previous role; only the role manager promotes it (W6).
+ * Makes no decisions: the role manager determines the role, and this class keeps the components consistent
+ * with it. A tenant starts every term as a follower, whatever its previous role; only the role manager
+ * promotes it (W6).
  */
 
 import type { ProtectionInfo } from '../../api/site/protection-types.ts';
@@ -63,7 +64,10 @@ export class TenantLeader extends LeaderServices implements Leadership {
     this.keepAwake = new KeepAwake(options.replica, this.pull);
   }
 
-  /** Loads the tenant's row and starts its role manager. Throws what the store throws, or OBS_ROLE_STOPPED if the term ends. */
+  /**
+   * Loads the tenant's row and starts its role manager. Throws the store's errors, or OBS_ROLE_STOPPED if the
+   * term ends.
+   */
   static async begin(options: TenantLeaderOptions): Promise<TenantLeader> {
     const { host, record, replica, term } = options;
     const { log } = replica;
@@ -197,8 +201,9 @@ export class TenantLeader extends LeaderServices implements Leadership {
   }
 
   /**
-   * Appends an entry after an operator has opened the tenant past its restart check. Its SCN passes that of any standby, which
-   * is how later checks, and `reinstate`, tell this primary from an older copy that was never opened.
+   * Appends an entry after an operator has opened the tenant past its restart check. Its SCN passes that of
+   * any standby, which is how later checks, and `reinstate`, tell this primary from an older copy that was
+   * never opened.
    */
   async markOpened(): Promise<void> {
     const { log } = this.#options.replica;
@@ -287,7 +292,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
       );
   }
 
-  /** Asks the log to keep its leader during a role change, whose interruption could leave no writable site. */
+  /** Pins the log's leader during a role change, since an interruption could leave no writable site. */
   #stay(isAsked: boolean): void {
     if (isAsked === this.#isStaying) return;
     this.#isStaying = isAsked;

@@ -1,4 +1,4 @@
-/** A tenant whose local replica failed to open: the error, whether to retry automatically, and advice for the operator. */
+/** A tenant whose local replica failed to open: the error, the automatic retry rule and operator advice. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { ErrorKind } from '../../base/error-kind.ts';
 import type { ObError } from '../../base/errors.ts';
@@ -21,8 +21,8 @@ const costlyRetryMs = 60_000;
 const passingKinds: ReadonlySet<ErrorKind> = new Set(['disk', 'unavailable', 'unknown', 'not-leader']);
 
 /**
- * Returns the delay before the next attempt to open, or null if an operator must act. Damaged or unknown files are not
- * retried, because they could be opened in the middle of a repair.
+ * Returns the delay before the next attempt to open, or null if an operator must act. Damaged or unknown
+ * files are not retried, because they could be opened in the middle of a repair.
  */
 export function retryMsOf({ code, kind }: ObError): number | null {
   if (code === 'OBS_TENANT_FILE_IN_USE' || code === 'OBS_SERVER_EXHAUSTED') return leadRetryHopelessMs;

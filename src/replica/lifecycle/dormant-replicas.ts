@@ -1,8 +1,8 @@
 /**
- * The replicas that a server with many of them has not opened since it started. Each opens on its first request, or on a message from
- * another member. The rest follow in the background (`open-queue.ts`). The tenants that were in use go first, because their log may
- * not have reached their standbys and archives. A tenant with a protection mode or an unfinished role change opens as soon as the sys
- * tenant has named it.
+ * The replicas that a server with many of them has not opened since it started. Each opens on its first
+ * request, or on a message from another member. The rest follow in the background (`open-queue.ts`). The
+ * tenants that were in use go first, because their log may not have reached their standbys and archives. A
+ * tenant with a protection mode or an unfinished role change opens as soon as the sys tenant has named it.
  *
  * A cold replica waits here too, but has no turn in the background.
  *
@@ -119,7 +119,10 @@ export class DormantReplicas {
     await replica.userTenant?.replica.engineAttempted();
   }
 
-  /** The server that opens a tenant first usually wins its election, so each begins with the idle tenants that it should lead. */
+  /**
+   * The first server to open a tenant usually wins its election, so each server starts with the idle tenants
+   * that it should lead.
+   */
   async #openInBackground(ids: readonly TenantId[]): Promise<void> {
     const withTime = async (id: TenantId) => ({ id, writtenMs: await this.#inspect(id) });
     const all = [];
@@ -164,7 +167,8 @@ export class DormantReplicas {
         }
       } catch (error) {
         if (!isSurvivable(error)) throw error;
-        // A server of an earlier release leads the sys tenant. It has opened all its replicas, and their messages open these.
+        // The sys tenant's leader runs an earlier release. It has opened all its replicas, and their messages
+        // will open the local ones.
         if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return;
         await sleep(clock, leadRetryMs);
       }

@@ -1,4 +1,4 @@
-/** Archives the last commits of every tenant before a clean stop, so that the archive is complete while the server is down. */
+/** Archives each tenant's last commits before a clean stop, so the archive is complete during downtime. */
 import { isObError } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { TenantRegistry } from './tenant-registry.ts';
@@ -7,7 +7,7 @@ import type { UserTenant } from '../user-tenant.ts';
 /** Less than the time after which a stopping server exits by force. */
 const finalFlushMs = 8_000;
 
-/** Call after clients are disconnected. What is not archived in time stays in the log, and is archived after the next start. */
+/** Call after disconnecting clients. Log not archived in time is kept and archived after the next start. */
 export async function flushArchives(registry: TenantRegistry, logger: Logger): Promise<void> {
   const unchecked = registry.replicas.filter(
     ({ dormant, cold, userTenant }) =>

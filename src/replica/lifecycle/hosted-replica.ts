@@ -1,6 +1,6 @@
 /**
- * The life cycle of one user tenant's replica on this server: its state, and a method for each transition. The
- * registry does the work between the transitions.
+ * The life cycle of one user tenant's replica on this server: its state, and a method for each transition.
+ * The registry does the work between the transitions.
  */
 import { assert } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';

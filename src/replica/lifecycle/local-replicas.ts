@@ -1,6 +1,6 @@
 /**
- * The interface through which root service commands open and close the replicas of one server. Commands are authorised
- * before they reach it.
+ * The interface through which root service commands open and close the replicas of one server. Commands are
+ * authorised before they reach it.
  */
 import { z } from 'zod';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -28,8 +28,9 @@ export const replicaSpecSchema = z.object({
   /** The election priority. Lower is preferred. */
   priority: z.int(),
   /**
-   * The initial membership of the log. The replica is a voter of a new stream, or a learner that a leader brings up to
-   * date with the log and all changes after `since`; the server may have had a replica of that log before.
+   * The initial membership of the log. The replica is a voter of a new stream, or a learner that a leader
+   * brings up to date with the log and all changes after `since`; the server may have had a replica of that
+   * log before.
    */
   birth: z.object({
     members: z.array(nodeShape).min(1),
@@ -67,14 +68,15 @@ export interface LocalReplicas {
   find(tenant: TenantId): LocalReplica | undefined;
   all(): readonly LocalReplica[];
   ids(): readonly TenantId[];
-  /** A command needs the tenant's leader: the replica is opened if it is dormant, and its election does not wait. */
+  /** Called when a command needs the leader. Opens the replica if dormant and prioritises its election. */
   want?(tenant: TenantId): void;
   /**
-   * Returns a function for a periodic task. Each call of it gives the replicas that were opened or removed, or whose role, leader,
-   * lease or membership changed, since the previous call, and a few of the others in rotation.
+   * Returns a function for a periodic task. Each call of it gives the replicas that were opened or removed,
+   * or whose role, leader, lease or membership changed, since the previous call, and a few of the others in
+   * rotation.
    */
   changes(): () => Iterable<TenantId>;
-  /** Creates and opens a replica. Does nothing if one with that id exists, and replaces one with a lower id. */
+  /** Creates and opens a replica, replacing one with a lower id. Does nothing if that id already exists. */
   create(spec: ReplicaSpec): Promise<void>;
   /** Cancels the copy that is creating this replica, if any, and resolves when it has stopped. */
   endCopy(tenant: TenantId, replicaId: number): Promise<void>;

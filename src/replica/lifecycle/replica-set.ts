@@ -1,6 +1,7 @@
 /**
- * All replicas on this server, as addressed by root service commands: the user tenants in the registry, and the sys tenant's
- * replica, which is held separately. Must never leave open a replica that finished opening during shutdown.
+ * All replicas on this server, as addressed by root service commands: the user tenants in the registry, and
+ * the sys tenant's replica, which is held separately. Must never leave open a replica that finished opening
+ * during shutdown.
  */
 import { join } from 'node:path';
 import { ChangeCursor } from '../../base/change-cursor.ts';
@@ -50,7 +51,8 @@ export class ReplicaSet implements LocalReplicas {
   }
 
   /**
-   * Opens the local replica of the sys tenant. `first` describes the one to create on a bootstrap or standalone server.
+   * Opens the local replica of the sys tenant. `first` describes the one to create on a bootstrap or
+   * standalone server.
    */
   openSys(first: ReplicaSpec | null): Promise<void> {
     return this.#inTurn(() => this.#openFirst(first));
@@ -174,7 +176,7 @@ export class ReplicaSet implements LocalReplicas {
     });
   }
 
-  /** This file records that a sys replica was created here, and whether it was removed. It outlives the replica. */
+  /** This file outlives the sys replica. It records that one was created here, and whether it was removed. */
   get #markPath(): string {
     return join(this.#options.host.dataDirectory, 'tenants', 'sys.made');
   }

@@ -1,15 +1,15 @@
 /**
- * Registry of the user tenant replicas on this server. Opens them from their directories, at startup or on demand
- * (`dormant-replicas.ts`), finds them by name or id, and creates and removes them. Changes to one tenant are serialised.
- * `hosted-replica.ts` has the states of a replica.
+ * Registry of the user tenant replicas on this server. Opens them from their directories, at startup or on
+ * demand (`dormant-replicas.ts`), finds them by name or id, and creates and removes them. Changes to one
+ * tenant are serialised. `hosted-replica.ts` has the states of a replica.
  *
- * A tenant is identified by its id. Two replicas can share a name if a tenant was dropped and re-created while this server
- * was down. Until the server learns of the drop, the name refers to the newer one.
+ * A tenant is identified by its id. Two replicas can share a name if a tenant was dropped and re-created
+ * while this server was down. Until the server learns of the drop, the name refers to the newer one.
  *
- * A replica that fails to open (damaged log, files of another tenant or a newer release) never blocks the others. It is
- * listed with its error, its files are left unchanged, and it can be reopened or dropped. Transient failures
- * (`closed-tenant.ts`) are retried here, one replica at a time. Must never leave open a replica that finished opening during
- * shutdown.
+ * A replica that fails to open (damaged log, files of another tenant or a newer release) never blocks the
+ * others. It is listed with its error, its files are left unchanged, and it can be reopened or dropped.
+ * Transient failures (`closed-tenant.ts`) are retried here, one replica at a time. Must never leave open a
+ * replica that finished opening during shutdown.
  */
 import { join } from 'node:path';
 import { pipelined } from '../../archive/store/pipeline.ts';
@@ -91,7 +91,7 @@ export class TenantRegistry {
     return this.#replicas.keys();
   }
 
-  /** Calls `listener` when a replica is opened, numbered or removed, and when the state of its log changes. */
+  /** Calls `listener` when a replica is opened, numbered or removed, and when its log's state changes. */
   onChange(listener: (id: TenantId) => void): void {
     this.#changeListeners.push(listener);
   }
@@ -123,7 +123,10 @@ export class TenantRegistry {
     return this.replica(name)?.userTenant;
   }
 
-  /** For an operation, so the tenant is wanted. Throws OBS_SERVER_NO_SUCH_TENANT, OBS_SERVER_TENANT_BUSY, OBS_SERVER_TENANT_NOT_OPENED. */
+  /**
+   * Returns the tenant for an operation and marks it as in demand. Throws OBS_SERVER_NO_SUCH_TENANT,
+   * OBS_SERVER_TENANT_BUSY or OBS_SERVER_TENANT_NOT_OPENED.
+   */
   get(name: string): UserTenant {
     const userTenant = this.find(name);
     this.want(name, 'client');
@@ -131,7 +134,7 @@ export class TenantRegistry {
     throw this.absence(name) ?? new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
   }
 
-  /** The tenant is in demand: its replica is opened if it is dormant, and goes before others in every queue. */
+  /** Marks the tenant as in demand. Its replica is opened if dormant, and gets priority in every queue. */
   want(tenant: string | TenantId, demand: Demand): void {
     const replica = this.replica(tenant);
     if (replica === undefined) return;
@@ -161,7 +164,7 @@ export class TenantRegistry {
     return this.replica(name)?.failed;
   }
 
-  /** Explains why a local replica's tenant is unavailable. Undefined if it is available, or has no replica here. */
+  /** Explains why a local replica's tenant is unavailable. Undefined if it is available or is not local. */
   absence(name: string): ObError | undefined {
     const replica = this.replica(name);
     if (replica === undefined || replica.kind === 'open' || replica.file.state === 'DROPPING')
@@ -171,8 +174,9 @@ export class TenantRegistry {
   }
 
   /**
-   * Finds every local replica. A few are opened now, and those that fail are listed as closed; many are left dormant. A replica
-   * that a crash left partly created or partly removed is erased; it was never reported to exist.
+   * Finds every local replica. A few are opened now, and those that fail are listed as closed; many are left
+   * dormant. A replica that a crash left partly created or partly removed is erased; it was never reported to
+   * exist.
    */
   async openAll(): Promise<void> {
     // Commands may arrive meanwhile. Their replicas are skipped here, and the others are marked busy.
@@ -187,7 +191,8 @@ export class TenantRegistry {
     const isCrowded = budget !== undefined && files.length > 0 && isTight(budget.resources, files.length);
     if (files.length > eagerReplicasMax || isCrowded) return this.#dormant.start(found);
     this.#dormant.start(found.filter(({ cold }) => cold !== undefined));
-    // A leader here would be out of its clients' reach until all are open. The first heartbeat sets the real priorities.
+    // Clients could not reach a leader here until all replicas are open. The first heartbeat sets the real
+    // priorities.
     const penalty =
       this.#host.cluster !== null && files.length > quickStartReplicasMax ? startingPriority : 0;
     const open = async (): Promise<void> => {
@@ -204,7 +209,10 @@ export class TenantRegistry {
     this.#busy.delete(file.tenant.id);
   }
 
-  /** Stops admitting requests to an open replica at once, and closes it after `others`. Throws OBS_SERVER_TENANT_BUSY. */
+  /**
+   * Immediately stops admitting requests to an open replica, and closes it after `others` settles. Throws
+   * OBS_SERVER_TENANT_BUSY.
+   */
   async cool(id: TenantId, mark: ColdMark, others: Promise<unknown>): Promise<void> {
     const replica = this.replica(id);
     if (replica?.userTenant === undefined || this.#busy.has(id))
@@ -242,8 +250,8 @@ export class TenantRegistry {
   }
 
   /**
-   * Creates and opens a replica, after removing any older one of that tenant. If it fails to open, it is removed and
-   * the error is thrown, because an existing replica counts as created.
+   * Creates and opens a replica, after removing any older one of that tenant. If it fails to open, it is
+   * removed and the error is thrown, because an existing replica counts as created.
    */
   async create(spec: ReplicaSpec): Promise<void> {
     const { id } = spec.tenant;
@@ -266,7 +274,7 @@ export class TenantRegistry {
     });
   }
 
-  /** Throws the reason why a new replica is closed. A disk without space for it is not fatal to the server. */
+  /** Throws the reason why a new replica is closed. Lack of disk space for it is not fatal to the server. */
   #mustBeOpen(id: TenantId): void {
     const closed = this.replica(id)?.failed;
     if (closed === undefined) return;
@@ -277,8 +285,9 @@ export class TenantRegistry {
   }
 
   /**
-   * Creates a replica from a copy. `make` writes its database and log, and returns their identity. The replica is
-   * removed if that fails, or if it is dropped meanwhile, in which case `make` is aborted by its signal.
+   * Creates a replica from a copy. `make` writes its database and log, and returns their identity. The
+   * replica is removed if that fails, or if it is dropped meanwhile, in which case `make` is aborted by its
+   * signal.
    */
   async adopt(
     spec: ReplicaSpec,
@@ -367,7 +376,7 @@ export class TenantRegistry {
 
   // --- opening ---
 
-  /** Opens a replica, or records why it stays closed. A broken invariant is rethrown, and ends the process. */
+  /** Opens a replica, or records why it stays closed. A broken invariant is rethrown and ends the process. */
   async #open(file: ReplicaFile & ReplicaBirth): Promise<void> {
     const { cluster, disk, dataDirectory, logger } = this.#host;
     const { id, name } = file.tenant;
@@ -378,7 +387,8 @@ export class TenantRegistry {
     replica.beginOpening();
     try {
       await requireLog(disk, dataDirectory, file);
-      // The engine would fail the same way. If no other replica needs the log, this avoids opening it at every retry.
+      // The engine would fail the same way. If no other replica needs the log, this check avoids opening the
+      // log at every retry.
       if (cluster === null) refuseForeignHolders(databasePath(tenantPaths(dataDirectory, id).directory));
       userTenant = await UserTenant.open(this.#host, record, file);
       if (!file.hasLog) await this.#write({ ...replica.file, hasLog: true });

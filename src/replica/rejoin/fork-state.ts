@@ -1,8 +1,10 @@
 /**
- * Keeps a copy of a tenant's database as it was at a failover. Redo has no undo, so without it the old primary may be unable to
- * tell its lost changes from the new primary's. The copy is made in the background, and served page by page to `reinstate`.
+ * Keeps a copy of a tenant's database as it was at a failover. Redo has no undo, so without it the old
+ * primary may be unable to tell its lost changes from the new primary's. The copy is made in the background,
+ * and served page by page to `reinstate`.
  *
- * Must never delay or fail the failover: if the copy cannot be made, the report of `reinstate` is only less exact.
+ * Must never delay or fail the failover: if the copy cannot be made, the report of `reinstate` is only less
+ * exact.
  */
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -90,7 +92,7 @@ export class ForkState {
     void this.#enqueue(() => abortable(forkCopies?.run(copy) ?? copy(), signal)).finally(resumeCheckpoints);
   }
 
-  /** Responds to `fetchForkState` with the pages of one chunk that differ, or with null if that fork is not kept here. */
+  /** Responds to `fetchForkState` with one chunk's differing pages, or null if that fork is not kept here. */
   async serve(body: unknown, pageBytes: number): Promise<z.output<typeof replySchema>> {
     const request = requestSchema.safeParse(body).data;
     if (request === undefined) throw new ObError('OBS_PEER_BAD_REQUEST', { what: 'malformed fork request' });
@@ -157,7 +159,10 @@ export class ForkState {
   }
 }
 
-/** Turns `file`, a similar database, into the state at `fork`. False if the primary has not kept that. Throws OBS_PEER_*. */
+/**
+ * Turns `file`, a similar database, into the state at `fork`. Returns false if the primary has not kept that
+ * state. Throws OBS_PEER_*.
+ */
 export async function fetchForkState(
   connection: PeerConnection,
   fork: LogPosition,

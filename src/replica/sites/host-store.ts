@@ -29,7 +29,7 @@ export type PoolHost = StoreHost & Pick<TenantHost, 'logger' | 'onFatal'>;
 
 const pools = new WeakMap<PoolHost, Map<StoreTiming | undefined, DestinationPool>>();
 
-/** The stores that this server's tenants keep open. `timing` must be a constant, since each has its own pool. */
+/** The stores that this server's tenants keep open. Each `timing` has a pool, so it must be a constant. */
 export function destinationsOf(host: PoolHost, timing?: StoreTiming): DestinationPool {
   const { clock, random, logger, onFatal } = host;
   const open = (location: string, access: StoreAccess) => openHostStore(host, location, access, timing);
@@ -39,7 +39,7 @@ export function destinationsOf(host: PoolHost, timing?: StoreTiming): Destinatio
   return pool;
 }
 
-/** Runs `use` with the archivers' store if that has just been checked, and otherwise with a newly opened one. */
+/** Runs `use` with the archivers' store if that was just checked, and otherwise with a newly opened one. */
 export async function withHostStore<Result>(
   host: PoolHost,
   { location, access, timing }: { location: string; access: StoreAccess; timing?: StoreTiming },

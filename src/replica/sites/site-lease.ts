@@ -1,7 +1,7 @@
 /**
- * Driver of `role/observer/lease-share.ts`: while the site is enrolled for automatic failover, renews this server's lease at the
- * root service, and queues the replies that wait for it. The queue is bounded by the sessions, each of which waits for one reply.
- * Otherwise it runs no timer.
+ * Driver of `role/observer/lease-share.ts`: while the site is enrolled for automatic failover, renews this
+ * server's lease at the root service, and queues the replies that wait for it. The queue is bounded by the
+ * sessions, each of which waits for one reply. Otherwise it runs no timer.
  */
 import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';
@@ -121,7 +121,7 @@ export class SiteLease {
       return parseBody(revokeReply, await this.#options.askRoot(siteLeaseOps.revoke, request, waiverCallMs))
         .lease;
     } catch (error) {
-      // A root service of an earlier release cannot revoke for a manual failover, and gives no assurance either.
+      // An earlier release's root service cannot revoke for a manual failover, and gives no assurance either.
       if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return null;
       throw error;
     }

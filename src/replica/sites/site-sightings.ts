@@ -60,8 +60,9 @@ export class SiteSightings {
   }
 
   /**
-   * Notes the SCN of one tenant in a site's archive, and returns since when it counts as unchanged. The tenants
-   * of a dead site share one wait: that of the tenant with the latest SCN, once it has ended without a change.
+   * Notes the SCN of one tenant in a site's archive, and returns since when it counts as unchanged. The
+   * tenants of a dead site share one wait: that of the tenant with the latest SCN, once it has ended without
+   * a change.
    */
   archiveUnchangedSince(site: string, archive: string, scn: Scn, periodMs: number): number {
     const now = this.#clock.now();
@@ -86,7 +87,7 @@ export class SiteSightings {
     }
   }
 
-  /** Runs `dial`. While the address is silent, one call a second is made, and the others fail as the last one did. */
+  /** Runs `dial`. While the address is unreachable, one call a second runs; the rest get the last error. */
   async redial<Reply>(address: string, dial: () => Promise<Reply>): Promise<Reply> {
     const dead = this.#deadSites.get(address);
     if (dead !== undefined && this.#clock.now() < dead.dialAt) throw dead.error;

@@ -1,7 +1,7 @@
 /**
- * A file with the last contact of each standby that this server leads. The sys tenant has a standby's contact as of when it
- * went quiet, which may be days ago. Without this file, a server that crashed could not show a failover that the primary was
- * heard just before.
+ * A file with the last contact of each standby that this server leads. The sys tenant has a standby's contact
+ * as of when it went quiet, which may be days ago. Without this file, a server that crashed could not show a
+ * failover that the primary was heard just before.
  *
  * Each entry is true by itself, so an old or missing file only makes a lag look larger.
  */

@@ -1,6 +1,6 @@
 /**
- * The engine of one replica, and the loop that applies the local log to it. The engine opens as a follower, and only once the
- * log has reached the database file's checkpoint.
+ * The engine of one replica, and the loop that applies the local log to it. The engine opens as a follower,
+ * and only once the log has reached the database file's checkpoint.
  *
  * Must never apply, promote or checkpoint an engine that holds log which a flashback has removed.
  */
@@ -14,7 +14,7 @@ import { ReplayTap } from './replay-tap.ts';
 import { tenantPaths } from './tenant-paths.ts';
 import type { ReplicaOptions, TenantReplica } from '../tenant-replica.ts';
 
-/** A corrupt replica needs a rebuild, a file that cannot be opened for now needs a retry, and any other failure a new engine. */
+/** Corruption needs a rebuild, a temporarily unavailable file a retry, and any other failure a new engine. */
 export type EngineFailure = 'corrupt' | 'in use' | 'other';
 
 interface EngineListener {
@@ -64,12 +64,12 @@ export class ReplicaEngine {
     });
   }
 
-  /** A flashback has removed log that the engine has applied, so the engine must be reopened from its file. */
+  /** True if a flashback removed log that the engine had applied, so it must be reopened from its file. */
   get isTruncated(): boolean {
     return this.#truncatedAt !== null;
   }
 
-  /** The file may have pages from up to the checkpoint, and is inconsistent until all that log is replayed. */
+  /** The file may have pages as new as the checkpoint, so it is inconsistent until replay reaches that. */
   get mayOpen(): boolean {
     const { log } = this.#replica;
     const { isImpaired, end } = log.state();

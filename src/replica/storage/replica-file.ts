@@ -1,6 +1,7 @@
 /**
- * `replica.json` in a replica's directory: the tenant's identity and the initial membership of its log. It is enough to
- * reopen the replica without contacting another node, whose own replica may also be waiting to open.
+ * `replica.json` in a replica's directory: the tenant's identity and the initial membership of its log. It is
+ * enough to reopen the replica without contacting another node, whose own replica may also be waiting to
+ * open.
  */
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
@@ -13,7 +14,10 @@ import { tenantPaths } from './tenant-paths.ts';
 
 const formatVersion = 1;
 
-/** `number`: of its record. `proposalId`: of its last leader. `snapshot`: a `ColdSnapshot` as JSON, which takes less memory. */
+/**
+ * `number` identifies the cold record and `proposalId` the last leader. `snapshot` is a `ColdSnapshot` as
+ * JSON, which takes less memory.
+ */
 const coldMark = z.object({ number: z.int(), proposalId: z.int(), snapshot: z.string() });
 export type ColdMark = Readonly<z.output<typeof coldMark>>;
 
@@ -34,7 +38,7 @@ const versionSchema = z.object({ format: z.literal('obstandby-replica'), version
 export interface ReplicaFile extends ReplicaSpec {
   readonly state: 'MAKING' | 'HERE' | 'DROPPING';
   readonly hasLog: boolean;
-  /** The last time that it became cold. Waking leaves this on disk: the sys tenant tells whether it still holds. */
+  /** The latest cold mark. Waking leaves it on disk, and the sys tenant decides whether it is still valid. */
   readonly cold?: ColdMark | undefined;
 }
 
@@ -73,15 +77,15 @@ export async function writeReplicaFile(disk: Disk, dataDirectory: string, file: 
 }
 
 /**
- * Marks a closed replica for removal when the disk is too full to record that. Without its log it cannot be opened, and
- * the root service repeats the drop.
+ * Marks a closed replica for removal when the disk is too full to record that. Without its log it cannot be
+ * opened, and the root service repeats the drop.
  */
 export async function hideLog(disk: Disk, dataDirectory: string, id: TenantId): Promise<void> {
   const { log } = tenantPaths(dataDirectory, id);
   if ((await disk.list(log)).length > 0) await disk.rename(log, `${log}.dropped`);
 }
 
-/** Removes a replica's files. `replica.json` goes last, so that after a crash it still shows the unfinished removal. */
+/** Removes a replica's files. `replica.json` goes last, so it shows an unfinished removal after a crash. */
 export async function eraseReplica(disk: Disk, dataDirectory: string, id: TenantId): Promise<void> {
   const { directory } = tenantPaths(dataDirectory, id);
   const file = pathOf(dataDirectory, id);

@@ -1,6 +1,6 @@
 /**
- * Writes one consistent state of a tenant to a new SQLite file: a hot copy or a base backup, and the redo after it. The file
- * still has the server's own tables.
+ * Writes one consistent state of a tenant to a new SQLite file: a hot copy or a base backup, and the redo
+ * after it. The file still has the server's own tables.
  *
  * Must never open the tenant's own database file: closing it would drop the worker's POSIX locks.
  */

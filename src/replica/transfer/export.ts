@@ -1,4 +1,4 @@
-/** Copies a tenant of this server for `tenant export`: from its replica, or for a past time from its archive. */
+/** Copies a local tenant for `tenant export`, from its replica or, for a past time, from its archive. */
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { ObError } from '../../base/errors.ts';
 import { admitPollMs } from '../../base/limits.ts';
@@ -14,7 +14,7 @@ import { copyApplied, copyArchive } from './database-copy.ts';
 import type { Staging } from './staging.ts';
 
 export interface ExportedFile {
-  /** already unlinked, so closing it frees its space */
+  /** The file is already unlinked, so closing it frees its space. */
   readonly file: FileHandle;
   readonly warning: string | null;
 }
@@ -29,7 +29,7 @@ export async function openExport(
   return staging.withExportPath(databasePages * pageBytes, path => openCopy(host, tenant, until, path));
 }
 
-/** Waits until the replica shows every commit from before the call. Returns a warning if it does not in time. */
+/** Waits until the replica shows every commit from before the call. Returns a warning on timeout. */
 export async function catchUp(
   { clock, siteLease }: TenantHost,
   { replica }: UserTenant,

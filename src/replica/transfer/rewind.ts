@@ -1,4 +1,4 @@
-/** `tenant rewind`: restores a past state from the archive into a temporary file, which the engine then writes as new log. */
+/** `tenant rewind` restores an archived state to a temporary file, which the engine writes as new log. */
 import { join } from 'node:path';
 import type { RewindOutcome } from '../../api/data-operations.ts';
 import { abortable } from '../../base/abortable.ts';

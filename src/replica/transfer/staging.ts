@@ -1,6 +1,6 @@
 /**
- * The temporary files of adoptions and exports, in `transfers/` of the data directory. An upload arrives in consecutive chunks
- * and is deleted if its client stops sending. A restart deletes everything.
+ * The temporary files of adoptions and exports, in `transfers/` of the data directory. An upload arrives in
+ * consecutive chunks and is deleted if its client stops sending. A restart deletes everything.
  */
 import { appendFile, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,8 +1,9 @@
 /**
  * Before a failover, copies the log that this standby lacks from every archive that the site knows.
  *
- * Must never take log from an abandoned history (D7). The checksum chain proves only that archived log continues the local
- * log, and an abandoned branch does too; the epochs of the archive must therefore match the epochs of the local log.
+ * Must never take log from an abandoned history (D7). The checksum chain proves only that archived log
+ * continues the local log, and an abandoned branch does too; the epochs of the archive must therefore match
+ * the epochs of the local log.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
@@ -28,8 +29,9 @@ export interface ArchiveSurvey {
 }
 
 /**
- * Reads the head of every known archive. Unless forced, throws if the configured archive is unusable or if another site has
- * a newer epoch in any of them. The other archives are optional: they may be directories of another machine.
+ * Reads the head of every known archive. Unless forced, throws if the configured archive is unusable or if
+ * another site has a newer epoch in any of them. The other archives are optional: they may be directories of
+ * another machine.
  */
 export function* surveyArchives(
   context: RoleContext,
@@ -44,7 +46,7 @@ export function* surveyArchives(
     try {
       const head = yield* inspectArchive(name, isExpected, true);
       if (head !== null) readable.push({ name, head, isPaired: isPaired && name !== configured });
-      // Opens the archive for writing: a failover that cannot claim there is refused before it truncates anything.
+      // Opens the archive for writing, so a failover that cannot claim there fails before any truncation.
       if (isRequired) yield* call('archive', 'head', true);
     } catch (error) {
       if (!isArchiveFailure(error)) throw error;
@@ -60,8 +62,8 @@ export function* surveyArchives(
 }
 
 /**
- * Handovers of a cold tenant raise its epoch without a claim. A third site that has taken it over from the archive
- * since may therefore have a lower epoch than this one (Z4).
+ * Handovers of a cold tenant raise its epoch without a claim. A third site that has taken it over from the
+ * archive since may therefore have a lower epoch than this one (Z4).
  */
 export function* isLaterClaim(context: RoleContext, head: ChainHead): Procedure<boolean> {
   const { site: own, openings } = context.row();
@@ -86,13 +88,16 @@ export function* inspectArchive(
 }
 
 export interface ArchivedLog {
-  /** The furthest position of this history in any archive, with its closed SCN, even if it could not be copied. */
+  /** This history's furthest position in any archive, with its closed SCN, even if it could not be copied. */
   readonly end: LogPosition | null;
   /** Notes for the journal. */
   readonly notes: readonly string[];
 }
 
-/** Requires that pulling is stopped. Unless forced, throws OBS_ROLE_ARCHIVE_AHEAD if an archive lists log that it cannot deliver. */
+/**
+ * Pulling must be stopped. Unless forced, this throws OBS_ROLE_ARCHIVE_AHEAD if an archive lists log that it
+ * cannot deliver.
+ */
 export function* takeArchivedLog(
   context: RoleContext,
   archives: readonly InspectedArchive[],
@@ -138,7 +143,7 @@ export function* takeArchivedLog(
 const writerOf = ({ openings }: ChainHead, end: LogPosition): EpochStart | undefined =>
   openings.findLast(({ cut }) => cut.lsn < end.lsn);
 
-/** How far the archived log belongs to this site's history, or to a newer one. Null if none of it is known to. */
+/** The end of the archived log known to belong to this site's history or a newer one. Null if none is. */
 function trustedEnd(row: RoleRow, head: ChainHead): LogPosition | null {
   if (head.log === null) return null;
   const { end } = head.log;

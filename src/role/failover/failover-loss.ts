@@ -12,8 +12,9 @@ import type { RoleRow, SiteAddress, SourceContact } from '../row.ts';
 type Limits = Failover & { readonly maxLagMs: number | null; readonly force: boolean };
 
 /**
- * The time as of which the loss is judged, and the lease as it was then, so that a tenant's place in the queue
- * changes neither its lag nor its verdict (Z6). A decision does not cover a primary that has been heard since.
+ * The time as of which the loss is judged, and the lease as it was then, so that a tenant's place in the
+ * queue changes neither its lag nor its verdict (Z6). A decision does not cover a primary that has been heard
+ * since.
  */
 export function asOfDecision(
   local: LocalObservation,

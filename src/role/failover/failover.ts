@@ -1,10 +1,11 @@
 /**
  * Failover ("activate"): promotes this standby with the log it has, because the primary is lost.
  *
- * Unless that guard is overridden, must never promote while the primary shows a sign of life, when the possible loss exceeds the limit, when an
- * archive has log that this standby lacks, or when received log could not be applied. If forced, must never be stopped by an
- * archive (W8). The loss is reported exactly: the fork point is recorded with the decision (W4), and the report is completed
- * once the old primary's log can be read.
+ * Unless that guard is overridden, must never promote while the primary shows a sign of life, when the
+ * possible loss exceeds the limit, when an archive has log that this standby lacks, or when received log
+ * could not be applied. If forced, must never be stopped by an archive (W8). The loss is reported exactly:
+ * the fork point is recorded with the decision (W4), and the report is completed once the old primary's log
+ * can be read.
  */
 
 import { must } from '../../base/assert.ts';
@@ -52,7 +53,7 @@ export interface ActivateOrder {
   readonly maxLagMs: number | null;
   readonly force: boolean;
   readonly overrides?: readonly FailoverOverride[];
-  /** The primary's lease is revoked, so it is not probed. Comes with the overrides `primary` and `archive`. */
+  /** The primary is not probed, as its lease is revoked. Comes with the `primary` and `archive` overrides. */
   readonly automatic?: AutomaticOrder;
   /** When the failover of the whole site was decided. The loss is judged as of then. */
   readonly decidedAt?: WallMicros;
@@ -73,8 +74,8 @@ interface ActivateFinding {
 }
 
 /**
- * The states a failover may start from: a plain standby, or one whose switchover got stuck before its decision. With
- * `--force`, also a former primary that is sealed, is fenced or cannot reopen.
+ * The states a failover may start from: a plain standby, or one whose switchover got stuck before its
+ * decision. With `--force`, also a former primary that is sealed, is fenced or cannot reopen.
  */
 function refuseNoActivation(context: RoleContext, row: RoleRow, force: boolean): void {
   refuseFenced(context, force ? { ...row, fenced: null } : row);
@@ -137,8 +138,8 @@ function* resumePulling(context: RoleContext): Procedure<void> {
 }
 
 /**
- * The site that fenced this one. Throws OBS_ROLE_FENCED if it responds with the newer history, even to a forced failover,
- * which would discard every commit since the fork.
+ * The site that fenced this one. Throws OBS_ROLE_FENCED if it responds with the newer history, even to a
+ * forced failover, which would discard every commit since the fork.
  */
 function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<SiteAddress> {
   const followers = yield* call('peers', 'followers');
@@ -152,8 +153,8 @@ function* lostSuccessor(context: RoleContext, { by }: FencedRecord): Procedure<S
 }
 
 /**
- * F1: probes for the primary, copies its archived log and stops pulling, so that the log that is checked is the log
- * that will be opened. A caller that does not record the failover must restart pulling.
+ * F1: probes for the primary, copies its archived log and stops pulling, so that the log that is checked is
+ * the log that will be opened. A caller that does not record the failover must restart pulling.
  */
 function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure<ActivateFinding> {
   const row = context.row();
@@ -210,7 +211,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   };
 }
 
-/** The log ends at the seal of this site's stuck switchover, and the primary cannot have reopened unnoticed. */
+/** The log ends at this site's stuck switchover's seal, and the primary cannot have reopened unnoticed. */
 function isSealedHere({ operation }: RoleRow, order: ActivateOrder, { end }: LocalObservation): boolean {
   const seal = operation?.kind === 'switchover' || operation?.kind === 'to-primary' ? operation.seal : null;
   if (seal === null || seal.position.lsn !== end.lsn) return false;
@@ -251,7 +252,7 @@ function* isRecorded(context: RoleContext, operationId: string): Procedure<boole
   try {
     yield* load(context);
   } catch (error) {
-    // The row is unknown. Resuming is the safe choice: F2 stops pulling itself, and nothing else would start it.
+    // The row is unknown. Resuming is safer: F2 stops the pull itself, and nothing else would restart it.
     if (!isObError(error)) throw error;
   }
   return context.row().operation?.id === operationId;
@@ -304,8 +305,9 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
 }
 
 /**
- * Before an undecided failover is continued by a command that does not itself say that the primary is down. The recorded
- * override was given for a primary that did not respond, and does not cover one that has returned since (W10).
+ * Before an undecided failover is continued by a command that does not itself say that the primary is down.
+ * The recorded override was given for a primary that did not respond, and does not cover one that has
+ * returned since (W10).
  */
 export function* refuseReturnedPrimary(context: RoleContext): Procedure<void> {
   const { operation, switchoverStatus, tenant } = context.row();
@@ -371,7 +373,8 @@ function* abandon(context: RoleContext, row: RoleRow): Procedure<void> {
 /** Abandons the failover if the primary's site may still hold its lease. */
 function* requireRevocation(context: RoleContext, row: RoleRow): Procedure<void> {
   const { automatic, forced } = current(row).operation;
-  // The order may be late. The row is stored by now, so if the revocation still stands, it lasts until the old primary is fenced.
+  // The command may be late. The row is stored by now, so a revocation that is still in force lasts until the
+  // old primary is fenced.
   if (automatic !== undefined && !forced && !(yield* call('lease', 'confirm', automatic))) {
     yield* abandon(context, row);
     throw notEligible(row, 'the other site has returned');
@@ -432,8 +435,8 @@ export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> 
 export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const cut = must(operation.cut, 'cut of a failover');
-  // Probe again now that the row records the failover. A primary that returns later waits for its outcome, and one that
-  // has already returned responds here.
+  // Probe again now that the row records the failover. A primary that returns later waits for its outcome,
+  // and one that has already returned responds here.
   if (looksForPrimary(context, operation)) yield* refuseAlive(context);
   const claimed = yield* claimForFailover(context, operation);
   if (claimed.lostTo !== null) {
@@ -535,8 +538,8 @@ const overrules = (operation: RoleOperation, claim: EpochClaim, site: string): b
   operation.forced || claim.site === site;
 
 /**
- * The epoch to claim after `head`: at least `least`. A higher one is stored before it is claimed. Otherwise a resumed failover
- * that cannot read the archive would open below its own claim, and be fenced by it.
+ * The epoch to claim after `head`: at least `least`. A higher one is stored before it is claimed. Otherwise a
+ * resumed failover that cannot read the archive would open below its own claim, and be fenced by it.
  */
 function* epochAbove(
   context: RoleContext,

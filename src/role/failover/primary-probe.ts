@@ -1,5 +1,6 @@
 /**
- * The probe before a failover: checks whether a reachable site is primary or may become primary at any moment.
+ * The probe before a failover: checks whether a reachable site is primary or may become primary at any
+ * moment.
  *
  * Must never treat a site that refuses the request, or is electing a leader, as unreachable (W1).
  */
@@ -23,8 +24,9 @@ export interface Probe extends Pick<Search, 'found'> {
 }
 
 /**
- * Throws if the source, the known primary or a switchover target responds: OBS_ROLE_PRIMARY_ALIVE, OBS_ROLE_HEIR_ALIVE
- * or OBS_ROLE_PRIMARY_UNCLEAR. Throws the first also for any other sign of life on the network.
+ * Throws if the source, the known primary or a switchover target responds: OBS_ROLE_PRIMARY_ALIVE,
+ * OBS_ROLE_HEIR_ALIVE or OBS_ROLE_PRIMARY_UNCLEAR. Throws the first also for any other sign of life on the
+ * network.
  */
 export function* refuseAlive(context: RoleContext): Procedure<Probe> {
   const { since, announced } = yield* call('life', 'begin', primarySiteOf(context.row()));
@@ -36,7 +38,7 @@ export function* refuseAlive(context: RoleContext): Procedure<Probe> {
     const { found } = yield* listen(context, () => describeSite(context, address));
     if (found !== null) refuseInheriting(context, found);
   }
-  // A primary that has moved gave its new address in its restart check. An old address may be another site's now.
+  // A moved primary reported its new address in its restart check. An old one may now be another site's.
   if (announced !== null && ![...source.addresses, knownPrimary(context.row())?.address].includes(announced))
     yield* refuseServing(context, (yield* describeSite(context, announced)).found);
   // A site of this epoch that described itself and was let pass has stopped for this site's claim.
@@ -47,9 +49,9 @@ export function* refuseAlive(context: RoleContext): Procedure<Probe> {
 }
 
 /**
- * The probe of a resumed failover whose primary guard is overridden. The override covers a source that only relays log, and
- * a site that responds without describing itself; the sites behind them are still probed. Throws OBS_ROLE_PRIMARY_ALIVE or
- * OBS_ROLE_HEIR_ALIVE.
+ * The probe of a resumed failover whose primary guard is overridden. The override covers a source that only
+ * relays log, and a site that responds without describing itself; the sites behind them are still probed.
+ * Throws OBS_ROLE_PRIMARY_ALIVE or OBS_ROLE_HEIR_ALIVE.
  */
 export function* refuseReturned(context: RoleContext): Procedure<void> {
   const row = context.row();
@@ -83,7 +85,7 @@ function* findDescribed(
   }
 }
 
-/** True for a standby with no role change that follows another site's primary, as a cascaded standby's source does. */
+/** True for a standby with no role change that follows another site's primary, like a cascade's source. */
 export function isRelay(found: FoundSource | null): boolean {
   if (found === null) return false;
   const { site, role, switchoverStatus, primary, epoch } = found.description;
@@ -92,8 +94,9 @@ export function isRelay(found: FoundSource | null): boolean {
 }
 
 /**
- * Throws OBS_ROLE_PRIMARY_UNKNOWN if this standby's log, epoch or archive shows a primary that `refuseAlive` could not probe,
- * and OBS_ROLE_HEIR_ALIVE if another standby has become primary. `archives` were readable and have no newer epoch.
+ * Throws OBS_ROLE_PRIMARY_UNKNOWN if this standby's log, epoch or archive shows a primary that `refuseAlive`
+ * could not probe, and OBS_ROLE_HEIR_ALIVE if another standby has become primary. `archives` were readable
+ * and have no newer epoch.
  */
 export function* refuseUnknownPrimary(
   context: RoleContext,
@@ -142,13 +145,16 @@ export function* refuseUnknownPrimary(
   yield* refuseServing(context, (yield* listen(context, () => describeSite(context, address))).found);
 }
 
-/** The log of the archive ends where its newest epoch begins. A sealed site claims for a target without the archive. */
+/**
+ * True if the archived log ends where its newest epoch begins. A sealed site claims on behalf of a target
+ * that lacks the archive.
+ */
 function isOnlyClaimed({ epoch, openings, log }: ChainHead): boolean {
   const start = openings.find(each => each.epoch === epoch);
   return openings.length > 1 && start !== undefined && log !== null && log.end.lsn <= start.cut.lsn;
 }
 
-/** Probes the primary's other standbys. One that does not describe itself is no evidence of a switchover (W15). */
+/** Probes the primary's other standbys. A missing description is no evidence of a switchover (W15). */
 function* refuseSiblings(context: RoleContext): Procedure<void> {
   const row = context.row();
   const probed = [knownPrimary(row), ...possibleHeirs(row)].map(each => each?.site);
@@ -171,7 +177,10 @@ function* describeSibling(address: string): Procedure<Search> {
   }
 }
 
-/** A target that cancelled its switchover is an ordinary standby, unless it was primary since or knows a newer one. */
+/**
+ * A target that cancelled its switchover is an ordinary standby, unless it has since been primary or knows of
+ * a newer primary.
+ */
 function refuseInheriting(context: RoleContext, { address, description }: FoundSource): void {
   const { site, role, switchoverStatus: status, epoch, opened, fencedBy, undoing, primary } = description;
   const row = context.row();
@@ -183,9 +192,10 @@ function refuseInheriting(context: RoleContext, { address, description }: FoundS
 }
 
 /**
- * Repeats the search until the site responds or proves unreachable. It waits for a site that is electing a leader,
- * because a new leader that had recent contact with the last one serves without a restart check. One broken connection
- * is retried: a dying process is then unreachable, while one that breaks off again is alive.
+ * Repeats the search until the site responds or proves unreachable. It waits for a site that is electing a
+ * leader, because a new leader that had recent contact with the last one serves without a restart check. One
+ * broken connection is retried: a dying process is then unreachable, while one that breaks off again is
+ * alive.
  */
 function* listen<S extends Search>(context: RoleContext, search: () => Procedure<S>): Procedure<S> {
   const { fenceRetryMs } = context.settings;
@@ -204,7 +214,7 @@ function* listen<S extends Search>(context: RoleContext, search: () => Procedure
 const unclear = (failure: ObError): ObError =>
   new ObError('OBS_ROLE_PRIMARY_UNCLEAR', { why: failure.message, advice: failure.hint }, failure);
 
-/** Throws if the site responded, unless it was stopped by an epoch that this site claimed and never opened. */
+/** Throws if the site responded, unless it was stopped by an epoch this site claimed but never opened. */
 function* refuseServing(context: RoleContext, found: FoundSource | null): Procedure<void> {
   const row = context.row();
   if (found === null || found.description.epoch < row.epoch) return;
@@ -219,7 +229,8 @@ function* refuseServing(context: RoleContext, found: FoundSource | null): Proced
 }
 
 /**
- * Returns the epoch that a site yielded to. If its log ended before that epoch, it is already the claimer's standby.
+ * Returns the epoch that a site yielded to. If its log ended before that epoch, it is already the claimer's
+ * standby.
  */
 function stoppedBy(
   { role, switchoverStatus, epoch, openings, fencedBy }: SiteDescription,

@@ -39,8 +39,8 @@ export function stillAlive(row: RoleRow, address: string, witnesses: readonly Wi
 }
 
 /**
- * Asks the witnesses on the network. `since` is the start of the probe, and `sources` are its addresses. Returns
- * the time that it waited. Throws OBS_ROLE_PRIMARY_ALIVE.
+ * Asks the witnesses on the network. `since` is the start of the probe, and `sources` are its addresses.
+ * Returns the time that it waited. Throws OBS_ROLE_PRIMARY_ALIVE.
  */
 export function* watchNetwork(
   context: RoleContext,

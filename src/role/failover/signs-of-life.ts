@@ -1,5 +1,6 @@
 /**
- * Decides from all evidence whether a primary that did not answer its probe is alive. Pure. Times are monotonic.
+ * Decides from all evidence whether a primary that did not answer its probe is alive. Pure. Times are
+ * monotonic.
  *
  * A primary that died a moment ago has left recent signs too, so only a sign that arrives during the watch
  * proves life. Must never call a primary silent while a witness may still hear from it (W13).
@@ -51,7 +52,7 @@ export function judgeLife({ at, sightings, lastMessage }: Evidence, since: numbe
   return { kind: sightings.some(isAwaited) ? 'undecided' : 'silent' };
 }
 
-/** Likewise, an archive is watched only if it has later news than the subscription, by the primary's own SCNs. */
+/** Likewise, an archive is watched only if it is ahead of the subscription, by the primary's own SCNs. */
 export const outlivesSubscription = (archivedScn: Scn, lastMessage: LastMessage | null): boolean =>
   lastMessage === null ||
   archivedScn - lastMessage.scn > (lastMessage.isAhead === true ? 0 : signInFlightMs * 1_000);

@@ -1,8 +1,8 @@
 /**
  * Fencing: what a site does when it learns of an epoch higher than its own.
  *
- * Must never let a superseded primary accept another write (W6), or clear the fenced mark before the local log is known to
- * be a prefix of the newer history.
+ * Must never let a superseded primary accept another write (W6), or clear the fenced mark before the local
+ * log is known to be a prefix of the newer history.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
@@ -28,7 +28,7 @@ import {
 import { describePeer, describeSource } from '../switchover/seal-search.ts';
 import { change, load, rowChanged } from '../transition.ts';
 
-/** True if this site wrote the history of its epoch, so that its log may hold entries that a newer primary lacks. */
+/** True if this site wrote its epoch's history, so its log may hold entries that a newer primary lacks. */
 export const wroteHistory = (row: RoleRow): boolean =>
   row.fenced === null &&
   (holdsWrites(row) ||
@@ -127,7 +127,7 @@ function* openerOf(
   return opener === undefined ? { epoch, site, address } : { epoch, site: opener, address: null };
 }
 
-/** Every login reports these starts with the epoch, so that a site that has only claimed it recognises its claim. */
+/** Every login reports these starts with the epoch, so a site that only claimed it recognises its claim. */
 const openingsWith = ({ openings }: RoleRow, sign: EpochSign): readonly EpochStart[] =>
   sign.openings.length === 0 ? openings : learnedOpenings(openings, sign.openings, sign.epoch);
 
@@ -139,7 +139,7 @@ const fencedRecord = (context: RoleContext, row: RoleRow, sign: EpochSign): Omit
   time: context.now(),
 });
 
-/** Completes fencing. Runs again at every start of a fenced site, and on new information about the fork point. */
+/** Completes fencing. Reruns at every start of a fenced site, and on new information about the fork point. */
 export function* completeFence(context: RoleContext, sign: EpochSign | null): Procedure<RoleRow> {
   let row = context.row();
   if (row.fenced === null) return row;
@@ -169,7 +169,8 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
         : {
             ...each,
             epoch: sign !== null && sign.epoch > each.epoch ? sign.epoch : each.epoch,
-            // A log that ends by the fork point has nothing that the new primary lacks, so this is an ordinary standby.
+            // A log that ends at or before the fork point has nothing that the new primary lacks, so this is
+            // an ordinary standby.
             openings:
               sign === null ? each.openings : learnedOpenings(each.openings, sign.openings, sign.epoch),
             fenced: prefix ? null : { ...each.fenced, cut, suffix },
@@ -180,8 +181,8 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
 }
 
 /**
- * Starts pulling from the newer primary. A sign from an archive names only the site, so its address comes from the list
- * of downstream standbys. Failing that, this site's earlier source leads to it.
+ * Starts pulling from the newer primary. A sign from an archive names only the site, so its address comes
+ * from the list of downstream standbys. Failing that, this site's earlier source leads to it.
  */
 function* followNewer(context: RoleContext, by: SiteAddress, sign: EpochSign | null): Procedure<void> {
   let address = sign?.address ?? by.address;
@@ -195,8 +196,8 @@ function* followNewer(context: RoleContext, by: SiteAddress, sign: EpochSign | n
 }
 
 /**
- * Returns the last epoch start that another site opened on log that this site wrote. The histories forked there,
- * whatever either knows about earlier epochs.
+ * Returns the last epoch start that another site opened on log that this site wrote. The histories forked
+ * there, whatever either knows about earlier epochs.
  */
 function* startInOwn(
   context: RoleContext,
@@ -212,7 +213,7 @@ function* startInOwn(
   return last;
 }
 
-/** Reports the suffix to the new primary, to complete its certificate. Failures are ignored, since it also asks. */
+/** Reports the suffix for the new primary's certificate. Failures are ignored, as that site also asks. */
 function* reportSuffix(
   context: RoleContext,
   row: RoleRow,
@@ -247,7 +248,7 @@ function* followEpoch(context: RoleContext, sign: EpochSign, end: LogPosition): 
       if (row.epoch >= sign.epoch) return row;
       const { operation } = row;
       const cut = forkPoint(sign.openings, row.epoch);
-      // A log past that point may have forked there, so its list stays empty until `recoverLineage` verifies one.
+      // A longer log may have forked there, so its list stays empty until `recoverLineage` verifies one.
       const ahead = cut === null || end.lsn > cut.lsn;
       const openings = ahead ? [] : learnedOpenings(row.openings, sign.openings, sign.epoch);
       const seen = { ...row, openings, epoch: sign.epoch };
@@ -300,14 +301,14 @@ export function* releaseSeal(context: RoleContext, sign: EpochSign): Procedure<R
   );
 }
 
-/** Returns the site that held the right to open on the seal, if another site's failover opened there instead. */
+/** Returns the site that had the right to open on the seal, if another site's failover opened there. */
 function passedOverBy({ sealed, passedOver }: RoleRow, sign: EpochSign): PassedOver | null {
   if (sealed === null || sealed.target === null) return passedOver ?? null;
   const opener = sign.openings.find(({ epoch }) => epoch > sealed.epoch)?.site;
   return opener === sealed.target.site ? null : { ...sealed.target, sealEpoch: sealed.epoch };
 }
 
-/** Returns the site that opened on the seal, which is needed until this site follows it. The sign may be relayed. */
+/** Returns the site that opened on the seal, needed until this site follows it. `sign` may be relayed. */
 function successorOf({ primary, sealed }: RoleRow, sign: EpochSign): RoleRow['primary'] {
   const site = sign.openings.at(-1)?.site ?? sealed?.target?.site;
   const known = [sign, sealed?.target].find(each => each?.site === site);
@@ -339,8 +340,8 @@ export function* completeCertificate(
 }
 
 /**
- * Applies a fenced site's report to the failover that ended its history. The site may have been fenced by a later
- * epoch, because the site that failed over can have reopened since.
+ * Applies a fenced site's report to the failover that ended its history. The site may have been fenced by a
+ * later epoch, because the site that failed over can have reopened since.
  */
 export function* heedReport(
   context: RoleContext,

@@ -1,8 +1,10 @@
 /**
- * Fences an archive that a forced failover could not use. The role row records the missing claim, and the site retries it
- * in the background, also after a restart. Until then the archive does not stop the old primary.
+ * Fences an archive that a forced failover could not use. The role row records the missing claim, and the
+ * site retries it in the background, also after a restart. Until then the archive does not stop the old
+ * primary.
  *
- * Must never create a manifest chain: an empty location is a missing mount, and a claim there would fence nothing.
+ * Must never create a manifest chain: an empty location is a missing mount, and a claim there would fence
+ * nothing.
  */
 import { isObError } from '../../base/errors.ts';
 import { isArchiveFailure } from '../archive-failure.ts';
@@ -15,7 +17,7 @@ import { change } from '../transition.ts';
 export const archiveToFence = (row: RoleRow): UnfencedArchive | null =>
   row.fenced === null ? (row.unfencedArchive ?? null) : null;
 
-/** Retries until the archive is fenced or no longer configured. Returns the sign of a newer primary that it shows. */
+/** Retries until the archive is fenced or unconfigured. Returns any evidence in it of a newer primary. */
 export function* fenceArchive(context: RoleContext): Procedure<EpochSign | null> {
   for (let owed = archiveToFence(context.row()); owed !== null; owed = archiveToFence(context.row())) {
     try {
@@ -31,8 +33,8 @@ export function* fenceArchive(context: RoleContext): Procedure<EpochSign | null>
 }
 
 /**
- * Claims a decided failover's epoch in the paired primary's archive, and returns a note for the journal. This site may
- * have only read access there, so a failure stops nothing.
+ * Claims a decided failover's epoch in the paired primary's archive, and returns a note for the journal. This
+ * site may have only read access there, so a failure stops nothing.
  */
 export function* fencePairedArchive({ operation, opening, site }: RoleRow): Procedure<string> {
   const archive = operation?.pairedArchive;

@@ -1,15 +1,17 @@
 /**
- * The check that a restarted primary runs before it serves. It confirms that no other site was promoted meanwhile, and that
- * the local data is not an older copy, whose next writes would replace commits that the standbys or the archive have.
+ * The check that a restarted primary runs before it serves. It confirms that no other site was promoted
+ * meanwhile, and that the local data is not an older copy, whose next writes would replace commits that the
+ * standbys or the archive have.
  *
- * Must never accept one site's response on behalf of another, or treat no response as a confirmation. A site claims its
- * epoch in its own configured archive, which may differ from this site's. A standby that reads only the archive is visible
- * only through the archive. A cascaded standby (after a switchover, every other standby is one) is known only to its source,
- * which forwards the request to it.
+ * Must never accept one site's response on behalf of another, or treat no response as a confirmation. A site
+ * claims its epoch in its own configured archive, which may differ from this site's. A standby that reads
+ * only the archive is visible only through the archive. A cascaded standby (after a switchover, every other
+ * standby is one) is known only to its source, which forwards the request to it.
  *
- * Two exceptions let a failover outlast a restart. The old primary need not respond until it has acknowledged the failover:
- * the failover was decided without it, and the fence notice settles a conflict when it returns. And an operator who repeats
- * an interrupted failover waives the responses that a new failover would not wait for either.
+ * Two exceptions let a failover outlast a restart. The old primary need not respond until it has acknowledged
+ * the failover: the failover was decided without it, and the fence notice settles a conflict when it returns.
+ * And an operator who repeats an interrupted failover waives the responses that a new failover would not wait
+ * for either.
  *
  * With automatic failover, the site's lease stands in for the paired site and for an unreadable archive (X5).
  */
@@ -40,7 +42,7 @@ type Heard = 'newer' | readonly Doubt[];
 /** `isAhead`: the site responded, and has more of this primary's log than the primary itself. */
 type Doubt = SilentSite & { readonly isAhead?: true };
 
-/** The sites that are not waited for: unreachable ones or, if the primary guard is overridden, any that fails to respond. */
+/** The sites not to wait for: unreachable ones or, with the primary guard overridden, unresponsive ones. */
 type SiteWaiver = 'none' | 'unreachable' | 'forced';
 
 /** What a repeated failover does not wait for. `archive` waives an unreadable archive. */
@@ -74,7 +76,7 @@ function* awaitAnswers(
   waiver: () => Waiver,
 ): Procedure<boolean> {
   const { epoch: asked } = context.row();
-  // Once the data is known to be an older copy, the outage of the party that showed it must not open the tenant.
+  // Once the data is known to be an older copy, an outage of the reporting party must not open the tenant.
   let isOlder = false;
   for (let confirmed = [context.settings.confirmedBy ?? []].flat(); ; confirmed = []) {
     const { fenced, epoch } = context.row();
@@ -99,7 +101,7 @@ function* awaitAnswers(
       if (archive === null && sites.length === 0) return context.fencing() === null;
       waiting(refusalFor(context, archive, sites));
     } catch (error) {
-      // The list of standbys is in the sys tenant, which may be electing. Nothing else would start the check again.
+      // The standby list is in the sys tenant, which may be electing. Nothing else would restart the check.
       if (!isObError(error) || error.code === 'OBS_ROLE_STOPPED') throw error;
       waiting(unconfirmed(context.row().tenant, [`this site: ${briefError(error)}`]));
     }
@@ -108,8 +110,8 @@ function* awaitAnswers(
 }
 
 /**
- * Checks whether the primary that this site's failover fenced was forced to take over again. It is not a standby and
- * may have been retired, so it is probed but not waited for.
+ * Checks whether the primary that this site's failover fenced was forced to take over again. It is not a
+ * standby and may have been retired, so it is probed but not waited for.
  */
 function* wasTakenBack(context: RoleContext): Procedure<boolean> {
   const { replaced = null, certificate, epoch: own } = context.row();
@@ -128,7 +130,7 @@ function isAssured({ settings: { heldLease } }: RoleContext, doubt: Doubt): bool
   return isAway && heldLease?.isAssured === true && heldLease.peer === doubt.site;
 }
 
-/** The lease says nothing about a tenant without a standby at the paired site, which is recovered from its archive. */
+/** The lease does not cover a tenant with no standby at the paired site, which recovers from its archive. */
 function* isLeased({ settings }: RoleContext): Procedure<boolean> {
   if (settings.isEnrolled !== true) return false;
   return (yield* call('peers', 'followers')).some(({ site }) => site === settings.heldLease?.peer);
@@ -140,7 +142,7 @@ function isWaived({ problem }: Doubt, waiver: SiteWaiver): boolean {
   return waiver === 'forced' || isSilence(problem) || isLeaderless(problem);
 }
 
-/** Returns a site's waiver. Only the primary that this site's failover replaced has one, until it responds. */
+/** Returns a site's waiver. Only the primary replaced by this site's failover has one, until it responds. */
 function waiverOf({ unfenced, certificate, openings }: RoleRow, site: string): SiteWaiver {
   if (unfenced === null || certificate === null) return 'none';
   // A failover that never reached its source knows the site only as the one that opened the old epoch.
@@ -150,9 +152,9 @@ function waiverOf({ unfenced, certificate, openings }: RoleRow, site: string): S
 }
 
 /**
- * The restart check for either side of an interrupted switchover, before it opens or lets the other side open. A caller
- * is waiting, so each site is asked only once. Throws OBS_ROLE_SEAL_UNCONFIRMED, or the error for a newer epoch.
- * `asker`: the site that requests the seal.
+ * The restart check for either side of an interrupted switchover, before it opens or lets the other side
+ * open. A caller is waiting, so each site is asked only once. Throws OBS_ROLE_SEAL_UNCONFIRMED, or the error
+ * for a newer epoch. `asker`: the site that requests the seal.
  */
 export function* confirmSeal(
   context: RoleContext,
@@ -205,8 +207,9 @@ function* checkSeal(context: RoleContext, seal: SealRecord, asker: string | null
 }
 
 /**
- * A row without a grant may be a copy from before one was given. The grantee shows only that it is in a switchover, so
- * every such standby must cancel; one that begins later asks this row. Returns those that did not.
+ * A row without a grant may be a copy from before one was given. The grantee shows only that it is in a
+ * switchover, so every such standby must cancel; one that begins later asks this row. Returns those that did
+ * not.
  */
 function* revokeLostGrant(
   context: RoleContext,
@@ -277,7 +280,7 @@ function refusalFor(context: RoleContext, archive: ArchiveDoubt | null, sites: r
 export const unconfirmed = (tenant: string, waiting: readonly string[]): ObError =>
   new ObError('OBS_ROLE_FENCE_PENDING', { tenant, waiting: waiting.join('; ') });
 
-/** Describes an unresponsive site, with its error and the site at which to run `standby forget` if not this one. */
+/** Describes an unresponsive site, with its error and where to run `standby forget` if not at this site. */
 function silentText(context: RoleContext, { site, address, knownTo, problem }: SilentSite): string {
   const place = knownTo === context.row().site ? '' : `, which follows site ${knownTo}`;
   return `site ${site} at ${address}${place}${problem === null ? '' : `: ${problem.message}`}`;
@@ -298,8 +301,9 @@ function* askArchive(context: RoleContext): Procedure<'newer' | ArchiveDoubt | n
 }
 
 /**
- * The archive holds only committed log, so under this site's own epoch the local log must pass through its end. Under
- * an earlier epoch it may still hold log that a failover abandoned. An end that was recycled here cannot be compared.
+ * The archive holds only committed log, so under this site's own epoch the local log must pass through its
+ * end. Under an earlier epoch it may still hold log that a failover abandoned. An end that was recycled here
+ * cannot be compared.
  */
 function* compareWithArchive(
   context: RoleContext,
@@ -316,8 +320,8 @@ function* compareWithArchive(
 }
 
 /**
- * Queries the downstream standbys for the restarted primary of `epoch`, which may be another site. `asked` lists the
- * sites that are already being queried, so that sites that follow each other do not loop.
+ * Queries the downstream standbys for the restarted primary of `epoch`, which may be another site. `asked`
+ * lists the sites that are already being queried, so that sites that follow each other do not loop.
  */
 function* askFollowers(context: RoleContext, epoch: RoleEpoch, asked: readonly string[]): Procedure<Heard> {
   const all = (yield* call('peers', 'followers')).slice(0, roleProbesMax);
@@ -349,7 +353,7 @@ function* askFollower(
     const row = context.row();
     // If two sites opened under one epoch, their ids decide which one stops.
     const isRival = holdsWrites(row) && opened?.epoch === row.epoch;
-    // This site may have opened while the response was in flight, in which case its standbys report its own epoch.
+    // If this site opened while the response was in flight, its standbys report this site's own epoch.
     const newer = isRival || epoch > Math.max(asking, row.epoch);
     if (newer && supersedes({ epoch, site }, row)) {
       const told = { address, description: reply.description };
@@ -382,16 +386,16 @@ function* askFollower(
 }
 
 /**
- * True if a standby's log belongs to this primary's history. A site left out of a failover can have more log than the
- * new primary, but of the earlier history: an old primary is then fenced, a standby does not list the epoch, and the
- * log of either was written before the new primary opened.
+ * True if a standby's log belongs to this primary's history. A site left out of a failover can have more log
+ * than the new primary, but of the earlier history: an old primary is then fenced, a standby does not list
+ * the epoch, and the log of either was written before the new primary opened.
  */
 const isOfHistory = ({ openings, fencedBy }: SiteDescription, row: RoleRow): boolean =>
   holdsWrites(row) &&
   fencedBy === null &&
   openings.some(({ epoch, site }) => epoch === row.epoch && site === row.site);
 
-/** Responds for this site and its downstream standbys. The description includes any epoch learned from them. */
+/** Responds for this site and its downstream standbys. The description includes any epoch they report. */
 export function* vouch(
   context: RoleContext,
   request: Extract<ControlRequest, { op: 'vouch' }>,

@@ -1,6 +1,6 @@
 /**
- * Tells every standby the other standbys of its primary (its siblings). One that later misses a switchover then
- * knows where to look for the new primary before it fails over (W15).
+ * Tells every standby the other standbys of its primary (its siblings). One that later misses a switchover
+ * then knows where to look for the new primary before it fails over (W15).
  *
  * Must never grant a right or make a site wait for another: a notice only adds sites for a failover to probe.
  */

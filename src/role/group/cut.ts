@@ -1,8 +1,9 @@
 /**
  * The one SCN at which a failover or a restore cuts every member of a group. Pure.
  *
- * A commit that began after another was acknowledged has the higher SCN (`order.ts`). So a cut keeps the first whenever it keeps
- * the second, provided that every member has all its acknowledged commits up to the cut. Must never call a cut exact otherwise (Y2).
+ * A commit that began after another was acknowledged has the higher SCN (`order.ts`). So a cut keeps the
+ * first whenever it keeps the second, provided that every member has all its acknowledged commits up to the
+ * cut. Must never call a cut exact otherwise (Y2).
  */
 import { closedScnMarginMs, scnAheadMsMax } from '../../base/limits.ts';
 import { type RoleEpoch, type Scn, scn, scnUnlimited, type WallMicros } from '../../base/scalars.ts';
@@ -45,7 +46,10 @@ export interface GroupCut {
 export interface ReachEvidence {
   readonly local: LocalObservation;
   readonly protection: ProtectionVerdict | undefined;
-  /** The primary can acknowledge nothing that this copy lacks: it is sealed for this site, or its site has lost its lease. */
+  /**
+   * The primary cannot acknowledge anything that this copy lacks, because it is sealed for this site or its
+   * site has lost its lease.
+   */
   readonly isFinal: boolean;
   readonly now: WallMicros;
 }
@@ -136,12 +140,15 @@ export function afterGroupCut(row: RoleRow, local: LocalObservation, cutScn: Scn
     const flaw = `${row.tenant} could not apply its log beyond SCN ${cutScn}`;
     return groupCut?.flaw === null && !reach.isStuck ? { groupCut: { ...groupCut, flaw } } : {};
   }
-  // The verdict names the end of the received log, which may lie inside a transaction that was never acknowledged.
+  // The verdict names the end of the received log, which may lie inside an unacknowledged transaction.
   const isKept = protection !== undefined && protection.keptScn <= (groupCut?.scn ?? reach.completeScn);
   return isKept ? { protection: { ...protection, keptScn: scn(Math.min(protection.keptScn, cutScn)) } } : {};
 }
 
-/** The most that the cut loses of the primary's time. Null if it discards no log, so that each member's own lag applies. */
+/**
+ * The maximum loss from truncating at the group's SCN, in the primary's time. Null if no log is discarded, in
+ * which case each member's own lag applies.
+ */
 export function lagOfCut({ scn: cut }: GroupCut, members: readonly Reach[]): number | null {
   if (members.every(({ endScn }) => endScn <= cut)) return null;
   return Math.ceil((Math.max(...members.map(each => Math.max(each.nowScn, each.closedScn))) - cut) / 1_000);
@@ -159,8 +166,9 @@ export interface ArchivedEpoch {
 }
 
 /**
- * Members count their epochs separately, and a site may be primary more than once. So two epochs are of one history only if one role
- * change opened both, if no role change preceded either, or if they were archived from one site at the same time.
+ * Members count their epochs separately, and a site may be primary more than once. So two epochs are of one
+ * history only if one role change opened both, if no role change preceded either, or if they were archived
+ * from one site at the same time.
  */
 function isOneHistory(one: ArchivedEpoch, other: ArchivedEpoch): boolean {
   if (one.siteId !== other.siteId) return false;
@@ -169,7 +177,10 @@ function isOneHistory(one: ArchivedEpoch, other: ArchivedEpoch): boolean {
   return Math.max(one.wall, other.wall) + skewMicros < Math.min(one.untilScn, other.untilScn);
 }
 
-/** The SCN up to which all archives hold one history, or 0. An archive that missed a failover may end on an abandoned one. */
+/**
+ * The SCN up to which all archives hold the same history, or 0. An archive that missed a failover may end on
+ * an abandoned history.
+ */
 export function restorableScn(archives: readonly (readonly ArchivedEpoch[])[]): Scn {
   const sharedScn = (ones: readonly ArchivedEpoch[], others: readonly ArchivedEpoch[]): number => {
     const ends = ones.flatMap(one =>

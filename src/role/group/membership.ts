@@ -1,5 +1,6 @@
 /**
- * A tenant's membership of a group, as its role row records it at every site, and the rules that a member follows by itself.
+ * A tenant's membership of a group, as its role row records it at every site, and the rules that a member
+ * follows by itself.
  *
  * Must never let a member begin a role change that the group did not order, or decide its own promotion (Y1).
  */
@@ -31,7 +32,7 @@ export interface Membership extends GroupDefinition {
   readonly leftOutIn?: RoleEpoch | null;
 }
 
-/** A replica applies log up to `scn`, and beyond that as far as the logs of all `members` are complete at its site. */
+/** A replica applies log up to `scn`, and then as far as all `members` have complete logs at its site. */
 export interface ApplyBound {
   readonly scn: Scn;
   readonly members: readonly GroupMember[];
@@ -108,7 +109,7 @@ export const forGroup = (text: string, { tenant, group }: Pick<RoleRow, 'tenant'
         name === tenant || name === 'TENANT' ? `obstandby group ${command} ${group.name}` : all,
       );
 
-/** Null if the tenant applies whatever it has received. A former primary applies all the log that it wrote itself. */
+/** Null if the tenant applies all log that it receives. A former primary applies all log that it wrote. */
 export function applyBoundOf(row: RoleRow, endScn: Scn): ApplyBound | null {
   const { group, operation, sealed, fenced } = row;
   if (operation?.kind === 'activate' && operation.reach !== undefined) {
@@ -122,7 +123,8 @@ export function applyBoundOf(row: RoleRow, endScn: Scn): ApplyBound | null {
 }
 
 /**
- * Stores the group that a standby was told of, or that it has none. With `restoredScn`, all members were restored to that SCN.
+ * Stores the group that a standby was told of, or that it has none. With `restoredScn`, all members were
+ * restored to that SCN.
  */
 export function* joinGroup(
   context: RoleContext,

@@ -1,13 +1,14 @@
 /**
- * Orders the commits of a group's members, whose leaders have different clocks. Each server has a floor, and members append only
- * above it. A reply leaves once every server's floor has reached the SCN that it shows, or once every clock has. Pure.
+ * Orders the commits of a group's members, whose leaders have different clocks. Each server has a floor, and
+ * members append only above it. A reply leaves once every server's floor has reached the SCN that it shows,
+ * or once every clock has. Pure.
  *
  * Must never report an SCN as passed while some server could still assign one at or below it (Y2).
  */
 import { closedScnMarginMs } from '../../base/limits.ts';
 import { type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 
-/** After this long, the slowest clock has passed what the fastest one showed. Wall clocks tick in milliseconds. */
+/** After this wait the slowest clock has passed the fastest one's reading. Wall clocks tick every 1 ms. */
 export const clockWaitMs = closedScnMarginMs + 2;
 
 export class ScnOrder {

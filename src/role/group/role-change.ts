@@ -1,10 +1,11 @@
 /**
- * The role changes of a group, as procedures that yield effects. Each member runs its ordinary steps, up to the point of no
- * return (O5 or F5), and proposes that change of its row instead of storing it. One transaction stores all proposals, or none if
- * any row has changed. That is the group's decision, and each member then completes it as it would its own.
+ * The role changes of a group, as procedures that yield effects. Each member runs its ordinary steps, up to
+ * the point of no return (O5 or F5), and proposes that change of its row instead of storing it. One
+ * transaction stores all proposals, or none if any row has changed. That is the group's decision, and each
+ * member then completes it as it would its own.
  *
- * The procedures keep no state, so they may be interrupted anywhere, and may run beside each other. Must never store the
- * promotion of some members without the others, unless a failover is forced (Y1).
+ * The procedures keep no state, so they may be interrupted anywhere, and may run beside each other. Must
+ * never store the promotion of some members without the others, unless a failover is forced (Y1).
  */
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -95,13 +96,13 @@ export function* changeGroup(order: GroupOrder): GroupProcedure<GroupResult> {
   }
 }
 
-/** Makes the members open whose promotion is stored. Unlike an operator's `resume`, this waives no restart check. */
+/** Opens the members whose promotion is stored. Unlike an operator's `resume`, it waives no restart check. */
 export function* completeDecision(name: string): GroupProcedure<GroupResult> {
   const rows = (yield { kind: 'load' }) as readonly RoleRow[];
   return resultOf(yield* send(name, rows.filter(isDecided), () => ({ kind: 'complete' })));
 }
 
-/** Lets the members of an undecided switchover roll back by themselves. No command of the group may be running. */
+/** Lets the members of an undecided switchover roll back by themselves. No group command may be running. */
 export function* abandonSwitchover(name: string, rows: readonly RoleRow[]): GroupProcedure<void> {
   yield* send(name, rows.filter(isUndecidedSwitchover), () => ({ kind: 'membership', isGroupIdle: true }));
 }
@@ -288,7 +289,7 @@ function cutChanges(order: GroupOrder, rows: readonly RoleRow[]): RowChange[] {
   });
 }
 
-/** The new history of every member starts above the old history of all. A certificate names the members that were left out. */
+/** Each member's new history starts above all the old ones. A certificate names the omitted members. */
 function decisionOf(proposals: readonly RowChange[]): RowChange[] {
   const ends = proposals.flatMap(({ next }) => [next.opening?.cut.scn, next.operation?.groupCut?.scn]);
   const floorScn = scn(Math.max(...ends.map(end => end ?? 0)));

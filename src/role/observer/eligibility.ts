@@ -1,5 +1,6 @@
 /**
- * Which standbys an automatic failover may promote, judged from their role rows and the primary's waivers. Pure.
+ * Which standbys an automatic failover may promote, judged from their role rows and the primary's waivers.
+ * Pure.
  *
  * Must never rely on a promise that is waived, or that was made in another epoch or enrolment (X2).
  */
@@ -100,7 +101,7 @@ export function planFailover(
   return { promote: whole.promote, stay, isPossible: whole.promote.length > 0 && !isBlocked };
 }
 
-/** A group is promoted only as a whole. Its cut keeps a member's promise only if all members are synchronous. */
+/** A group is promoted only as a whole. Truncation keeps a member's promise only if all are synchronous. */
 function wholeGroups(
   rows: readonly RoleRow[],
   eligible: FailoverPlan['promote'],
@@ -131,8 +132,8 @@ function wholeGroups(
 }
 
 /**
- * Waives the epochs that have ended or are ending at this site. A new enrolment has no waivers, and a standby without a promise
- * may have missed the switchover that ended its epoch.
+ * Waives the epochs that have ended or are ending at this site. A new enrolment has no waivers, and a standby
+ * without a promise may have missed the switchover that ended its epoch.
  */
 export const pastWaivers = (rows: readonly RoleRow[]): Waiver[] =>
   rows.flatMap(({ incarnation, epoch, sealed, operation, switchoverStatus }) => {
@@ -147,8 +148,8 @@ export const pastWaivers = (rows: readonly RoleRow[]): Waiver[] =>
 export const isMidFailover = ({ operation }: RoleRow): boolean => operation?.automatic !== undefined;
 
 /**
- * A late order may begin a failover after the root service has stopped looking for any. It never passes F2, so the tenant itself
- * repeats that step and the rollback.
+ * A late order may begin a failover after the root service has stopped looking for any. It never passes F2,
+ * so the tenant itself repeats that step and the rollback.
  */
 export const isUnconfirmed = (row: RoleRow): boolean =>
   isMidFailover(row) && (row.step === 'F2' || row.step === 'V1');

@@ -1,7 +1,8 @@
 /**
  * A server's share of its site's lease, which it gets from the leader of the sys tenant. Pure.
  *
- * Must never count a grant from later than its request, or accept the answer to a request from before `reset` (X1).
+ * Must never count a grant from later than its request, or accept the answer to a request from before `reset`
+ * (X1).
  */
 import { z } from 'zod';
 import { elapsedMs, type Instant } from './protocol.ts';
@@ -37,7 +38,7 @@ export class ServerLease {
     return this.#isRequired;
   }
 
-  /** How often the lease was regained after a lapse. The site may have been replaced and readmitted in between. */
+  /** Counts recoveries of a lapsed lease. The site may have been replaced and readmitted during a lapse. */
   get interruptions(): number {
     return this.#interruptions;
   }
@@ -73,7 +74,7 @@ export class ServerLease {
     if (!this.isHeld(now)) this.#interruptions += 1;
     this.#isRequired = grant !== null;
     const last = this.#last;
-    // A new leader of the sys tenant starts without a lease, but the one that its predecessor passed on is still valid.
+    // A new sys tenant leader starts without a lease, but the one its predecessor passed on is still valid.
     const leftMs = last === null ? 0 : last.grant.ms - elapsedMs(last.asked, asked);
     const ms = last?.grant.enrolment === grant?.enrolment ? leftMs : 0;
     this.#last = grant === null ? null : { grant: { ...grant, ms: Math.max(grant.ms, ms) }, asked };

@@ -1,6 +1,7 @@
 /**
  * An operator's failover at a site with automatic failover. It revokes the lease of the primary's site, as an
- * automatic one does. Unless the primary guard is overridden, must never pass F2 while that lease may be held (X1).
+ * automatic one does. Unless the primary guard is overridden, must never pass F2 while that lease may be held
+ * (X1).
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import { revocationPollMs, revocationSlackMs } from '../limits.ts';
@@ -28,8 +29,8 @@ export function* checkRevocable(context: RoleContext): Procedure<readonly string
 }
 
 /**
- * F2: returns null once the failover may proceed, or the error with which it must be abandoned. The row records the
- * failover by now, so a revocation that stands lasts until the old primary is fenced.
+ * F2: returns null once the failover may proceed, or the error with which it must be abandoned. The row
+ * records the failover by now, so a revocation that stands lasts until the old primary is fenced.
  */
 export function* awaitRevocation(context: RoleContext, operation: RoleOperation): Procedure<ObError | null> {
   if (context.settings.isEnrolled !== true) return null;

@@ -1,9 +1,9 @@
 /**
- * The observer's rules for one pair of sites. Pure. It grants both leases, and revokes one when the other site asks and the
- * lease has run out. It decides nothing by itself.
+ * The observer's rules for one pair of sites. Pure. It grants both leases, and revokes one when the other
+ * site asks and the lease has run out. It decides nothing by itself.
  *
- * Must never revoke a lease that may still be held, revoke both, or grant a revoked one until the revoking site has moved to
- * a later generation (X1).
+ * Must never revoke a lease that may still be held, revoke both, or grant a revoked one until the revoking
+ * site has moved to a later generation (X1).
  */
 import type { MonoMs } from '../../base/scalars.ts';
 import {

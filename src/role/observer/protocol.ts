@@ -1,6 +1,6 @@
 /**
- * The messages of automatic failover. Each of two sites renews its lease with two grantors: the observer and the other site.
- * Unknown fields are ignored. docs/internals/architecture.md has the safety argument.
+ * The messages of automatic failover. Each of two sites renews its lease with two grantors: the observer and
+ * the other site. Unknown fields are ignored. docs/internals/architecture.md has the safety argument.
  */
 import { z } from 'zod';
 import type { MonoMs, WallMicros } from '../../base/scalars.ts';
@@ -9,7 +9,10 @@ import { waiversMax, waiversPerRenewalMax } from '../limits.ts';
 const whole = z.int().min(0);
 const id = z.string().min(1).max(64);
 
-/** What happens if some tenants cannot fail over within a promise: no failover, one without them, or one with the asynchronous ones. */
+/**
+ * The action when some tenants cannot fail over within a promise: block the failover, leave them out, or also
+ * promote the asynchronous ones.
+ */
 const othersSettings = ['block', 'leave', 'promote'] as const;
 
 /** The settings of a pair of sites. They never change: other settings are a new enrolment, with a new id. */
@@ -31,8 +34,9 @@ export const waiverSchema = z.object({ incarnation: id, epoch: whole, version: w
 export type Waiver = z.output<typeof waiverSchema>;
 
 /**
- * A site's word that it has promoted none of the other site's tenants without fencing them, that no third site follows
- * it, and that it will withdraw this word before a manual failover. A higher version replaces a lower one.
+ * A site's word that it has promoted none of the other site's tenants without fencing them, that no third
+ * site follows it, and that it will withdraw this word before a manual failover. A higher version replaces a
+ * lower one.
  */
 const assuranceSchema = z.object({ version: whole, isGiven: z.boolean() });
 export type Assurance = z.output<typeof assuranceSchema>;
@@ -49,7 +53,7 @@ export const renewalSchema = z.object({
   /** The sender will start no revocation any more, and asks to be released from the lease. */
   ends: z.boolean(),
   waivers: z.array(waiverSchema).max(waiversPerRenewalMax).readonly(),
-  /** The observer passes this on, because the other site may get no answer from the sender before it has to take over. */
+  /** The observer relays this, as the other site may have to take over before the sender responds to it. */
   failedOverAt: whole.nullable().optional(),
   /** Absent from a site of an earlier release, whose manual failovers ignore the lease. */
   assurance: assuranceSchema.optional(),
@@ -83,7 +87,7 @@ export type Answer = z.output<typeof answerSchema>;
 export const revokeRequestSchema = z.object({ site: z.string().nullable(), planOnly: z.boolean() });
 export type RevokeRequest = z.output<typeof revokeRequestSchema>;
 
-/** The other site's lease while it is not revoked. `obstacle` says why waiting for `leftMs` would not be enough. */
+/** The other site's unrevoked lease. `obstacle` explains why waiting for `leftMs` would not be enough. */
 export const peerLeaseSchema = z.object({
   leftMs: whole,
   thresholdMs: whole,
@@ -91,7 +95,7 @@ export const peerLeaseSchema = z.object({
 });
 export type PeerLease = z.output<typeof peerLeaseSchema>;
 
-/** What a core has changed. Its driver must store this before it acts on any result that the core has returned. */
+/** A core's state changes. The driver must store them before it acts on any result from the core. */
 export interface Changes<State> {
   readonly state: State | null;
   readonly waivers: readonly Waiver[];
@@ -102,7 +106,7 @@ export interface Instant {
   readonly wall: WallMicros;
 }
 
-/** A holder measures its lease on both clocks, because the monotonic one may stand still while a machine is suspended. */
+/** A holder times its lease on both clocks, as the monotonic one may stop while the machine is suspended. */
 export const elapsedMs = (since: Instant, now: Instant): number =>
   Math.max(now.at - since.at, Math.abs(now.wall - since.wall) / 1_000);
 

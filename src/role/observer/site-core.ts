@@ -1,10 +1,11 @@
 /**
- * One site's part in automatic failover, at the leader of its sys tenant. Pure. It holds this site's lease and passes it on to
- * the servers, grants the other site's lease, and revokes that one together with the observer.
+ * One site's part in automatic failover, at the leader of its sys tenant. Pure. It holds this site's lease
+ * and passes it on to the servers, grants the other site's lease, and revokes that one together with the
+ * observer.
  *
- * Its driver acts on a result only after the changes so far are durable, and only if this server still led after the call.
- * Must never confirm a failover unless both grantors have stopped and their leases have run out, or grant the other site's
- * lease again before every promoted tenant is fenced there (X1).
+ * Its driver acts on a result only after the changes so far are durable, and only if this server still led
+ * after the call. Must never confirm a failover unless both grantors have stopped and their leases have run
+ * out, or grant the other site's lease again before every promoted tenant is fenced there (X1).
  */
 import type { MonoMs } from '../../base/scalars.ts';
 import { siteLeaseShare, waiversPerRenewalMax } from '../limits.ts';
@@ -27,7 +28,10 @@ export type Grantor = 'observer' | 'peer';
 
 export interface SiteState {
   readonly enrolment: Enrolment;
-  /** `starting`: the other site or some server may not know of the enrolment yet. `ending`: waits until a grantor releases this site. */
+  /**
+   * In `starting`, the other site or some server may not know of the enrolment yet. In `ending`, this site
+   * waits for a grantor to release it.
+   */
   readonly phase: 'starting' | 'on' | 'ending' | 'off';
   readonly generation: number;
   /** Of the other site's lease. `closing`: that site is back, so no further promotion may begin. */
@@ -53,7 +57,7 @@ export const newSiteState = (enrolment: Enrolment): SiteState => ({
   failedOverAt: null,
 });
 
-/** `after` is the last enrolment that the sender saw here, so a delayed request cannot bring an ended one back. */
+/** `after` is the last enrolment the sender saw here, so a delayed request cannot revive an ended one. */
 export const mayEnrol = (state: SiteState | null, after: string | null): boolean =>
   (state?.enrolment.id ?? null) === after && (state === null || state.phase === 'off');
 
@@ -162,8 +166,8 @@ export class SiteCore {
   }
 
   /**
-   * This site needs no grantor, because the observer would not revoke its lease: it has revoked the other site's, or has never
-   * heard that this one is enforced.
+   * This site needs no grantor, because the observer would not revoke its lease: it has revoked the other
+   * site's, or has never heard that this one is enforced.
    */
   get isIrrevocable(): boolean {
     return this.#state.revocation !== null || this.#state.phase === 'starting';
@@ -212,7 +216,10 @@ export class SiteCore {
     if (phase !== 'off' && phase !== next) this.#change({ phase: next });
   }
 
-  /** The observer does not know the enrolment. One that is still starting can never work, and might find no grantor for a waiver. */
+  /**
+   * Call when the observer does not know the enrolment. If it is still starting, it can never work and might
+   * find no grantor for a waiver.
+   */
   forgotten(): void {
     if (this.#state.phase === 'starting') this.end(false);
   }
@@ -246,8 +253,8 @@ export class SiteCore {
   }
 
   /**
-   * What a manual failover of a primary at `site` must wait for. Null if that site's lease is revoked, or none is in
-   * force. `other` is from the observer's answer to the last renewal.
+   * What a manual failover of a primary at `site` must wait for. Null if that site's lease is revoked, or
+   * none is in force. `other` is from the observer's answer to the last renewal.
    */
   leaseOf(site: string | null, other: Answer['other'], now: MonoMs): PeerLease | null {
     const { phase, revocation, enrolment } = this.#state;
@@ -268,8 +275,9 @@ export class SiteCore {
   }
 
   /**
-   * Call after each answer of the observer. `hasPlan`: with the waivers known now, the tenants allow a failover. `ask`: send the
-   * observer a renewal at once. `hasManual`: an operator's failover replaces a primary of the other site.
+   * Call after each answer of the observer. `hasPlan`: with the waivers known now, the tenants allow a
+   * failover. `ask`: send the observer a renewal at once. `hasManual`: an operator's failover replaces a
+   * primary of the other site.
    */
   consider(hasPlan: boolean, now: Instant, hasManual = false): 'revoked' | 'abandoned' | 'ask' | 'wait' {
     const isAutomatic = hasPlan && this.cooldownMs(now) === 0;
@@ -297,14 +305,20 @@ export class SiteCore {
     return 'revoked';
   }
 
-  /** Whether an automatic promotion may proceed. A revocation outlasts its enrolment if the other site was disabled by force. */
+  /**
+   * Whether an automatic promotion may proceed. A revocation outlasts its enrolment if the other site was
+   * forcibly disabled.
+   */
   confirms({ enrolment, generation }: Revocation): boolean {
     const state = this.#state;
     const isCurrent = enrolment === state.enrolment.id && generation === state.generation;
     return isCurrent && state.revocation === 'promoting' && state.isManual !== true && needsLease(state);
   }
 
-  /** Call before the tenants get their turn. If the other site is lost again before its readmission, promotions continue. */
+  /**
+   * Call before processing the tenants. Promotions continue if the other site is lost again before its
+   * readmission.
+   */
   reopen(now: MonoMs): void {
     const { revocation, enrolment } = this.#state;
     if (revocation === null || now - this.#peerAskedAt < enrolment.thresholdMs) return;
@@ -312,7 +326,7 @@ export class SiteCore {
     if (revocation === 'closing') this.#change({ revocation: 'promoting' });
   }
 
-  /** Call when every tenant has had its turn. Promotions end only if the other site is back to serve what is left. */
+  /** Call after processing every tenant. Promotions end only if the other site is back to serve the rest. */
   promoted(): void {
     if (this.#state.revocation === 'promoting' && this.#isPeerBack) this.#change({ revocation: 'closing' });
   }

@@ -1,6 +1,7 @@
 /**
- * The protection of a tenant that is cold at both sites, as changes of its role rows. Pure. The logs are equal, so the standby
- * has every commit, and a waking leader honours the stored lease and promise as it does after any takeover.
+ * The protection of a tenant that is cold at both sites, as changes of its role rows. Pure. The logs are
+ * equal, so the standby has every commit, and a waking leader honours the stored lease and promise as it does
+ * after any takeover.
  *
  * Must never weaken or drop a promise: that needs a waiver, which only a leader obtains (X2).
  */
@@ -40,7 +41,7 @@ export function isSettledWith(record: ProtectionRecord, peer: string | null): bo
   return holders.every(each => isSameStandby(each, standby));
 }
 
-/** Raises a primary's pending mode, and stores the lease and the promise that it calls for. Null if it has them. */
+/** Raises a primary's pending mode and stores the required lease and promise. Null if it already has them. */
 export function armedWhileCold(row: RoleRow, standby: StandbyId, terms: PromiseTerms): RoleRow | null {
   const record = protectionOf(row);
   if (!isPrimaryAtRest(row) || !wantsStandby(record)) return null;
@@ -57,7 +58,10 @@ export function armedWhileCold(row: RoleRow, standby: StandbyId, terms: PromiseT
   return { ...row, protection: { ...record, ...goal, ...stamp, pending: undefined, lease, ...promised } };
 }
 
-/** The lease that a beat renews. The primary cannot wake before the beat, and then honours it from the beat on (P1). */
+/**
+ * The lease that a heartbeat renews. The primary cannot wake before the heartbeat, and honours the lease from
+ * that heartbeat on (P1).
+ */
 export function leaseWhileCold(
   row: RoleRow,
   { mode, lease }: ColdProtection,

@@ -1,4 +1,4 @@
-/** What a pairing's protection policy asks of one primary tenant. Pure. Must never change the mode of an exception. */
+/** Applies a pairing's protection policy to one primary. Pure. Must never change an exempt tenant's mode. */
 import {
   isSameSetting,
   originOf,
@@ -22,7 +22,7 @@ export interface Inheritance {
   readonly policy?: ProtectionPolicy;
 }
 
-/** Returns null if nothing changes. A stronger mode becomes pending, so that no commit waits for a standby that is behind. */
+/** Returns null if unchanged. A stronger mode becomes pending, so no commit waits for a lagging standby. */
 export function inherited(
   stored: ProtectionSetting,
   { standby, policy }: Inheritance,

@@ -1,11 +1,14 @@
 /**
- * The protection rules of one primary leader in one epoch: when a reply may leave, when the standby gets a lease, and which
- * transition to store next. Pure. It acts only on the stored record, so the next leader finds whatever this one did.
+ * The protection rules of one primary leader in one epoch: when a reply may leave, when the standby gets a
+ * lease, and which transition to store next. Pure. It acts only on the stored record, so the next leader
+ * finds whatever this one did.
  *
- * A lease is the promise to acknowledge nothing that its holder lacks. Must never release an unconfirmed reply while a
- * lease may be outstanding (P1), or in maximum protection (P2). docs/internals/architecture.md has the argument.
+ * A lease is the promise to acknowledge nothing that its holder lacks. Must never release an unconfirmed
+ * reply while a lease may be outstanding (P1), or in maximum protection (P2). docs/internals/architecture.md
+ * has the argument.
  *
- * With automatic failover it also makes a promise that does not expire. Must never drop that before its waiver is stored (X2).
+ * With automatic failover it also makes a promise that does not expire. Must never drop that before its
+ * waiver is stored (X2).
  */
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import { armingLagMs, beatSlackMs, degradedIntervalsMax, slowdownMsMax } from '../limits.ts';
@@ -70,7 +73,7 @@ export class PrimaryCore {
   #serial = 0;
   #grantSerial = 0;
   #isDegrading = false;
-  /** While degraded, the position that the standby must reach next and the time since which it has kept up. */
+  /** While protection is degraded, the standby's next target position and the time it began to keep up. */
   #trial: { readonly lsn: Lsn; readonly at: MonoMs; readonly since: MonoMs } | null = null;
 
   constructor(row: RoleRow, end: Position, now: MonoMs) {
@@ -131,8 +134,9 @@ export class PrimaryCore {
   }
 
   /**
-   * Call first if the tenant was cold, with its log up to `end` at `site` too. That site has not asked for a beat for
-   * `silentMs`, which count towards its lease and the timeout; otherwise each wake during an outage would wait for them.
+   * Call first if the tenant was cold, with its log up to `end` at `site` too. That site has not asked for a
+   * beat for `silentMs`, which count towards its lease and the timeout; otherwise each wake during an outage
+   * would wait for them.
    */
   woke({ site, end, silentMs }: ColdStandby, now: MonoMs): void {
     if (this.#record.standby?.site !== site) return;
@@ -140,7 +144,10 @@ export class PrimaryCore {
     this.#leaseEnd -= silentMs;
   }
 
-  /** The log had no entry after `position.lsn` up to `position.scn`. That confirms nothing, but a standby there is not behind. */
+  /**
+   * Records that the log had no entry after `position.lsn` up to `position.scn`. This confirms nothing, but a
+   * standby at that LSN is not lagging.
+   */
   closedAt(standby: StandbyId, position: Position): void {
     const { acked, heardAt } = this.#progress;
     if (
@@ -151,7 +158,7 @@ export class PrimaryCore {
       this.#progress = { acked: position, heardAt };
   }
 
-  /** Releases a reply that shows the log up to `position` if it has waited long enough, and returns whether it did. */
+  /** Releases a reply that shows log up to `position` if it has waited long enough. Returns true if so. */
   release(position: Position, waitedMs: number): boolean {
     if (waitedMs < this.delayMs(position)) return false;
     this.#releasedLsn = Math.max(this.#releasedLsn, position.lsn);
@@ -174,13 +181,16 @@ export class PrimaryCore {
     return share > 1 ? Number.POSITIVE_INFINITY : Math.max(0, 2 * share - 1) * slowdownMsMax;
   }
 
-  /** `standby` has received this leader's reply `serial`. If that came after the last grant, it gave up its lease. */
+  /**
+   * `standby` received this leader's reply `serial`. If that followed the last grant, the standby has given
+   * up its lease.
+   */
   confirmed(standby: StandbyId, serial: number): void {
     if (isSameStandby(standby, this.#record.lease?.standby ?? null) && serial > this.#grantSerial)
       this.#leaseEnd = 0;
   }
 
-  /** The next reply to a standby. `mayGrant`: this leader is inside its own lease, and knows of no obstacle. */
+  /** The next reply to a standby. `mayGrant` means that this leader holds its lease and knows no obstacle. */
   reply(
     standby: StandbyId,
     mayGrant: boolean,
@@ -213,7 +223,7 @@ export class PrimaryCore {
     return this.#keepsLease && this.#ownVersion === version && isSameStandby(standby, chosen);
   }
 
-  /** Returns the transition that raises the pending mode, if `standby`, which has just reported, has caught up (X6). */
+  /** Returns the transition that raises the pending mode if `standby` just reported catching up (X6). */
   arming(standby: StandbyId, end: Position): ProtectionRecord | null {
     const record = this.#record;
     const goal = pendingOf(record);
@@ -280,7 +290,7 @@ export class PrimaryCore {
   get #wantedPromise(): Omit<FailoverPromise, 'epoch' | 'version'> | null {
     const { standby, promise } = this.#record;
     const maxLagMs = this.#modeLagMs;
-    // Until the server has heard from its root service, a stored promise is taken to be of the present enrolment.
+    // Until the root service responds, a stored promise is assumed to belong to the current enrolment.
     const terms =
       this.terms === 'unknown' ? promise && { ...promise, peer: promise.standby.site } : this.terms;
     if (!terms || standby?.site !== terms.peer || !Number.isFinite(maxLagMs)) return null;

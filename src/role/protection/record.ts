@@ -1,8 +1,9 @@
 /**
- * A tenant's protection mode as its role row stores it, and the changes of that record. A primary's record is the setting
- * itself; a standby's is a copy, which takes effect if a switchover makes it the primary.
+ * A tenant's protection mode as its role row stores it, and the changes of that record. A primary's record is
+ * the setting itself; a standby's is a copy, which takes effect if a switchover makes it the primary.
  *
- * Must never store a lease at a site that is not a primary at rest, or a record over one that its writer has not seen (P1).
+ * Must never store a lease at a site that is not a primary at rest, or a record over one that its writer has
+ * not seen (P1).
  */
 import { ObError } from '../../base/errors.ts';
 import type { RoleEpoch, WallMicros } from '../../base/scalars.ts';
@@ -52,8 +53,8 @@ export interface DegradedInterval {
 }
 
 /**
- * What a primary has promised the standby that would replace it automatically. It binds the primary, whatever its mode, until the
- * observer or that standby's site has stored a waiver.
+ * What a primary has promised the standby that would replace it automatically. It binds the primary, whatever
+ * its mode, until the observer or that standby's site has stored a waiver.
  */
 export interface FailoverPromise {
   readonly enrolment: string;
@@ -63,7 +64,7 @@ export interface FailoverPromise {
   readonly epoch: RoleEpoch;
   /** The version of the primary's record that made it. */
   readonly version: number;
-  /** Stored before the waiver is requested. Otherwise the next leader would keep a promise that no failover relies on. */
+  /** Stored before requesting the waiver, or the next leader would keep a promise no failover relies on. */
   readonly isEnding?: true;
 }
 
@@ -81,7 +82,7 @@ export interface ProtectionRecord extends ProtectionSetting {
   readonly lease: { readonly standby: StandbyId; readonly ms: number } | null;
   /** The latest intervals in which maximum availability did not wait for the standby, oldest first. */
   readonly degraded: readonly DegradedInterval[];
-  /** At a standby: the epoch in which it last had every commit of a primary that waits for it in maximum protection. */
+  /** The last epoch in which this standby had every commit of a primary awaiting it in maximum protection. */
   readonly synchronizedIn?: RoleEpoch | null;
   /** At a standby: the primary's promise, once the log has reached its floor. */
   readonly promise?: FailoverPromise;
@@ -273,8 +274,8 @@ export function withChange(row: RoleRow, asked: ProtectionChange, now: WallMicro
 }
 
 /**
- * Waits for the lease to end before a seal, since the next primary would not honour it. A reachable standby returns it
- * at once.
+ * Waits for the lease to end before a seal, since the next primary would not honour it. A reachable standby
+ * returns it at once.
  */
 export function* awaitLeaseEnd(context: RoleContext): Procedure<void> {
   for (let waitedMs = 0; ; waitedMs += leaseEndPollMs) {

@@ -1,7 +1,9 @@
 /**
- * What a failover can prove about acknowledged commits, from the last lease that this standby was granted. Pure.
+ * What a failover can prove about acknowledged commits, from the last lease that this standby was granted.
+ * Pure.
  *
- * Must never certify outside the lease, across an epoch or a seal, or for log that the failover discards (P1).
+ * Must never certify outside the lease, across an epoch or a seal, or for log that the failover discards
+ * (P1).
  */
 import type { RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
 import type { LocalObservation } from '../ports.ts';
@@ -19,7 +21,7 @@ export interface HeldLease extends LeaseGrant {
 
 export interface ProtectionVerdict {
   readonly mode: ProtectionMode;
-  /** Covers the commits acknowledged before `asOf`. `conditional` means that none is lost unless `why` happened. */
+  /** Covers commits acknowledged before `asOf`. With `conditional`, none is lost unless `why` happened. */
   readonly verdict: 'certified' | 'conditional' | 'uncertified';
   readonly why: string;
   readonly asOf: WallMicros;

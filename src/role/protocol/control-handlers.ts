@@ -1,9 +1,9 @@
 /**
- * Handlers for role requests from the tenant's other sites (`control-ops.ts`). A request may arrive twice, late, or during a
- * local role change; the role row determines the outcome.
+ * Handlers for role requests from the tenant's other sites (`control-ops.ts`). A request may arrive twice,
+ * late, or during a local role change; the role row determines the outcome.
  *
- * Must never grant a seal to a second site, accept a cancellation after this site committed to its promotion, or reopen
- * without the caller's durable cancellation (W1).
+ * Must never grant a seal to a second site, accept a cancellation after this site committed to its promotion,
+ * or reopen without the caller's durable cancellation (W1).
  */
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -113,7 +113,7 @@ function* standingSeal(
   return row.sealed;
 }
 
-/** Grants the right to open to one site, once. If the archive decides, the epoch is first claimed for that site. */
+/** Grants one site the right to open, once. If the archive decides, the site's epoch is claimed first. */
 function* grantTo(
   context: RoleContext,
   sealed: SealRecord,
@@ -142,7 +142,7 @@ function* grantTo(
   return must(row.sealed, 'granted seal');
 }
 
-/** Handles the sealed primary's request to reopen. After this reply, this site can never open on that seal. */
+/** Handles the sealed primary's request to reopen. After replying, this site can never open on that seal. */
 function* cancel(context: RoleContext, request: Request<'cancel'>): Procedure<ControlReply> {
   yield* load(context);
   const { operationId, epoch } = request;

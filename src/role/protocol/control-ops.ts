@@ -1,7 +1,7 @@
 /**
- * The role protocol between two sites of a tenant: JSON requests and replies, validated and bounded. Refusals are sent as
- * catalogued errors, not as replies. Every request is idempotent by its operation id, so a caller retries after a lost
- * response.
+ * The role protocol between two sites of a tenant: JSON requests and replies, validated and bounded. Refusals
+ * are sent as catalogued errors, not as replies. Every request is idempotent by its operation id, so a caller
+ * retries after a lost response.
  */
 import type { LogPosition } from '../../base/log-access.ts';
 import { lsn, type RoleEpoch, roleEpoch, scn } from '../../base/scalars.ts';
@@ -22,11 +22,11 @@ export type ControlRequest =
   /** Requests the site's identity, role and log position. */
   | { readonly op: 'describe' }
   /**
-   * A restarted primary of `epoch` asks whether this site or a downstream standby was promoted. `asked` lists the sites
-   * that another site already queries.
+   * A restarted primary of `epoch` asks whether this site or a downstream standby was promoted. `asked` lists
+   * the sites that another site already queries.
    */
   | { readonly op: 'vouch'; readonly epoch: RoleEpoch; readonly asked: readonly { readonly site: string }[] }
-  /** Announces the target of a switchover that is about to begin. `told` lists the sites that another site notifies. */
+  /** Announces the target of an imminent switchover. `told` lists the sites that another site notifies. */
   | { readonly op: 'heir-notice'; readonly heir: Heir; readonly told: readonly { readonly site: string }[] }
   /** Names the other standbys of the recipient's primary. Releases before 0.4.0 refuse it. */
   | { readonly op: 'sibling-notice'; readonly siblings: readonly Pick<SilentSite, 'site' | 'address'>[] }
@@ -98,14 +98,15 @@ export interface SiteDescription {
   readonly opened: { readonly epoch: RoleEpoch } | null;
   readonly fencedBy: { readonly epoch: RoleEpoch } | null;
   /**
-   * The id of a role change that is being rolled back. It cannot open, though the rollback may wait for a dead site.
+   * The id of a role change that is being rolled back. It cannot open, though the rollback may wait for a
+   * dead site.
    */
   readonly undoing: string | null;
   /** This site if it is primary, otherwise the primary that it knows of. */
   readonly primary: KnownPrimary | null;
 }
 
-/** A site that may have been promoted: it did not respond, is being promoted, or is primary of the same epoch. */
+/** A site that may have been promoted: it is unresponsive, being promoted, or primary of the same epoch. */
 export interface SilentSite {
   readonly site: string;
   readonly address: string;

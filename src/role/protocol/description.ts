@@ -1,4 +1,4 @@
-/** Builds the description that a site sends to other sites. Always rereads the role row and the current log end. */
+/** Builds the description sent to other sites. Always rereads the role row and the current log end. */
 import type { SiteDescription } from './control-ops.ts';
 import { primaryOf } from '../fencing/primary-search.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';

@@ -1,9 +1,11 @@
 /**
- * Sends a role change request to a remote site whose leader may change during the request. The remote role row survives a
- * leader change and every handler is idempotent (`control-handlers.ts`), so the new leader continues the work.
+ * Sends a role change request to a remote site whose leader may change during the request. The remote role
+ * row survives a leader change and every handler is idempotent (`control-handlers.ts`), so the new leader
+ * continues the work.
  *
- * Must never wait for a site with no reachable server, or back off for longer than an election can take (each request also
- * has its own timeout). Must never report a site as unreachable after it responded: the request may have been executed.
+ * Must never wait for a site with no reachable server, or back off for longer than an election can take (each
+ * request also has its own timeout). Must never report a site as unreachable after it responded: the request
+ * may have been executed.
  */
 import { isObError, type ObError } from '../../base/errors.ts';
 import { isLeaderless, isSilence } from '../../base/silence.ts';
@@ -20,7 +22,7 @@ const lastWords: readonly string[] = ['OBS_LOG_BUSY', 'OBS_LOG_OUTCOME_UNKNOWN',
 const isLeaderChange = (error: ObError): boolean =>
   isLeaderless(error) || error.kind === 'not-leader' || lastWords.includes(error.code);
 
-/** Returns the reply of the site's leader. Throws its refusal, or the cause if none responds in `leaderAwaitedMs`. */
+/** Returns the site leader's reply. Throws its refusal, or the cause if none replies in `leaderAwaitedMs`. */
 export function* askLeader(
   context: RoleContext,
   address: string,
@@ -44,7 +46,7 @@ export function* askLeader(
   }
 }
 
-/** The configured address of the source may name only the server that has just stopped. The source also reported its others. */
+/** The configured address may name only a server that just stopped, but the source also reported others. */
 function* askAnyServer(address: string, request: ControlRequest): Procedure<ControlReply> {
   try {
     return yield* call('peers', 'control', address, request);

@@ -1,8 +1,9 @@
 /**
- * First half of a switchover, on the primary: stops writes, records the exact end of the log and leaves APPEND mode.
+ * First half of a switchover, on the primary: stops writes, records the exact end of the log and leaves
+ * APPEND mode.
  *
- * Must never publish a seal before the log has left APPEND and the row records that; the log could otherwise grow past the
- * seal. One compare-and-set changes the row to STANDBY and publishes the seal (W1, W2).
+ * Must never publish a seal before the log has left APPEND and the row records that; the log could otherwise
+ * grow past the seal. One compare-and-set changes the row to STANDBY and publishes the seal (W1, W2).
  */
 
 import { assert, must } from '../../base/assert.ts';
@@ -107,7 +108,7 @@ export function* drainAndSeal(context: RoleContext, row: RoleRow): Procedure<Rol
   const { operation } = current(row);
   const seal = must(operation.seal, 'seal under way');
   refuseUnconfirmed(context);
-  // Ending the lease takes a stored change at each site. Writes go on meanwhile, and still wait for the standby (P4).
+  // Ending the lease needs a stored change at each site. Writes continue, and still await the standby (P4).
   yield* awaitLeaseEnd(context);
   // A site that knows nothing of the seal must not promote its standby beside the next primary (X1).
   if (context.settings.isEnrolled === true) yield* call('lease', 'waiveEpoch', row.epoch);
@@ -126,7 +127,7 @@ export function* drainAndSeal(context: RoleContext, row: RoleRow): Procedure<Rol
   return yield* advance(context, row, 'S4', each => each, `at LSN ${sealed.lsn}`);
 }
 
-/** S4: nothing can be appended any more; the end of the log becomes the seal, and the role changes with it. */
+/** S4: Appends are no longer possible. The log end becomes the seal, and the role changes with it. */
 export function* leaveAppend(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   refuseUnconfirmed(context);

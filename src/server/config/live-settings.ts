@@ -1,6 +1,6 @@
 /**
- * Maps the configuration to the settings of each server component, and applies reloaded values to a running server. Must
- * agree with the keys that the schema marks reloadable.
+ * Maps the configuration to the settings of each server component, and applies reloaded values to a running
+ * server. Must agree with the keys that the schema marks reloadable.
  */
 import type { TenantSettings } from '../../replica/host.ts';
 import { type FrontEndLimits, frontEndLimits } from '../../sql/front-end-limits.ts';

@@ -1,9 +1,10 @@
 /**
- * The server's configuration schema. The parser, the sample file and the reference table are all derived from it.
+ * The server's configuration schema. The parser, the sample file and the reference table are all derived from
+ * it.
  *
- * Every key has a default or is required, and has a range, a unit in its name, a description and a `reloadable` flag that
- * says whether a running server applies a new value. Unknown keys are errors, so that a typo cannot silently select a
- * default.
+ * Every key has a default or is required, and has a range, a unit in its name, a description and a
+ * `reloadable` flag that says whether a running server applies a new value. Unknown keys are errors, so that
+ * a typo cannot silently select a default.
  */
 import { z } from 'zod';
 import { tenantCollations } from '../../base/collations.ts';

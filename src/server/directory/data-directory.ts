@@ -1,9 +1,9 @@
 /**
- * Opens the data directory and checks that it belongs to obstandby, is writable, has a known format and is used by no other
- * process.
+ * Opens the data directory and checks that it belongs to obstandby, is writable, has a known format and is
+ * used by no other process.
  *
- * The lock is SQLite's file lock on `server.lock`, so the kernel releases it however the process exits. A directory that
- * contains files obstandby did not create is rejected and left untouched.
+ * The lock is SQLite's file lock on `server.lock`, so the kernel releases it however the process exits. A
+ * directory that contains files obstandby did not create is rejected and left untouched.
  */
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** An exclusive file lock that the kernel releases however the process exits. Implemented with SQLite's file lock. */
+/** An exclusive file lock, taken through SQLite, that the kernel releases however the process exits. */
 import Database from 'better-sqlite3';
 import { requireSupportedPlatform } from '../process/platform-check.ts';
 
@@ -6,7 +6,10 @@ export interface DirectoryLock {
   close(): void;
 }
 
-/** Returns null if another process holds the lock. Throws OBS_SERVER_PLATFORM, or the system's error if the file cannot be opened. */
+/**
+ * Returns null if another process holds the lock. Throws OBS_SERVER_PLATFORM, or the system error if the file
+ * cannot be opened.
+ */
 export function takeLock(path: string): DirectoryLock | null {
   // This is every program's first use of SQLite.
   requireSupportedPlatform();

@@ -1,6 +1,6 @@
 /**
- * The checks of `obstandby doctor`. Safe beside a running server: they take no lock, create no directory and leave no file. A check
- * that throws or hangs fails alone.
+ * The checks of `obstandby doctor`. Safe beside a running server: they take no lock, create no directory and
+ * leave no file. A check that throws or hangs fails alone.
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,4 @@
-/** Grades what `obstandby doctor` observed, and says what to fix. Pure. What could not be observed is `skipped`, never `ok`. */
+/** Grades `obstandby doctor` findings and suggests fixes. Pure. Unobserved items are `skipped`, not `ok`. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { memoryShares } from '../../base/limits.ts';
 import { bytesText, countText, secondsText } from '../../base/quantities.ts';
@@ -87,7 +87,7 @@ export function gradeFsync({ perSecond, slowestMs, fileSystem }: FsyncProbe, lea
   return perSecond < fsyncsPerSecondMin ? warning(`${rate}; every commit waits for one`, fix) : ok(rate);
 }
 
-/** `synchronized` is null if the system does not say. An SCN is a time on the clock of the server that wrote it. */
+/** `synchronized` is null if the system does not report it. An SCN is a time on its writer's clock. */
 export function gradeClock(
   synchronized: boolean | null,
   tenants: readonly TenantInfo[],

@@ -27,7 +27,7 @@ import {
 export interface SiteReport {
   readonly sysPasswordSet: boolean | null | undefined;
   readonly cluster: ClusterInfo;
-  /** with the failed and overdue jobs only */
+  /** The failed and overdue jobs only. */
   readonly jobs: JobList;
   readonly autoFailover: AutoFailoverInfo | undefined;
   readonly unready: readonly UnreadyTenant[] | undefined;

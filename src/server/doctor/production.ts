@@ -1,4 +1,4 @@
-/** Grades the production checklist of docs/operate/deployment.md for `obstandby doctor --production`. Pure. */
+/** Grades the checklist in docs/operate/deployment.md for `obstandby doctor --production`. Pure. */
 import { isSiteStopped, summarizeAutoFailover } from '../../api/status/auto-failover-summary.ts';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';

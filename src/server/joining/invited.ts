@@ -1,6 +1,6 @@
 /**
- * The steps of a machine that accepts an invitation. Each can be repeated: the claim, which makes the invitation this machine's,
- * is on disk before the inviting site sees it.
+ * The steps of a machine that accepts an invitation. Each can be repeated: the claim, which makes the
+ * invitation this machine's, is on disk before the inviting site sees it.
  */
 import { hash } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
@@ -32,7 +32,7 @@ export type { Invitation };
 const section = z.record(z.string(), z.unknown());
 const clusterAccess = z.object({
   secret: z.string(),
-  /** what should be the same on all servers */
+  /** The settings that should be the same on all servers. */
   settings: z.object({ palf: section, role: section, archive: section, jobs: section, tenant: section }),
 });
 const proxyAccess = z.object({ sites: z.array(siteAccessSchema.extend({ token: z.string() })) });
@@ -141,7 +141,10 @@ export class InvitedMachine {
     };
   }
 
-  /** Tells the inviting site where the observer listens. Its secret also yields the claim, so the request can be repeated. */
+  /**
+   * Sends the observer's address to the inviting site. The observer's secret also yields the claim, so the
+   * request can be retried.
+   */
   async announceObserver(address: string, secretFile: string): Promise<void> {
     const secret = (await readText(secretFile)) ?? '';
     const claim = hash('sha256', `obstandby claim ${secret}`);
@@ -159,7 +162,7 @@ export class InvitedMachine {
   }
 }
 
-/** The configuration of a server that joins a cluster. Like `obstandby init`, it keeps SQL and HTTP on loopback. */
+/** The configuration of a joining server. Like `obstandby init`, it keeps SQL and HTTP on loopback. */
 export function memberConfigText(
   { site, invitee }: Invitation,
   own: {

@@ -1,4 +1,4 @@
-/** The addresses that a server publishes to other sites, and to proxies and clients, which may verify the name. */
+/** The addresses a server publishes to other sites, and to proxies and clients, which may verify the name. */
 import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { addressText, isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts';
@@ -40,8 +40,8 @@ export function advertisedAddresses(
 }
 
 /**
- * Lists the servers that other sites can connect to, or only this one while the topology is unknown. Loopback addresses are
- * listed only if there are no others.
+ * Lists the servers that other sites can connect to, or only this one while the topology is unknown. Loopback
+ * addresses are listed only if there are no others.
  */
 export function siteAddress(parts: TenantComponents, own: string | null): string | null {
   const others = parts.control.node.topology?.servers ?? [];

@@ -1,4 +1,4 @@
-/** Stores the last good addresses of host names, so that a server can restart while its name server is down. */
+/** Stores the last good addresses of host names, so that a server can restart while DNS is down. */
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -13,7 +13,7 @@ const storeDelayMs = 2_000;
 const address = z.object({ address: z.string().refine(isIP), family: z.literal([4, 6]) });
 const stored = z.record(z.string(), z.array(address).min(1)).catch({});
 
-/** Returns the function that stops storing. The file is a cache, so a failure to read or write it is ignored. */
+/** Returns a function that stops storing names. The file is a cache, so read and write errors are ignored. */
 export async function keepNames(
   directory: string,
   cache: NameCache = names,

@@ -1,4 +1,4 @@
-/** A site's connection to its observer: JSON over HTTPS, with a key and a token that both ends derive from the observer's secret. */
+/** A site's observer client: JSON over HTTPS. Both ends derive a key and token from the observer's secret. */
 import { createHmac } from 'node:crypto';
 import { Agent, request } from 'node:https';
 import type { Socket } from 'node:net';

@@ -1,4 +1,4 @@
-/** Refuses a system on which SQLite's binary does not load, before that failure can be mistaken for a damaged file. */
+/** Refuses a system where SQLite's binary does not load, before that can be mistaken for a damaged file. */
 import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
 

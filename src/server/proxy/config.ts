@@ -130,8 +130,8 @@ function problemsOf(
 }
 
 /**
- * Relative paths are relative to the file. With a null path, the environment is the whole configuration. Throws
- * OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID.
+ * Relative paths are relative to the file. With a null path, the environment is the whole configuration.
+ * Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID.
  */
 export function readProxyConfig(
   path: string | null,

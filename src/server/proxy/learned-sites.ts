@@ -1,6 +1,7 @@
 /**
- * What an invited proxy learns after it has joined: the sites that were paired later, and each site's current TLS key. It asks all
- * of its sites, so it does not depend on the one that invited it. A file keeps the result for the next start.
+ * What an invited proxy learns after it has joined: the sites that were paired later, and each site's current
+ * TLS key. It asks all of its sites, so it does not depend on the one that invited it. A file keeps the
+ * result for the next start.
  */
 import { readFileSync } from 'node:fs';
 import { z } from 'zod';
@@ -67,7 +68,7 @@ export class LearnedSites {
     return this.#state.successors;
   }
 
-  /** Asks one server of each site, another each time. Never rejects: the route watcher reports servers that fail. */
+  /** Queries one server per site, in rotation. Never rejects, as the route watcher reports failed servers. */
   async refresh(
     urlsOf: (site: ProxySite) => readonly string[],
     onChange: () => Promise<void>,

@@ -1,6 +1,7 @@
 /**
- * What a proxy's supervisor runs: its route watcher and its workers, configured by its file and by its fleet. The fleet's
- * assignment and the selected version are kept in a file, so a proxy starts the same while the managing site is down.
+ * What a proxy's supervisor runs: its route watcher and its workers, configured by its file and by its fleet.
+ * The fleet's assignment and the selected version are kept in a file, so a proxy starts the same while the
+ * managing site is down.
  */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -123,7 +124,7 @@ export class ProxyRuntime {
     this.#learning.start();
   }
 
-  /** A proxy starts with its own version, so that a broken installation of another cannot keep it down. Never rejects. */
+  /** A proxy starts with its own version, so another that is broken cannot keep it down. Never rejects. */
   async resumeVersion(): Promise<void> {
     if (this.#selectedVersion !== ownVersion)
       await Promise.allSettled([this.#restart(this.#selectedVersion, null)]);

@@ -1,4 +1,4 @@
-/** The versions that a proxy can run as workers: its own, and those in the directory that its configuration names. */
+/** The versions that a proxy can run as workers: its own, and those in the configured directory. */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ export const { version: ownVersion } = JSON.parse(
 export const startOwnWorker = (): ChildProcess =>
   startProcess('../proxy-process', import.meta.url, authorityVariables());
 
-/** How to start a worker of each version. A requested version is only ever looked up here, never used as a path. */
+/** Returns each version's worker launcher. A requested version is only a lookup key here, never a path. */
 export function installedVersions(directory: string | null): Map<string, () => ChildProcess> {
   const versions = new Map([[ownVersion, startOwnWorker]]);
   if (directory === null) return versions;

@@ -1,4 +1,4 @@
-/** Composition root of a proxy worker: runs the data path on the routes and connections that the supervisor sends. */
+/** Composition root of a proxy worker. Runs the data path on routes and connections from the supervisor. */
 import type { Socket } from 'node:net';
 import { proxyParametersSchema } from '../../api/proxy/proxy-parameters.ts';
 import type { RouteSource, RouteTable } from '../../api/proxy/route-types.ts';

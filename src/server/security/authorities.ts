@@ -1,4 +1,4 @@
-/** The CA certificates that this process trusts wherever a connection names none: HTTPS, S3, Redis and the proxy's servers. */
+/** The CA certificates that this process trusts by default for HTTPS, S3, Redis and the proxy's servers. */
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
@@ -45,8 +45,8 @@ function readBuiltIn(): string[] {
 }
 
 /**
- * Adds the CA files that the environment names to the default ones. Node itself reads only NODE_EXTRA_CA_CERTS, and only once.
- * Returns null if there are none.
+ * Adds the CA files that the environment names to the default ones. Node itself reads only
+ * NODE_EXTRA_CA_CERTS, and only once. Returns null if there are none.
  */
 export function extraAuthorities(): Renewable | null {
   const ofNode = process.env['NODE_EXTRA_CA_CERTS'] ?? '';

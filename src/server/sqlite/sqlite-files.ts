@@ -1,6 +1,7 @@
 /**
- * The work on SQLite files that adoption and export do in the command's own process: a checked copy of a user's database or
- * dump, and the removal of the server's tables from an exported one. Must never write to a source.
+ * The work on SQLite files that adoption and export do in the command's own process: a checked copy of a
+ * user's database or dump, and the removal of the server's tables from an exported one. Must never write to a
+ * source.
  */
 import { createHash } from 'node:crypto';
 import { statSync, truncateSync } from 'node:fs';
@@ -25,8 +26,8 @@ const refusalOf = (source: string, error: unknown): ObError =>
     : new ObError('OBS_ADOPT_SOURCE', { path: source, why: (error as Error).message }, error);
 
 /**
- * Writes a consistent copy of a database or dump to `path`. Returns a digest of its content, which a checkpoint of the source does not
- * change. Throws OBS_ADOPT_*.
+ * Writes a consistent copy of a database or dump to `path`. Returns a digest of its content, which a
+ * checkpoint of the source does not change. Throws OBS_ADOPT_*.
  */
 export async function copyForAdoption(source: string, path: string): Promise<string> {
   try {
@@ -35,7 +36,7 @@ export async function copyForAdoption(source: string, path: string): Promise<str
       return await digestOf(source, 0, '');
     }
     await copySource(source, path);
-    // Closing the copy checkpoints it. `requoteStrings` would not notice that the file is shorter than its header says.
+    // Closing the copy checkpoints it. `requoteStrings` would not notice a file shorter than its header says.
     const [bytes = 0, ...versions] = withDatabase(path, database => {
       database.exec('SELECT count(*) FROM sqlite_schema');
       return database.prepare<[], number[]>(headerSql).raw().get() ?? [];
@@ -61,7 +62,7 @@ async function digestOf(path: string, start: number, prefix: string): Promise<st
   }
 }
 
-/** Checks the copy of `source` at `path`, and makes it ready for upload. Returns warnings. Throws OBS_ADOPT_*. */
+/** Checks the copy of `source` at `path` and prepares it for upload. Returns warnings. Throws OBS_ADOPT_*. */
 export function prepareCopy(source: string, path: string, dialect: DialectName): string[] {
   try {
     requoteStrings(path);

@@ -1,6 +1,6 @@
 /**
- * Wires the cluster components of a server: the cluster node, the router that forwards each operation to the server that
- * must run it, and the root service, which runs while this server leads the sys tenant.
+ * Wires the cluster components of a server: the cluster node, the router that forwards each operation to the
+ * server that must run it, and the root service, which runs while this server leads the sys tenant.
  */
 import { z } from 'zod';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
@@ -65,18 +65,18 @@ export interface ClusterComponentsOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** the same key on every server of the cluster */
+  /** Uses the same key on every server of the cluster. */
   readonly box: SecretBox;
   readonly proxyKey: string;
-  /** what servers that join are handed: the cluster's key, under its secret; null: no server can join */
+  /** The cluster key for joining servers, protected by the cluster secret. Null if no server can join. */
   readonly joinKey: { readonly secret: string; readonly key: Uint8Array } | null;
   readonly description: () => ServerDescription;
-  /** bytes that are free where the replicas are */
+  /** Returns the free bytes on the disk that holds the replicas. */
   readonly freeBytes: () => Promise<number>;
   readonly known: {
     readonly servers: readonly ClusterServer[];
     readonly sysNodes: readonly NodeId[];
-    /** when the cluster was made */
+    /** The sys tenant's nodes when the cluster was created. */
     readonly firstSysNodes: readonly NodeId[];
     readonly arbitration: ArbitrationSettings | null;
   };
@@ -84,7 +84,7 @@ export interface ClusterComponentsOptions {
   readonly onTopology?: ClusterNodeOptions['onTopology'];
   readonly version: string;
   readonly leaseMs: number;
-  /** of new tenants */
+  /** The block size of new tenants. */
   readonly blockBytes: number;
   readonly pageBytes: number;
   readonly collation: string | undefined;
@@ -158,7 +158,7 @@ export class ClusterComponents {
   async onLead(parts: {
     readonly engine: TenantEngine;
     readonly store: SysStore;
-    /** the proposal of this leadership */
+    /** The proposal id of this leader term. */
     readonly epoch: number;
   }): Promise<{ stop(): Promise<void> }> {
     const { clusterId, self, calls, clock, logger, random, known, description, joinKey } = this.#options;

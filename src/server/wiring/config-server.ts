@@ -1,4 +1,4 @@
-/** Connects the config server to this server's replicas, to the other servers and to the listener for remote sites. */
+/** Connects the config server to the local replicas, the other servers and the listener for remote sites. */
 import { addressText } from '../../base/address.ts';
 import { roleEpoch, sysTenantId, type TenantId } from '../../base/scalars.ts';
 import type { TenantEntry } from '../../cluster/topology.ts';
@@ -63,8 +63,9 @@ export function createConfigServer(
 }
 
 /**
- * Adds the registration request to each tenant. Any user that may replicate is told the routes. Only one that may change roles can
- * register a site, because proxies send the tenant's clients there, and only such a user gets the proxy keys.
+ * Adds the registration request to each tenant. Any user that may replicate is told the routes. Only one that
+ * may change roles can register a site, because proxies send the tenant's clients there, and only such a user
+ * gets the proxy keys.
  */
 export function withRegistration(
   directory: PeerDirectory,
@@ -160,7 +161,7 @@ function sourceOf({ host, registry }: TenantComponents, tenant: string): LinkSou
   const leadership = userTenant?.leadership ?? null;
   const route = leadership?.route ?? null;
   if (userTenant === undefined || leadership === null || route === null) return null;
-  // Nearly every step of a role change would cause a registration. Its last step still does, and so does the pull's login.
+  // Nearly every role change step would cause a registration. The last step and the pull's login still do.
   const { pull } = leadership;
   if (leadership.role.view().row.switchoverStatus !== 'NORMAL' || pull.awaitsSource) return null;
   return {

@@ -1,4 +1,4 @@
-/** Connects automatic failover to the root service, to the servers of this site, to the paired site and to the observer. */
+/** Connects automatic failover to the root service, this site's servers, the paired site and the observer. */
 import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
@@ -74,7 +74,10 @@ export class FailoverComponents {
     });
   }
 
-  /** Runs automatic failover here until the returned function is called. `leads`: this leadership is inside its lease. */
+  /**
+   * Runs automatic failover here until the returned function is called. `leads` reports whether this leader
+   * is within its lease.
+   */
   async lead(engine: TenantEngine, leads: () => boolean): Promise<() => Promise<void>> {
     const { host, box, operations, site, record } = this.#options;
     const store = new FailoverStore(new SysSession(engine), box, host.clock);

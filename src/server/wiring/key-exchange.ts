@@ -1,4 +1,4 @@
-/** Keeps every server's copy of the site's TLS keys current. The root service pushes a new key, and each server polls for the rest. */
+/** Syncs the site's TLS keys to all servers. The root service pushes a new key; servers poll for the rest. */
 import { z } from 'zod';
 import { isFatal, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';

@@ -19,7 +19,7 @@ import type { TenantComponents } from './tenants.ts';
 interface MonitoringOptions extends Pick<ServerMetricSources, 'identity' | 'connections'> {
   readonly parts: TenantComponents;
   readonly configServer: ReturnType<typeof createConfigServer>;
-  /** null for a standalone server */
+  /** Null on a standalone server. */
   readonly links: NodeCalls | null;
   readonly dataDirectory: string;
   readonly metrics: Registry;

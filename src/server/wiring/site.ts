@@ -1,7 +1,7 @@
 /**
- * Connects the site-wide operations to the root service, to archives and to paired sites. A paired site logs in to the name
- * `sys` to list this site's tenants, and so does the holder of an invitation to use it. That name gives them nothing else:
- * the sys tenant's log and pages are never served.
+ * Connects the site-wide operations to the root service, to archives and to paired sites. A paired site logs
+ * in to the name `sys` to list this site's tenants, and so does the holder of an invitation to use it. That
+ * name gives them nothing else: the sys tenant's log and pages are never served.
  */
 import { createHmac } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -61,7 +61,7 @@ export interface SiteComponentsOptions {
   readonly calls: NodeCalls;
   readonly box: SecretBox;
   readonly config: ServerConfig;
-  /** the key of `box`, which is the same on every server of the cluster */
+  /** The key of `box`, which is the same on every server of the cluster. */
   readonly secretKey: Uint8Array;
   readonly tokens: ApiTokens;
   readonly proxyKey: string;
@@ -196,7 +196,10 @@ export class SiteComponents {
     throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node });
   }
 
-  /** Undefined unless a proxy can use every peer port: it has no client certificate, and older servers do not serve it. */
+  /**
+   * Undefined unless a proxy can use every peer port. A proxy has no client certificate, and older servers do
+   * not serve proxies there.
+   */
   proxyPin(): string | undefined {
     const isOpen = this.#options.config.peer.tlsCaFile === null && this.keys.olderServer() === undefined;
     return isOpen ? this.keys.pin : undefined;
@@ -491,7 +494,10 @@ export async function listArchive(host: TenantHost, location: string): Promise<R
   }
 }
 
-/** Without an address and an epoch, this login has no effect on roles or fencing. Any response shows that the site is alive. */
+/**
+ * This login has no address or epoch, so it does not affect roles or fencing. Any response shows that the
+ * site is alive.
+ */
 async function isSourceSilent(
   host: TenantHost,
   { tenantId, name, incarnation }: TenantInfo,

@@ -1,6 +1,7 @@
 /**
- * Wires the components behind a server's listeners: the tenant host, the tenant registry, the sys tenant's replica, the root
- * service and the operations. A standalone server runs the same code as a cluster with one member.
+ * Wires the components behind a server's listeners: the tenant host, the tenant registry, the sys tenant's
+ * replica, the root service and the operations. A standalone server runs the same code as a cluster with one
+ * member.
  */
 
 import { join } from 'node:path';
@@ -82,11 +83,11 @@ export interface TenantComponentsOptions {
   readonly directory: DataDirectory;
   readonly settings: TenantSettings;
   readonly version: string;
-  /** null for a server of its own */
+  /** Null on a standalone server. */
   readonly cluster: { readonly identity: ClusterIdentity; readonly links: NodeLinks } | null;
-  /** what of the host is the composition root's own affair */
+  /** The host components that the composition root supplies. */
   readonly host: Omit<TenantHost, 'store' | 'cluster' | 'self' | 'siteId' | 'settings' | 'dataDirectory'>;
-  /** of this server now */
+  /** Returns this server's current description. */
   readonly description: () => Pick<
     ServerDescription,
     'startTime' | 'sqlAddress' | 'peerAddress' | 'httpAddress'
@@ -105,16 +106,16 @@ export class TenantComponents {
   readonly failover: FailoverComponents;
   readonly groups: GroupComponents;
   readonly cold: ColdComponents;
-  /** what this server's own replicas do and tell */
+  /** The operations and reports of this server's own replicas. */
   readonly local: TenantHandlers;
-  /** null on a standalone server */
+  /** Null on a standalone server. */
   readonly columnstores: Columnstores | null;
   readonly transfers: Transfers;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly #bindings = new BindingRecorder(() => this.registry.userTenants);
   readonly #options: TenantComponentsOptions;
-  /** the same key on every server of the cluster */
+  /** Uses the same key on every server of the cluster. */
   readonly box: SecretBox;
   readonly proxyKey: string;
   readonly #lease: SiteLease;
@@ -285,7 +286,8 @@ export class TenantComponents {
       watchForReplacement(cluster.links, directory, host.onFatal);
       checkpointInMinority(cluster.links, registry, host.onFatal);
     }
-    // These handlers stay until the links close. The new leaders of a stopping server's tenants need its sys tenant.
+    // These handlers stay until the links close, because the new leaders of a stopping server's tenants need
+    // its sys tenant.
     calls.onRequest('sys.store', async body => serveSysCall(this.#sysTables(), this.box, body));
     calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
     calls.onRequest(protectionProbeOp, () => Promise.resolve({}));
@@ -300,7 +302,7 @@ export class TenantComponents {
     );
   }
 
-  /** Opens what is here: the sys tenant's replica, then the others. A server of its own has all of them open then. */
+  /** Opens the local sys replica, then the others. On a standalone server all are open when this resolves. */
   async open(): Promise<void> {
     const { directory } = this.#options;
     const { cluster, nodeId, siteId } = directory;
@@ -357,7 +359,7 @@ export class TenantComponents {
     }
   }
 
-  /** Whoever asks a server of its own for a tenant is not told that there is none because it has only just begun. */
+  /** Waits for the root service, so that a starting standalone server does not report a tenant as missing. */
   async #rootLeads(): Promise<void> {
     const { clock } = this.host;
     const deadline = clock.now() + admitWaitMs;
@@ -545,7 +547,7 @@ export class TenantComponents {
   }
 }
 
-/** The servers, the arbiter if there is one, and those before it that may still have to vote, as the links want them. */
+/** Lists the nodes for the links: the servers, any arbiter, and former arbiters that may yet have to vote. */
 export function nodesOf(servers: readonly ClusterServer[], arbitration: ArbitrationSettings | null) {
   const { arbiter, replaced } = arbitration ?? noArbitration;
   return [...servers, ...(arbiter === null ? [] : [arbiter]), ...replaced].map(({ nodeId, address }) => ({

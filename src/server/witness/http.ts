@@ -1,4 +1,7 @@
-/** The monitoring endpoints of a proxy, an arbiter or an observer. /health is public; /status (JSON) and /metrics (Prometheus) require the bearer token. */
+/**
+ * The monitoring endpoints of a proxy, an arbiter or an observer. /health is public, while /status (JSON) and
+ * /metrics (Prometheus) require the bearer token.
+ */
 import { timingSafeEqual } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -1,7 +1,7 @@
 /**
- * The process of a witness, which is an arbiter or an observer: data directory, monitoring, announcement and signals. It loads no
- * server modules, so it is small and starts quickly. A disk failure or a broken invariant terminates it at once; everything that
- * it has answered is already in its journal.
+ * The process of a witness, which is an arbiter or an observer: data directory, monitoring, announcement and
+ * signals. It loads no server modules, so it is small and starts quickly. A disk failure or a broken
+ * invariant terminates it at once; everything that it has answered is already in its journal.
  */
 import { randomBytes } from 'node:crypto';
 import { accessSync, constants, mkdirSync, readFileSync } from 'node:fs';
@@ -65,7 +65,7 @@ const directories = {
 } as const;
 const secretBytes = 32;
 
-/** Throws the errors of `openDirectory` and `open`, and OBS_SERVER_CANNOT_LISTEN; nothing is left running then. */
+/** Throws OBS_SERVER_CANNOT_LISTEN or the errors of `openDirectory` and `open`, leaving nothing running. */
 export async function startWitness<Announced extends object>(
   program: JournalOwner,
   config: WitnessConfig,

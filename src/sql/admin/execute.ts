@@ -1,7 +1,7 @@
 /**
- * Executes a parsed administration statement through `Operations`, the implementation shared by all interfaces. This module
- * only resolves the target tenant. Every operation is idempotent or a compare-and-set, so a statement can safely be
- * repeated.
+ * Executes a parsed administration statement through `Operations`, the implementation shared by all
+ * interfaces. This module only resolves the target tenant. Every operation is idempotent or a
+ * compare-and-set, so a statement can safely be repeated.
  */
 
 import type { ArbiterOutcome, TenantPlacement } from '../../api/cluster/cluster-types.ts';
@@ -173,8 +173,8 @@ async function tenantsOf(list: TenantList, context: AdminContext): Promise<reado
 }
 
 /**
- * A failure for one tenant does not stop the others. With ALL, tenants that are already in the requested state are
- * skipped.
+ * A failure for one tenant does not stop the others. With ALL, tenants that are already in the requested
+ * state are skipped.
  */
 async function eachTenant(
   list: TenantList,

@@ -1,4 +1,7 @@
-/** Runs SET SYNC_STANDBY_DEST. Standbys connect to their primary, so the statement only selects one; its credentials are unused. */
+/**
+ * Runs SET SYNC_STANDBY_DEST. Standbys connect to their primary, so the statement only selects a standby and
+ * its credentials are unused.
+ */
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { protectionTimeoutMs } from '../../api/site/protection-types.ts';

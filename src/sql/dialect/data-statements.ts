@@ -28,9 +28,9 @@ export type TokenRange = readonly [from: number, to: number];
 
 /** Without `shapeOf`, only SQLite's own functions are used where they will do, as with a portable one. */
 export interface TranslationOptions extends Omit<BindOptions, 'zone'> {
-  /** the table whose rows NEW and OLD are */
+  /** The table that the NEW and OLD rows belong to. */
   readonly triggerTable?: string;
-  /** the query defines a view */
+  /** True if the query defines a view. */
   readonly isView?: true;
 }
 
@@ -41,7 +41,7 @@ export interface Translation {
   readonly alsoNeeds: readonly Privilege[];
   readonly locking: boolean;
   readonly ids: readonly IdSource[] | undefined;
-  /** null for a write */
+  /** Null for a write. */
   readonly query: Query | null;
 }
 
@@ -56,7 +56,7 @@ export function connectionCollation(context: DialectContext): Collation | undefi
 export const isLenient = (context: DialectContext): boolean =>
   !/strict_|traditional/i.test(String(context.variable('sql_mode') ?? 'strict_'));
 
-/** Asks for all the tables of what has been parsed at once, because a statement may ask only a few times. Throws TableNeeded. */
+/** Requests all parsed tables together, as a statement may make only a few requests. Throws TableNeeded. */
 function prepare(parser: Parser, options: TranslationOptions): { printer: Printer; scope: Scope } {
   const { shapeOf, triggerTable } = options;
   const isPortable = shapeOf === undefined || shapeOf.portable === true;
@@ -115,7 +115,10 @@ function translateWrite(
     : translateDelete(printer, write, tables, scope);
 }
 
-/** A query or a write. Throws OBS_SQL_SYNTAX, OBS_SQL_NOT_SUPPORTED, TableNeeded, and the errors of strict mode. */
+/**
+ * Translates a query or a write. Throws OBS_SQL_SYNTAX, OBS_SQL_NOT_SUPPORTED, TableNeeded or a strict mode
+ * error.
+ */
 export function translateData(
   statement: StatementText,
   options: TranslationOptions,

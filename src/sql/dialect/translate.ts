@@ -1,10 +1,10 @@
 /**
- * Entry point of the dialect: translates MySQL text into plans. A statement that means the same in both dialects passes
- * through after one scan (`plainPlan`). Any other is parsed once, and its template is cached by text. Never throws on client
- * input.
+ * Entry point of the dialect: translates MySQL text into plans. A statement that means the same in both
+ * dialects passes through after one scan (`plainPlan`). Any other is parsed once, and its template is cached
+ * by text. Never throws on client input.
  *
- * Must never pass a literal to SQLite with a different value than MySQL would have read, and never assume the schema of a
- * table that it has not looked up.
+ * Must never pass a literal to SQLite with a different value than MySQL would have read, and never assume the
+ * schema of a table that it has not looked up.
  */
 import { ObError } from '../../base/errors.ts';
 import { parseAdminStatement } from '../admin/grammar.ts';
@@ -55,19 +55,19 @@ interface KeptTemplate extends Omit<Translation, 'steps' | 'query'> {
   readonly templates: readonly Template[];
   readonly parameterCount: number;
   readonly resultTypes: readonly ResultType[];
-  /** it reads the views of `oceanbase` */
+  /** True if the statement reads the views of `oceanbase`. */
   readonly view: boolean;
   readonly weak: boolean;
   readonly warnings: readonly ObError[];
-  /** What the translation has read of its session: tables, settings and the kinds of values. All must still hold. */
+  /** The session state that the translation read: tables, settings and value kinds. All must still hold. */
   readonly assumptions: readonly Assumption[];
-  /** its qualifiers; a template is used only in a session where they all mean the tenant's database */
+  /** The statement's qualifiers. A session uses the template only if they all mean the tenant's database. */
   readonly databases: readonly string[];
-  /** made already, when nothing of it depends on the session */
+  /** The prebuilt plans, if nothing in them depends on the session. */
   readonly plans: readonly Plan[] | null;
-  /** of the session it was translated for */
+  /** The mode of the session that the template was translated for. */
   readonly mode: string;
-  /** asked for since it was last passed over for removal */
+  /** True if the template has been requested since eviction last skipped it. */
   used: boolean;
 }
 
@@ -89,10 +89,10 @@ const readKind =
 
 /** One dialect serves all sessions of a process. */
 export class MysqlDialect implements Dialect {
-  /** by text; oldest first */
+  /** The templates by statement text, oldest first. */
   readonly #templates = new Map<string, readonly KeptTemplate[]>();
 
-  /** Throws OBS_SQL_TOO_MANY_STATEMENTS. Text that cannot be read stays in one piece, for `translate` to refuse. */
+  /** Throws OBS_SQL_TOO_MANY_STATEMENTS. Unreadable text is left unsplit, for `translate` to refuse. */
   splitStatements(text: string, mode: LexicalMode): readonly string[] {
     if (!text.includes(';')) return [text];
     const { tokens, semicolons } = lex(text, mode);

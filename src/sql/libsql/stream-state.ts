@@ -1,4 +1,4 @@
-/** What a libSQL stream takes from one session to the next: its PRAGMAs and SQLite's counters. It passes through the client. */
+/** The PRAGMAs and SQLite counters that a libSQL stream carries between sessions, by way of the client. */
 import { z } from 'zod';
 import { decodeJson } from '../../mysql/proxy-login.ts';
 import type { Session } from '../session.ts';

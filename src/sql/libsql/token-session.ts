@@ -1,6 +1,6 @@
 /**
- * Serves the command of `mysql/libsql-command.ts` in the session of a tenant token, by SQLite's rules where they differ from MySQL's.
- * A token's session runs no other command.
+ * Serves the command of `mysql/libsql-command.ts` in the session of a tenant token, by SQLite's rules where
+ * they differ from MySQL's. A token's session runs no other command.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import {
@@ -71,7 +71,7 @@ export class TokenSession {
     return this.#execute(await this.#rewrite(text), options);
   }
 
-  /** Notices a revocation that arrived by replication, or as DROP USER. The hash tells a new token of the same name. */
+  /** Detects revocation by replication or DROP USER. The hash distinguishes a new token of the same name. */
   async #checkToken(): Promise<void> {
     const { tenant, user, passwordHash = new Uint8Array() } = this.#session.owner;
     const now = this.#clock.now();

@@ -1,6 +1,6 @@
 /**
- * Tenant tokens. A token is a row of the tenant's user table, so it is replicated, and valid wherever the tenant is. It may read and
- * change data and the schema, or only read.
+ * Tenant tokens. A token is a row of the tenant's user table, so it is replicated, and valid wherever the
+ * tenant is. It may read and change data and the schema, or only read.
  */
 import type { TenantTokenInfo } from '../../api/cluster/token-types.ts';
 import { ObError } from '../../base/errors.ts';

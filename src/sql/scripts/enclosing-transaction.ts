@@ -1,9 +1,11 @@
 /**
- * Encloses everything that a session does in one write transaction. The session gets an engine whose transactions are
- * savepoints, so neither COMMIT nor the implicit commit of a schema statement makes anything visible.
+ * Encloses everything that a session does in one write transaction. The session gets an engine whose
+ * transactions are savepoints, so neither COMMIT nor the implicit commit of a schema statement makes anything
+ * visible.
  *
- * SQLite cannot switch foreign keys inside a transaction, and ALTER TABLE needs them off. Such work runs again with them off
- * throughout. The statements that wanted them on are then checked afterwards, and their cascades do not run.
+ * SQLite cannot switch foreign keys inside a transaction, and ALTER TABLE needs them off. Such work runs
+ * again with them off throughout. The statements that wanted them on are then checked afterwards, and their
+ * cascades do not run.
  */
 import { ObError } from '../../base/errors.ts';
 import type { EngineSession, StatementRequest, StatementResult, TenantEngine } from '../../tenant/engine.ts';
@@ -80,7 +82,7 @@ class EnclosingTransaction {
       isOpen = false;
       for (const verb of verbs) await this.#run(`${verb} ${savepoint}`);
     };
-    // A failure of the rollback would hide its cause, and the next statement reports the end of the transaction.
+    // A rollback error would hide the original one, and the next statement reports the transaction's end.
     const rollback = async (): Promise<void> =>
       this.#outer.inTransaction && !this.needsKeysOff ? end('ROLLBACK TO', 'RELEASE') : end();
     return {

@@ -1,6 +1,7 @@
 /**
- * Runs an operator's script on one tenant, as its root user. A named migration commits in one transaction with its row in the
- * hidden table `__obs_migration`, so it is applied exactly once, also across a failover, a restore or a rewind.
+ * Runs an operator's script on one tenant, as its root user. A named migration commits in one transaction
+ * with its row in the hidden table `__obs_migration`, so it is applied exactly once, also across a failover,
+ * a restore or a rewind.
  */
 import { hash } from 'node:crypto';
 import type { ScriptOutcome, ScriptRequest } from '../../api/data-operations.ts';

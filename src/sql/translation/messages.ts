@@ -8,7 +8,7 @@ import type { DialectContext, Plan } from '../plan.ts';
 export interface TranslationResults {
   split: readonly string[];
   countParameters: number;
-  /** null: a plan holds a function, which cannot leave the thread */
+  /** Null if a plan holds a function, which cannot leave the thread. */
   translate: readonly PlanMessage[] | null;
 }
 
@@ -29,9 +29,9 @@ export type ThreadMessage =
   | { readonly kind: 'thrown'; readonly error: unknown };
 
 export interface ThreadData {
-  /** carries the results of lookups */
+  /** The port that carries lookup results. */
   readonly lookups: MessagePort;
-  /** set to 1 when such a result has been sent */
+  /** Set to 1 when a lookup result has been sent. */
   readonly signal: Int32Array;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Lexes and translates large statements in threads, so that they do not block the event loop. Threads start on demand and
- * end when idle. A tenant uses one thread at a time, and tenants take turns, so one bulk load cannot delay the large statements
- * of the others. Each tenant's queue is bounded.
+ * Lexes and translates large statements in threads, so that they do not block the event loop. Threads start
+ * on demand and end when idle. A tenant uses one thread at a time, and tenants take turns, so one bulk load
+ * cannot delay the large statements of the others. Each tenant's queue is bounded.
  */
 import { MessageChannel } from 'node:worker_threads';
 import { ObError, reviveError } from '../../base/errors.ts';

@@ -1,7 +1,7 @@
 /**
- * Runs queries over the oceanbase.* views: collects the rows that the session may see and sends them, with the query, to the
- * view process. That process starts with the first query and exits when idle. SQLite cannot be interrupted, so a process
- * that does not respond in time is killed and replaced.
+ * Runs queries over the oceanbase.* views: collects the rows that the session may see and sends them, with
+ * the query, to the view process. That process starts with the first query and exits when idle. SQLite cannot
+ * be interrupted, so a process that does not respond in time is killed and replaced.
  */
 import type { LossCertificate, TenantInfo } from '../../api/tenant-types.ts';
 import type { Cell } from '../../base/cell.ts';
@@ -21,7 +21,7 @@ const sysTenantId = tenantId(1);
 export interface ViewEngineOptions {
   readonly clock: Clock;
   readonly timeoutMs: number;
-  /** the server as the views show it; null while it is not known */
+  /** Returns the server as the views show it, or null while that is unknown. */
   readonly server: () => ServerRow | null;
 }
 
@@ -72,7 +72,7 @@ export class ViewEngine {
   }
 }
 
-/** Views whose name stands in the query: a name in a literal costs rows nobody reads, and nothing else. */
+/** Returns the views named in the query. A name inside a literal only causes unused rows to be built. */
 function namedViews(sql: string, context: ViewContext): readonly ViewTable[] {
   const words = new Set(sql.toLowerCase().match(/[a-z_$][\w$]*/g) ?? []);
   return [...viewTables]

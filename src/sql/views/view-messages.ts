@@ -3,10 +3,10 @@ import type { Cell, Column } from '../../base/cell.ts';
 import type { ObError } from '../../base/errors.ts';
 
 export interface ViewRequest {
-  /** one query in SQLite's dialect */
+  /** One query in SQLite's dialect. */
   readonly sql: string;
   readonly parameters: readonly Cell[];
-  /** rows of the views it names, by lower-case name */
+  /** The rows of the views that the query names, by lower-case name. */
   readonly tables: readonly { readonly name: string; readonly rows: readonly (readonly Cell[])[] }[];
   readonly rowsMax: number;
 }

@@ -1,7 +1,7 @@
 /**
- * The thread that runs queries over the views, in an in-memory SQLite database that holds rows only for the duration of a
- * request. It lives in a separate process because SQLite cannot be interrupted: a runaway query is stopped by killing the
- * process.
+ * The thread that runs queries over the views, in an in-memory SQLite database that holds rows only for the
+ * duration of a request. It lives in a separate process because SQLite cannot be interrupted: a runaway query
+ * is stopped by killing the process.
  *
  * Must never keep one session's rows for another, and never run anything but a query.
  */

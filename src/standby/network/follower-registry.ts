@@ -1,7 +1,8 @@
 /**
- * Tracks the downstream standbys of one tenant, their positions and the log retained for them. Log is retained while a
- * standby is connected and for a grace period afterwards, unless it lags so far that the log would fill the disk; it then
- * reads from the archive. When the registry is full, the least recently seen standby is evicted.
+ * Tracks the downstream standbys of one tenant, their positions and the log retained for them. Log is
+ * retained while a standby is connected and for a grace period afterwards, unless it lags so far that the log
+ * would fill the disk; it then reads from the archive. When the registry is full, the least recently seen
+ * standby is evicted.
  */
 import { followerHoldMs, followersMax } from '../../base/limits.ts';
 import type { LogHold, LogPosition, LogReader } from '../../base/log-access.ts';
@@ -85,7 +86,7 @@ export class FollowerRegistry {
     };
   }
 
-  /** A standby that asks for a snapshot has given up its previous one, although that connection may still seem open. */
+  /** A standby that requests a snapshot has abandoned its last one, even if that connection seems open. */
   endSnapshot(peer: PeerIdentity): void {
     this.#followers.get(keyOf(peer))?.endSnapshot?.();
   }

@@ -1,10 +1,11 @@
 /**
- * A link: a connection between two servers that carries the sessions of many tenants, each as a numbered stream. This
- * file has what both ends share.
+ * A link: a connection between two servers that carries the sessions of many tenants, each as a numbered
+ * stream. This file has what both ends share.
  *
- * A link has no login. Its frames are authenticated with keys from an ephemeral key exchange, and its id is derived
- * from the same secret. An authenticated session names that id when it moves here, which proves to both ends that there
- * is no man in the middle (channel binding). Each tenant's messages are thus as authentic as on its own connection.
+ * A link has no login. Its frames are authenticated with keys from an ephemeral key exchange, and its id is
+ * derived from the same secret. An authenticated session names that id when it moves here, which proves to
+ * both ends that there is no man in the middle (channel binding). Each tenant's messages are thus as
+ * authentic as on its own connection.
  */
 import { createECDH } from 'node:crypto';
 import { ObError } from '../../base/errors.ts';
@@ -154,7 +155,7 @@ export abstract class Link {
   /** Called every `peerHeartbeatMs`. */
   protected tick(): void {}
 
-  /** Silence is counted in ticks, so that a pause of this process does not end the sessions of all tenants. */
+  /** Silence is counted in ticks, so that a pause of this process does not end every tenant's session. */
   #tick(): void {
     const { receivedBytes, remoteAddress: address } = this.channel;
     this.#silentTicks = receivedBytes === this.#heardBytes ? this.#silentTicks + 1 : 0;

@@ -1,6 +1,6 @@
 /**
- * Connects to a remote site's log server and logs in. Nothing from the server is trusted until it proves that it holds the
- * user's verifier.
+ * Connects to a remote site's log server and logs in. Nothing from the server is trusted until it proves that
+ * it holds the user's verifier.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';

@@ -1,9 +1,10 @@
 /**
  * The listener for remote sites: authenticates each connection and hands it to a session.
  *
- * Unauthenticated connections are limited in number, frame size and duration, and nothing they send is acted on. A report of
- * a newer role epoch is trusted only after login, and is then passed to the tenant (W6). A link counts as unauthenticated
- * until a session has moved to it, and a tunnel until a login inside it has succeeded.
+ * Unauthenticated connections are limited in number, frame size and duration, and nothing they send is acted
+ * on. A report of a newer role epoch is trusted only after login, and is then passed to the tenant (W6). A
+ * link counts as unauthenticated until a session has moved to it, and a tunnel until a login inside it has
+ * succeeded.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { refuseEpochLeap } from '../../base/epoch-leap.ts';
@@ -55,7 +56,8 @@ export interface LogServerOptions {
   readonly random: Random;
   readonly logger: Logger;
   /**
-   * The log retained for a lagging standby, well below the size of a tenant's log disk. Call `holdLess` if it falls.
+   * The log retained for a lagging standby, well below the size of a tenant's log disk. Call `holdLess` if it
+   * falls.
    */
   readonly followerHoldBytesMax?: () => number;
   /** Called on a broken invariant or a disk failure while serving a remote site. The process must exit. */

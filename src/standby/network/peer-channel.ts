@@ -1,9 +1,9 @@
 /**
- * Message framing on one connection. Before login, frames are small and unauthenticated. After login, every frame ends with
- * a MAC, with one key per direction. Confidentiality comes from TLS, if configured.
+ * Message framing on one connection. Before login, frames are small and unauthenticated. After login, every
+ * frame ends with a MAC, with one key per direction. Confidentiality comes from TLS, if configured.
  *
- * The first invalid byte closes the connection, and only verified messages reach the listener. Must never throw because of
- * what the remote side does.
+ * The first invalid byte closes the connection, and only verified messages reach the listener. Must never
+ * throw because of what the remote side does.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import {
@@ -99,7 +99,7 @@ export class PeerChannel {
     return this.#connection.queuedBytes;
   }
 
-  /** Everything received from now on carries a MAC under this key; the first such frame follows the last bare one. */
+  /** Requires a MAC under this key on all frames received after the last unauthenticated one. */
   verifyWith(keys: ChannelKeys, from: 'client' | 'server'): void {
     this.#frames.verifyReceived(from === 'client' ? keys.fromClient : keys.fromServer);
     this.#held = false;
@@ -111,7 +111,7 @@ export class PeerChannel {
     this.#frames.sealSent(from === 'client' ? keys.fromClient : keys.fromServer);
   }
 
-  /** Sends at once when nothing is queued. Returns the payload bytes (a transcript needs them). No-op when closed. */
+  /** Sends at once if nothing is queued. Returns the payload bytes for a transcript. A no-op when closed. */
   send(message: PeerMessage): Uint8Array {
     const { type, payload } = encodePeerMessage(message);
     if (this.#open) this.#connection.write(this.#frames.encode(type, payload));

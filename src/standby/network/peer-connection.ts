@@ -1,7 +1,7 @@
 /**
- * Client side of an authenticated connection: sends requests and receives log or a snapshot. Every wait ends with a
- * response, a timeout or the close of the connection. Remote errors arrive as catalogued errors; a remote disk failure or
- * bug is never mistaken for a local one.
+ * Client side of an authenticated connection: sends requests and receives log or a snapshot. Every wait ends
+ * with a response, a timeout or the close of the connection. Remote errors arrive as catalogued errors; a
+ * remote disk failure or bug is never mistaken for a local one.
  */
 import { ObError, reviveError } from '../../base/errors.ts';
 import type { LogPosition, ProposalEra } from '../../base/log-access.ts';
@@ -70,7 +70,7 @@ export class PeerConnection {
     this.#links = links;
   }
 
-  /** At most one listener. It gets the source's description when a quiet period begins, and null when it ends. */
+  /** Sets the sole listener. It gets the source's description when a quiet period begins, and null after. */
   onQuietChange(listener: (peer: PeerDescription | null) => void): void {
     this.#onQuietChange = listener;
   }
@@ -110,7 +110,7 @@ export class PeerConnection {
     throw this.#unexpected(answer);
   }
 
-  /** Pulls from a position. Resolves with the source's end when it accepts; then events come until `onEnded`. */
+  /** Pulls from a position. Resolves with the source's end once accepted. Events follow until `onEnded`. */
   async subscribe(
     from: LogPosition,
     proposalHistory: readonly ProposalEra[],
@@ -309,7 +309,7 @@ export class PeerConnection {
   }
 }
 
-/** Converts a remote error. A remote disk failure or bug becomes OBS_PEER_FAILED, so that it is not fatal here. */
+/** Converts a remote error. A remote disk failure or bug becomes OBS_PEER_FAILED, so it is not fatal here. */
 export function peerError(message: PeerMessageOf<'error'>): ObError {
   const error = reviveError(message);
   if (error.kind !== 'disk' && error.kind !== 'bug') return error;

@@ -1,6 +1,6 @@
 /**
- * The interfaces through which a server exposes its tenants to remote sites, implemented by the composition root, and the
- * identity of an authenticated remote site.
+ * The interfaces through which a server exposes its tenants to remote sites, implemented by the composition
+ * root, and the identity of an authenticated remote site.
  */
 import type { ObError } from '../../base/errors.ts';
 import type { LogReader, LogTailReader } from '../../base/log-access.ts';
@@ -60,8 +60,8 @@ export interface PeerTenant {
   readonly log: (LogReader & LogTailReader) | null;
   state(): PeerTenantState;
   /**
-   * Returns an error if the log and database may not be copied: a newer primary may lack part, the leader changed, or that
-   * site could split the tenant's group.
+   * Returns an error if the log and database may not be copied: a newer primary may lack part, the leader
+   * changed, or that site could split the tenant's group.
    */
   refusal(peer: PeerIdentity): ObError | null;
   /** Without this, subscriptions never go quiet. */
@@ -73,13 +73,13 @@ export interface PeerTenant {
   control(op: string, body: unknown, peer: PeerIdentity): Promise<unknown>;
   /** Reports that a subscriber has this log durably up to `position`. */
   acked?(peer: PeerIdentity, position: { readonly lsn: Lsn; readonly scn: Scn }): void;
-  /** Reports that the log had no entry after that LSN up to that SCN. It does not show that the standby is alive. */
+  /** Reports that no entry followed that LSN up to that SCN. This does not show that the standby is alive. */
   closedAt?(peer: PeerIdentity, position: { readonly lsn: Lsn; readonly scn: Scn }): void;
   /** Reports that the remote site knows a higher role epoch, so another site has been promoted. */
   epochSeen(epoch: RoleEpoch, peer: PeerIdentity): void;
   /**
-   * Records a login. The keys let this site log in there, because physical replication gives both the same users.
-   * Rejects if the site may not follow, since no restart check would ask it whether it was promoted.
+   * Records a login. The keys let this site log in there, because physical replication gives both the same
+   * users. Rejects if the site may not follow, since no restart check would ask it whether it was promoted.
    */
   peerSeen(peer: PeerIdentity, credential: Extract<PeerCredential, { kind: 'keys' }>): Promise<void>;
 }
@@ -90,8 +90,8 @@ export interface PeerDirectory {
   /** Throws OBS_PEER_NOT_READY for a tenant that is here and not open. */
   find(tenant: string): PeerTenant | undefined;
   /**
-   * Returns a user's verifier, or undefined if the user is missing, locked or may not replicate. `loopback`: the client
-   * is on this machine, which a user with an empty password requires.
+   * Returns a user's verifier, or undefined if the user is missing, locked or may not replicate. `loopback`:
+   * the client is on this machine, which a user with an empty password requires.
    */
   verifier(tenant: string, user: string, loopback: boolean): Promise<ScramVerifier | undefined>;
 }

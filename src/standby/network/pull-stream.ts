@@ -1,9 +1,10 @@
 /**
- * The standby's side of one subscription: delivers its messages, and chooses the connection that they travel on.
+ * The standby's side of one subscription: delivers its messages, and chooses the connection that they travel
+ * on.
  *
- * An idle tenant moves to the link that all tenants of this pair of servers share, where its subscription goes quiet. Its
- * next commits arrive there at once. It gets a connection of its own again when it has much to send, so that its log does
- * not delay the others.
+ * An idle tenant moves to the link that all tenants of this pair of servers share, where its subscription
+ * goes quiet. Its next commits arrive there at once. It gets a connection of its own again when it has much
+ * to send, so that its log does not delay the others.
  */
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import type { LogChunk, LogPosition } from '../../base/log-access.ts';
@@ -30,7 +31,10 @@ export interface SubscriptionEvents {
   onHeartbeat(datum: SourceDatum): void;
   /** Called after the last heartbeat before a quiet period. */
   onQuiet?(): void;
-  /** A beat has confirmed the last heartbeat as of `wall`. Called on `refresh`, and before the quiet period ends. */
+  /**
+   * Reports that a shared heartbeat confirmed this stream's last heartbeat as of `wall`. Called on `refresh`,
+   * and before the quiet period ends.
+   */
   onBeat?(end: ClosedEnd, staleMicros: number, wall: WallMicros): void;
   /** Called once, when the source refuses or times out, or the connection closes. */
   onEnded(error: ObError): void;

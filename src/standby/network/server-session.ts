@@ -1,6 +1,7 @@
 /**
- * Server side of an authenticated connection: handles requests and streams log and snapshots. A connection carries one
- * subscription or snapshot, and requests over the limit are rejected. A client that knows a newer role epoch gets no log.
+ * Server side of an authenticated connection: handles requests and streams log and snapshots. A connection
+ * carries one subscription or snapshot, and requests over the limit are rejected. A client that knows a newer
+ * role epoch gets no log.
  */
 import { isFatal, isObError, ObError } from '../../base/errors.ts';
 import { peerControlBytesMax } from '../../base/limits.ts';
@@ -298,7 +299,7 @@ export class ServerSession implements FollowerSession {
     return tenant.log;
   }
 
-  /** A standby answers every heartbeat, so a silent one is disconnected even if TCP still considers it open. */
+  /** A standby answers every heartbeat, so an unresponsive one is disconnected even if TCP is still open. */
   #watchSilence(): void {
     const { channel, clock } = this.#options;
     this.#watch = clock.after(peerSilenceMs / 2, () => {

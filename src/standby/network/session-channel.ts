@@ -1,10 +1,9 @@
 /**
- * The messages of one authenticated session. They begin on the connection of its login, and can move to a link and from
- * there to another, without a new login.
+ * The messages of one authenticated session. They begin on the connection of its login, and can move to a
+ * link and from there to another, without a new login.
  *
- * `move` is the client's last message on the old path, and `moved` is the server's. The client buffers what it sends,
- * and what arrives on the new path, until `moved` arrives.
- * Must never lose or reorder a message.
+ * `move` is the client's last message on the old path, and `moved` is the server's. The client buffers what
+ * it sends, and what arrives on the new path, until `moved` arrives. Must never lose or reorder a message.
  */
 import { ObError } from '../../base/errors.ts';
 import type { PeerMessage } from '../../codec/peer-message.ts';
@@ -83,7 +82,10 @@ export class SessionChannel implements StreamOwner {
     this.#events.onClosed(error);
   }
 
-  /** The client's half. Calls `done` before any message from the link is delivered; false if the session stays where it is. */
+  /**
+   * The client's side of a move. Calls `done` before any message from the link is delivered, passing false if
+   * the session did not move.
+   */
   moveTo(link: SourceLink, done: (isMoved: boolean) => void): void {
     const to = this.#open && this.#move === null ? link.openStream(this) : undefined;
     if (to === undefined) {

@@ -1,6 +1,6 @@
 /**
- * Receives a snapshot: yields chunks of the database file and returns credit as they are consumed. The credit bounds the
- * buffered data. The download fails if the source stalls.
+ * Receives a snapshot: yields chunks of the database file and returns credit as they are consumed. The credit
+ * bounds the buffered data. The download fails if the source stalls.
  */
 import { must } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';
@@ -58,7 +58,7 @@ export class SnapshotDownload {
     return this.#begin?.startPages === undefined ? null : this.#begin.startPages * this.pageBytes;
   }
 
-  /** Returns the next chunk, or undefined at the end. Calls must not overlap. Throws if the connection ended. */
+  /** Returns the next chunk, or undefined at the end. Calls must not overlap. Throws after a disconnect. */
   async next(): Promise<SnapshotPiece | undefined> {
     for (;;) {
       const piece = this.#pieces.shift();
@@ -80,7 +80,7 @@ export class SnapshotDownload {
   /** Call after `next` has returned undefined. */
   finish(): SnapshotEnd {
     const { minimumLsn, fileBytes } = must(this.#end, 'the end of a snapshot');
-    // A source that has not written since it started may report an LSN before its checkpoint, where the copy begins.
+    // A source with no writes since startup may report an LSN before its checkpoint, where the copy begins.
     return { minimumLsn: lsn(Math.max(minimumLsn, this.start.lsn)), fileBytes };
   }
 

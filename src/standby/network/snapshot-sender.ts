@@ -1,6 +1,7 @@
 /**
- * Sends a hot copy of a tenant's database file to a new standby, within the credit that the standby grants. The log from the
- * snapshot's start is held from before the copy begins until the standby's first pull. A standby that stalls loses the hold.
+ * Sends a hot copy of a tenant's database file to a new standby, within the credit that the standby grants.
+ * The log from the snapshot's start is held from before the copy begins until the standby's first pull. A
+ * standby that stalls loses the hold.
  */
 import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';

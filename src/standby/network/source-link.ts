@@ -1,6 +1,7 @@
 /**
- * The standby's end of a link. It pings the source and keeps the last beat, which quiet subscriptions read when a caller
- * asks for their lag. A beat is dated by its ping, so neither a queue on the way nor the source's clock makes it look newer.
+ * The standby's end of a link. It pings the source and keeps the last beat, which quiet subscriptions read
+ * when a caller asks for their lag. A beat is dated by its ping, so neither a queue on the way nor the
+ * source's clock makes it look newer.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';

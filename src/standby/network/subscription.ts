@@ -1,13 +1,14 @@
 /**
- * The source's side of a pull: streams groups to one downstream standby as they commit, within the credit that it
- * granted.
+ * The source's side of a pull: streams groups to one downstream standby as they commit, within the credit
+ * that it granted.
  *
- * Newly committed log is written to the socket inside the commit listener, before any client reply that waits for it. A
- * process that dies right after a reply has therefore most likely handed the bytes to the kernel. Only committed bytes
- * are ever sent (D1). Log for a standby that is far behind is compressed first, on the thread pool.
+ * Newly committed log is written to the socket inside the commit listener, before any client reply that waits
+ * for it. A process that dies right after a reply has therefore most likely handed the bytes to the kernel.
+ * Only committed bytes are ever sent (D1). Log for a standby that is far behind is compressed first, on the
+ * thread pool.
  *
- * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats replace its
- * heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8).
+ * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats
+ * replace its heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8).
  */
 import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';
@@ -40,7 +41,10 @@ export interface SubscriptionOptions {
   readonly refusal: () => ObError | null;
   /** Without this, the subscription never goes quiet. */
   readonly quiet?: { readonly source: QuietSource; readonly describe: () => PeerDescription } | undefined;
-  /** A copy that has the log up to that LSN is current up to that SCN. `heard`: when the standby asked for that beat. */
+  /**
+   * A copy that has the log up to that LSN is current up to that SCN. `heard` is when the standby requested
+   * that shared heartbeat.
+   */
   readonly onClosed?: (end: ClosedEnd, heard?: WallMicros) => void;
   /** Called once, if the log can no longer be read or has lost what was sent. */
   readonly onFailed: (error: unknown) => void;
@@ -192,7 +196,7 @@ export class Subscription implements QuietSubscription {
   #send(chunk: LogChunk, zstd?: Uint8Array): void {
     const { log, channel, state } = this.#options;
     const { roleEpoch, staleMicros, closedScn } = state();
-    // Chunks carry no epoch and a busy tenant skips heartbeats, so a new epoch is sent before the log written under it.
+    // Chunks carry no epoch and a busy tenant skips heartbeats, so a new epoch is sent ahead of its log.
     if (roleEpoch !== this.#toldEpoch) this.#sendHeartbeat();
     this.#next = chunk.end.lsn;
     this.#creditBytes -= chunk.bytes.length;

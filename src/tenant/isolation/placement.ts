@@ -1,9 +1,11 @@
 /**
- * Decides which worker serves each tenant. Tenants start on the shared workers. A heavy tenant gets a dedicated one: it moves
- * there, or, if it cannot move, the other tenants leave its worker. A dedicated worker is shared again when its tenant has calmed
- * down, and workers beyond the configured number end when they are empty.
+ * Decides which worker serves each tenant. Tenants start on the shared workers. A heavy tenant gets a
+ * dedicated one: it moves there, or, if it cannot move, the other tenants leave its worker. A dedicated
+ * worker is shared again when its tenant has calmed down, and workers beyond the configured number end when
+ * they are empty.
  *
- * A move closes the database at a checkpoint and reopens it elsewhere. It may fail, and only latency depends on it.
+ * A move closes the database at a checkpoint and reopens it elsewhere. It may fail, and only latency depends
+ * on it.
  */
 import { must } from '../../base/assert.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -58,7 +60,7 @@ interface Slot<Worker> {
   toleratesUntilMs: number | undefined;
   /** Counts the tenants that are moving to this worker, or waiting for the others to leave it. */
   claims: number;
-  /** The tenants that could not leave a dedicated worker, and their wait before its statement is restarted. */
+  /** The tenants that could not leave a dedicated worker, and their wait before its statement restarts. */
   stranded: { readonly handles: readonly TenantHandle[]; readonly waitMs: number } | undefined;
   load: { readonly share: number; readonly atMs: number };
 }
@@ -68,7 +70,7 @@ export class Placement<Worker extends PlacedWorker> {
   readonly #slots = new Map<Worker, Slot<Worker>>();
   readonly #seats = new Map<Movable, Slot<Worker>>();
   readonly #destinations = new WeakMap<Movable, Slot<Worker>>();
-  /** Isolations under way. A transaction must not join a move, which may be waiting for the writer that it holds. */
+  /** The isolations in progress. A transaction must not join a move, which may be waiting for its writer. */
   readonly #moving = new Map<Movable, Promise<void>>();
   readonly #staying = new Map<Movable, Promise<void>>();
   readonly #retryAtMs = new WeakMap<Movable, number>();
@@ -163,7 +165,7 @@ export class Placement<Worker extends PlacedWorker> {
     const slot = this.#seats.get(tenant);
     if (slot === undefined) return;
     const isLastShared = slot.dedicatedUntilMs === undefined && this.#shared.length === 1;
-    // The last shared worker stays shared if no other can be started. Its tenants then wait for the statement.
+    // The last shared worker stays shared if no other can start. Its tenants then wait for the statement.
     if (isLastShared && !this.#hasRoom) this.#tolerate(slot);
     else await this.#evacuate(slot, tenant);
   }
@@ -220,8 +222,9 @@ export class Placement<Worker extends PlacedWorker> {
   }
 
   /**
-   * A tenant with an open transaction cannot leave. When it waits for the worker, the long statement is restarted, so that it can
-   * finish and leave. The time doubles with each restart, so a statement that is merely slow completes in the end.
+   * A tenant with an open transaction cannot leave. When it waits for the worker, the long statement is
+   * restarted, so that it can finish and leave. The time doubles with each restart, so a statement that is
+   * merely slow completes in the end.
    */
   #watchStranded(slot: Slot<Worker>, afterMs: number): void {
     const { stranded, worker } = slot;

@@ -1,13 +1,14 @@
 /**
- * The commit pipeline: appends captured redo to the log in local commit order, and notifies sessions when it is committed
- * there. Local commits continue while earlier ones are being flushed.
+ * The commit pipeline: appends captured redo to the log in local commit order, and notifies sessions when it
+ * is committed there. Local commits continue while earlier ones are being flushed.
  *
- * While transactions queue for the writer, their commits are gathered briefly to share a log write. That delays only their own
- * COMMITs, whose clients would otherwise wait in the queue. Any other reply that depends on them ends the gathering.
+ * While transactions queue for the writer, their commits are gathered briefly to share a log write. That
+ * delays only their own COMMITs, whose clients would otherwise wait in the queue. Any other reply that
+ * depends on them ends the gathering.
  *
- * A commit that the log rejects is undone in the database, along with all later ones. If leadership ends after the log
- * accepted a commit but before it is known to be committed, its outcome is unknown and is never reported as anything else.
- * Maintains K4 and promise 1.
+ * A commit that the log rejects is undone in the database, along with all later ones. If leadership ends
+ * after the log accepted a commit but before it is known to be committed, its outcome is unknown and is never
+ * reported as anything else. Maintains K4 and promise 1.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogPosition } from '../../base/log-access.ts';
@@ -51,7 +52,7 @@ export interface CommitPipelineOptions {
 export interface ReplyWaiter {
   /** The reply acknowledges no write and may be stale, so it does not wait for a standby. */
   readonly mayBeOld?: boolean;
-  /** Asked before the reply would wait for a standby. If it returns true, the end of its transaction waits instead. */
+  /** Called before the reply would wait for a standby. If true, the end of the transaction waits instead. */
   readonly skipsStandby?: ((allowsReads: boolean) => boolean) | undefined;
   /** Called once the log has committed it. A `refusal` is sent to the client instead of the reply. */
   release(refusal?: ObError): void;
@@ -69,7 +70,7 @@ export class CommitPipeline {
   readonly #options: CommitPipelineOptions;
   readonly #gate = new ReplyGate<ReplyWaiter>(waiter => this.#release(waiter));
   #inFlight: InFlight[] = [];
-  /** Captured commits that wait for space in the log's window or, while `#gathering` is set, for further commits. */
+  /** Captured commits waiting for space in the log window or, while `#gathering` is set, for more commits. */
   #backlog: Captured[] = [];
   #gathering: Timer | undefined;
   #bytes = 0;
@@ -130,8 +131,8 @@ export class CommitPipeline {
   }
 
   /**
-   * Ends the term. No further commit of this term may be appended, even if this replica leads again. The log reports
-   * the outcome of commits in flight, since it may have just committed some of them.
+   * Ends the term. No further commit of this term may be appended, even if this replica leads again. The log
+   * reports the outcome of commits in flight, since it may have just committed some of them.
    */
   leadershipEnded(cause: ObError): void {
     this.#end(cause);
@@ -243,7 +244,7 @@ export class CommitPipeline {
   }
 
   #committed(sequence: number, endLsn: Lsn): void {
-    // The commit may have left the list: a later one committed first, or it was undone with an unknown outcome.
+    // The commit may be off the list: a later one committed first, or it was undone with an unknown outcome.
     const oldest = this.#inFlight[0];
     if (oldest === undefined || oldest.sequence > sequence) return;
     let kept = 0;

@@ -1,8 +1,9 @@
 /**
- * One client session of a tenant, on the main thread. Calls run in order. The session routes each statement (to a reader, the
- * shared writer or its own transaction, `engine-transaction.ts`).
+ * One client session of a tenant, on the main thread. Calls run in order. The session routes each statement
+ * (to a reader, the shared writer or its own transaction, `engine-transaction.ts`).
  *
- * Must never send a reply before the commits it depends on are committed: every reply goes through the commit pipeline.
+ * Must never send a reply before the commits it depends on are committed: every reply goes through the commit
+ * pipeline.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -33,7 +34,10 @@ export interface SessionHost extends TransactionHost {
   forget(session: TenantSession): void;
   /** Throws OBS_TENANT_OVERLOADED. */
   startLongRead(order: Omit<LongReadOrder, 'path'>, limitMs: number): LongRead;
-  /** Resolves when the tenant's long statements delay no other tenant. `canMove`: the caller has no transaction open. */
+  /**
+   * Resolves when the tenant's long statements delay no other tenant. `canMove` means that the caller has no
+   * open transaction.
+   */
   isolate(canMove: boolean): Promise<void>;
   readonly undone: UndoCount;
 }
@@ -230,8 +234,8 @@ export class TenantSession implements EngineSession {
   }
 
   /**
-   * Ends the session's transaction because of a limit, a drain or an undo. The client's next call gets `notice`.
-   * `rolledBack`: the worker has ended it already.
+   * Ends the session's transaction because of a limit, a drain or an undo. The client's next call gets
+   * `notice`. `rolledBack`: the worker has ended it already.
    */
   endTransaction(notice: ObError, rolledBack: boolean): void {
     if (this.inTransaction) this.interruptStatement(notice);
@@ -299,8 +303,8 @@ export class TenantSession implements EngineSession {
   }
 
   /**
-   * Runs a query again whose result was too large to return whole. The first batch passes the commit pipeline like any
-   * response. That proves the snapshot committed, so later batches wait for nothing.
+   * Runs a query again whose result was too large to return whole. The first batch passes the commit pipeline
+   * like any response. That proves the snapshot committed, so later batches wait for nothing.
    */
   async #openStream(statement: Statement, weak: boolean, inTransaction: boolean): Promise<StatementResult> {
     const session = this.#handle;
@@ -333,8 +337,8 @@ export class TenantSession implements EngineSession {
   }
 
   /**
-   * A read in a separate process may see uncommitted changes. Its result is sent once the log has committed everything
-   * that the worker had committed by then, and only if no undo happened while it ran.
+   * A read in a separate process may see uncommitted changes. Its result is sent once the log has committed
+   * everything that the worker had committed by then, and only if no undo happened while it ran.
    */
   async #readLong(statement: Statement, weak: boolean, limitMs: number): Promise<StatementResult> {
     const host = this.#host;

@@ -1,10 +1,10 @@
 /**
- * The explicit transaction of one engine session, on the main thread: its turn at the writer, its requests to the worker, and
- * the notice that its client gets if the engine ends it.
+ * The explicit transaction of one engine session, on the main thread: its turn at the writer, its requests to
+ * the worker, and the notice that its client gets if the engine ends it.
  *
- * The worker runs a tenant's requests in order, so the writer is passed on as soon as the request that frees it is sent. That
- * requires a request that cannot leave the transaction open. A whole or optimistic transaction takes only shared turns, like a
- * single write.
+ * The worker runs a tenant's requests in order, so the writer is passed on as soon as the request that frees
+ * it is sent. That requires a request that cannot leave the transaction open. A whole or optimistic
+ * transaction takes only shared turns, like a single write.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -44,9 +44,9 @@ interface Writing {
   readonly kind: 'write';
   readonly turn: WriterTurn;
   readonly pipelined: boolean;
-  /** False once it is known that no deferred foreign key can make COMMIT fail and leave the transaction open. */
+  /** False once it is known that no deferred foreign key can fail COMMIT and leave the transaction open. */
   mayRefuseCommit: boolean;
-  /** one of its statements may have deferred a foreign key, or added a deferred one */
+  /** True if a statement in the transaction may have deferred a foreign key or added a deferred one. */
   mayDeferKeys: boolean;
   /** It has shown a result that rests on commits which the standby had not confirmed. */
   isUnconfirmed?: boolean;
@@ -251,8 +251,8 @@ export class EngineTransaction {
       if (open.kind === 'read' && open.mayWantWriter && isObError(error, 'OBS_TENANT_READ_TRANSACTION'))
         this.#refuseUnaskedRead();
       if (!(error instanceof UntoldStep)) throw error;
-      // The statement's changes are in the transaction, so a client that retried it would apply them twice. Internal
-      // callers roll back after any error, and follow this one's redirect.
+      // The statement's changes are in the transaction, so a client that retried it would apply them twice.
+      // Internal callers roll back after any error, and follow this one's redirect.
       if (open.kind !== 'read' && !this.#internal) this.end(endedBy(error.reason), false);
       this.throwNotice();
       throw error.reason;
@@ -260,8 +260,9 @@ export class EngineTransaction {
   }
 
   /**
-   * In a pipelined transaction, a write that changed rows is answered without waiting for earlier commits. Its effect is
-   * provisional anyway: COMMIT waits for them, and an undo ends the transaction. Rows, errors and "no row matched" are reads.
+   * In a pipelined transaction, a write that changed rows is answered without waiting for earlier commits.
+   * Its effect is provisional anyway: COMMIT waits for them, and an undo ends the transaction. Rows, errors
+   * and "no row matched" are reads.
    */
   #sendStep(
     request: WorkerOperations['step']['request'],
@@ -349,7 +350,7 @@ export class EngineTransaction {
     });
   }
 
-  /** Calls `send` when the writer is free, unless the transaction or the session has ended by then. `send` must not throw. */
+  /** Calls `send`, which must not throw, once the writer is free, unless the transaction or session ended. */
   #inSharedTurn<Value>(waitMs: number, send: () => Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       if (this.#closedBy !== undefined) throw this.#closedBy;
@@ -413,7 +414,7 @@ export class EngineTransaction {
       });
   }
 
-  /** Ends the transaction, and fails the client's next call. `rolledBack`: the worker has ended it already. */
+  /** Ends the transaction and fails the client's next call. `rolledBack` means the worker has ended it. */
   end(notice: ObError, rolledBack: boolean): void {
     const open = this.#open;
     // A COMMIT in progress determines the outcome.
@@ -469,8 +470,9 @@ export class EngineTransaction {
 const savepointWords: ReadonlySet<string> = new Set(['SAVEPOINT', 'RELEASE', 'ROLLBACK']);
 
 /**
- * A transaction that waited for the standby while holding the writer would have each round trip to itself. Row counts
- * therefore never wait for it, and rows and errors only if the tenant's protection setting says so.
+ * A transaction that waited for the standby while holding the writer would have each round trip to itself.
+ * Row counts therefore never wait for it, and rows and errors only if the tenant's protection setting says
+ * so.
  */
 function skipsStandby(
   open: Writing,

@@ -1,7 +1,8 @@
 /**
- * The periodic work of an engine that is in use. It appends keep-alive entries for a while after the last write, starts a
- * checkpoint when the last one is old, releases memory when no statement has run for a moment, and at last closes the database.
- * Then it stops: an idle tenant has no timer until a statement comes or its log grows.
+ * The periodic work of an engine that is in use. It appends keep-alive entries for a while after the last
+ * write, starts a checkpoint when the last one is old, releases memory when no statement has run for a
+ * moment, and at last closes the database. Then it stops: an idle tenant has no timer until a statement comes
+ * or its log grows.
  */
 import { ObError } from '../../base/errors.ts';
 import type { LogAppender } from '../../base/log-access.ts';

@@ -1,10 +1,11 @@
 /**
- * Runs potentially unbounded reads in separate processes. A SQLite statement can be stopped only by terminating what runs it,
- * and a tenant's worker serves many other tenants. Each read has a timeout and is cancelled when its client disconnects.
+ * Runs potentially unbounded reads in separate processes. A SQLite statement can be stopped only by
+ * terminating what runs it, and a tenant's worker serves many other tenants. Each read has a timeout and is
+ * cancelled when its client disconnects.
  *
- * These reads see the current state of the file and do not know what is committed; the session checks that afterwards. The
- * number of processes is bounded and each runs one read. One tenant cannot take them all, and its reads are rejected when too
- * many of them are waiting.
+ * These reads see the current state of the file and do not know what is committed; the session checks that
+ * afterwards. The number of processes is bounded and each runs one read. One tenant cannot take them all, and
+ * its reads are rejected when too many of them are waiting.
  */
 import { ObError, reviveError } from '../../base/errors.ts';
 import { type Clock, nodeClock } from '../../platform/clock.ts';

@@ -1,9 +1,10 @@
 /**
- * Decides when all pages of a database are verified: right after it opens, before it leads, periodically in the background,
- * and on request. SQLite's own reads cannot be checked, so these passes are what finds damage in pages that are only read.
+ * Decides when all pages of a database are verified: right after it opens, before it leads, periodically in
+ * the background, and on request. SQLite's own reads cannot be checked, so these passes are what finds damage
+ * in pages that are only read.
  *
- * A pass asks the worker for one slice at a time, so statements and replay run in between. Suspended databases take turns,
- * much more rarely, on one timer.
+ * A pass asks the worker for one slice at a time, so statements and replay run in between. Suspended
+ * databases take turns, much more rarely, on one timer.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -34,7 +35,7 @@ class Pace {
   }
 }
 
-/** The background scrub of all tenants of a server: their common rate, and the queue of suspended databases. */
+/** A server's background scrub: the rate that all tenants share, and the queue of suspended databases. */
 class ServerScrub {
   readonly pace = new Pace(scrubBytesPerSecond);
   readonly #clock: Clock;
@@ -131,7 +132,10 @@ export class PageScrub {
     return this.#urgent;
   }
 
-  /** Waits, for a bounded time, for the pass after opening. A small database is verified again, a suspended one when it reopens. */
+  /**
+   * Waits a bounded time for the pass that follows opening. A small database is verified again, and a
+   * suspended one is verified when it reopens.
+   */
   async beforeLeading(databaseBytes: number): Promise<void> {
     if (this.#options.channel.isSuspended) return;
     const pass = databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;

@@ -1,7 +1,8 @@
 /**
- * A pending reply from the worker to a session: one object per request, created when the request is sent. The reply waits for
- * the commits it depends on. If it claims to be current, it is released only in the term in which it was read. A write that
- * has finished waiting was committed by this leader, which stays true after a leader change.
+ * A pending reply from the worker to a session: one object per request, created when the request is sent. The
+ * reply waits for the commits it depends on. If it claims to be current, it is released only in the term in
+ * which it was read. A write that has finished waiting was committed by this leader, which stays true after a
+ * leader change.
  */
 import { must } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';

@@ -1,7 +1,8 @@
 /**
- * Gives a leader's database a past state as ordinary redo, so that its history does not fork. Only pages that differ are
- * written. Those that the database does not use now go first, in entries that no reader can notice. One last entry changes
- * all others, so readers and a recovery see either the old state or the new one.
+ * Gives a leader's database a past state as ordinary redo, so that its history does not fork. Only pages that
+ * differ are written. Those that the database does not use now go first, in entries that no reader can
+ * notice. One last entry changes all others, so readers and a recovery see either the old state or the new
+ * one.
  */
 import { statfs } from 'node:fs/promises';
 import { ObError } from '../../base/errors.ts';
@@ -54,7 +55,7 @@ export async function writePastState(
       for (const [at, bytes] of (await step('comparePast', { path, pages })).entries()) {
         const pgno = first + at;
         if (bytes === 0) continue;
-        // A page that becomes free may keep its content, as after a DELETE. That is only worth it if there are many.
+        // A freed page may keep its content, as after a DELETE. That pays off only if there are many.
         if (used.past[pgno] === 0 && pgno <= databasePages && ++freed > slicePages) continue;
         (used.now[pgno] === 1 ? inUse : unused).push(pgno);
         if (used.now[pgno] === 1) entryBytes += bytes;
@@ -75,13 +76,13 @@ export async function writePastState(
     await step('writePast', { path, pages, databasePages: size, transactions: 0 });
   }
   host.refuseWrites();
-  // The last commit of an idle tenant may be older than the archive's retention, so the undo gets an entry of its own.
+  // An idle tenant's last commit may predate the archive's retention window, so the undo gets its own entry.
   const { scn } = log.append({ kind: 'keep-alive', body: [] });
   await step('writePast', { path, pages: inUse, databasePages: used.past.length - 1, transactions: 1 });
   return scn;
 }
 
-/** Checks the free disk space and, if the last entry would be too large, moves its pages to places that are unused now. */
+/** Checks free disk space and, if the last entry would be too large, moves its pages to unused locations. */
 async function makeRoom(
   path: string,
   pageBytes: number,

@@ -1,8 +1,9 @@
 /**
- * The tenant engine (interface: engine.ts): connects a tenant's worker, log and sessions on the main thread. The database file
- * is a cache of the log, so opening the engine first recovers the file to the committed end of the log. As leader, the engine
- * appends captured redo to the log and gates replies (commit-pipeline.ts). As follower, it passes committed log to the worker.
- * The role manager decides mode changes; the engine never does.
+ * The tenant engine (interface: engine.ts): connects a tenant's worker, log and sessions on the main thread.
+ * The database file is a cache of the log, so opening the engine first recovers the file to the committed end
+ * of the log. As leader, the engine appends captured redo to the log and gates replies (commit-pipeline.ts).
+ * As follower, it passes committed log to the worker. The role manager decides mode changes; the engine never
+ * does.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogAppender, LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
@@ -59,16 +60,16 @@ export interface TenantEngineOptions extends RecoveryOptions {
   readonly onCheckpoint?: (position: LogPosition) => void;
   /** Called before an idle database is closed. It may read from it, and must not reject for a failed read. */
   readonly beforeSuspend?: ((engine: TenantEngine) => Promise<void>) | undefined;
-  /** The error for clients that need the leader while this engine is not one. The default reports a standby. */
+  /** The error for clients that need a leader while this engine is not one. The default reports a standby. */
   readonly notLeading?: () => ObError;
   /** Delays acknowledgements and strong reads beyond the local commit, if set. */
   readonly replyHold?: () => ReplyHold | null;
 }
 
 /**
- * Opens a tenant's engine: recovers the database to the log's committed end, then serves. Leader: the log must lead in
- * APPEND. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT, OBS_TENANT_LOG_SHORT, OBS_LOG_RECYCLED,
- * OBS_TENANT_REDO_CORRUPT, OBS_TENANT_PAGE_DAMAGED, OBS_SERVER_EXHAUSTED.
+ * Opens a tenant's engine: recovers the database to the log's committed end, then serves. Leader: the log
+ * must lead in APPEND. Throws OBS_TENANT_FILE_IN_USE, OBS_TENANT_CHECKPOINT_CORRUPT, OBS_TENANT_LOG_SHORT,
+ * OBS_LOG_RECYCLED, OBS_TENANT_REDO_CORRUPT, OBS_TENANT_PAGE_DAMAGED, OBS_SERVER_EXHAUSTED.
  */
 export async function openTenantEngine(options: TenantEngineOptions): Promise<TenantEngine> {
   const open = (): Promise<TenantEngine> => new SqliteEngine(options).open();
@@ -151,7 +152,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       channel: this.channel,
       clock,
       limits: this.limits,
-      // This runs at every commit. Reading the log's state is expensive, and the schedule may lag by a commit.
+      // This runs at every commit. Reading the log state is expensive, and the schedule may lag by a commit.
       end: () => (this.#mode === 'leader' ? this.pipeline.resume : this.#applied).lsn,
       quiesce: lockWaitMs => this.#quiesce(lockWaitMs),
       onStorage: storage => {
@@ -444,7 +445,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       sizeBytesMax: this.limits.sizeBytesMax,
     });
     this.#checkpoints.opened(checkpoint, applied.position);
-    // A crash may have come before the last checkpoint was reported. The log must know it before any truncation.
+    // A crash may have left the last checkpoint unreported. The log must know it before any truncation.
     if (checkpoint !== undefined) this.#options.onCheckpoint?.(checkpoint);
     this.#follow(applied);
     this.#gate.begin(applied.position.lsn);
@@ -475,7 +476,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
   #logAdvanced(end: LogPosition): void {
     this.#ticker.wake();
     if (this.#mode !== 'leader' || this.pipeline.lost) return;
-    // Another site's log may arrive before the role manager demotes this engine. The database does not contain it.
+    // Another site's log, which the database lacks, may arrive before the role manager demotes this engine.
     if (this.#log.isAppending()) this.pipeline.advanced(end);
   }
 
@@ -493,7 +494,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
         },
       },
     );
-    // The undo goes first: ending a transaction passes the writer on at once, and later writes must follow the undo.
+    // The undo must precede later writes, so it goes first: ending a transaction frees the writer at once.
     const notice = new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'the log stopped accepting changes' });
     for (const session of this.#sessions) if (session.writes) session.endTransaction(notice, true);
   }
@@ -527,7 +528,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) throw error;
     }
     const notice = new ObError('OBS_TENANT_TRANSACTION_ENDED', { why });
-    // A COMMIT in progress determines its own outcome. A refused one leaves its transaction for the next round.
+    // A running COMMIT determines its own outcome. A refused one leaves its transaction for the next round.
     for (;;) {
       const writing = [...this.#sessions].filter(session => session.writes);
       if (writing.length === 0) return;

@@ -1,8 +1,8 @@
 /**
- * A tenant's channel to the workers that lets an idle database be closed. While it is suspended, the tenant has no connection,
- * no open file and no worker. The next request reopens it, on the worker that the pool chooses then; senders notice only the
- * delay. Role changes and requests that need no data are answered without reopening, so that a leader change of thousands of
- * idle tenants opens none of them.
+ * A tenant's channel to the workers that lets an idle database be closed. While it is suspended, the tenant
+ * has no connection, no open file and no worker. The next request reopens it, on the worker that the pool
+ * chooses then; senders notice only the delay. Role changes and requests that need no data are answered
+ * without reopening, so that a leader change of thousands of idle tenants opens none of them.
  */
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -171,7 +171,7 @@ export class SuspendableChannel implements WorkerChannel {
     for (const { send } of waiting) send();
   }
 
-  /** The first request caused the attempt. Each of the others may need no database, or gets an attempt of its own. */
+  /** The first request caused the attempt. Each of the others needs no database or gets its own attempt. */
   #refuseWaiting(error: ObError): void {
     const first = this.#waiting?.shift();
     if (first !== undefined) this.#refuse(first.settler, error);

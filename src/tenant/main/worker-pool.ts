@@ -1,8 +1,9 @@
 /**
- * The main thread's side of the worker threads that run SQLite. A tenant stays on one worker while its database is open
- * (`isolation/placement.ts`). The requests of a few event-loop turns are sent as one message, and so are the replies: one message per request would double the
- * cost of a small statement. A worker handles one message at a time. Requests that arrive while it is busy are sent together
- * afterwards, and share one commit and one wake-up. A transaction that holds the writer does not wait for other requests.
+ * The main thread's side of the worker threads that run SQLite. A tenant stays on one worker while its
+ * database is open (`isolation/placement.ts`). The requests of a few event-loop turns are sent as one
+ * message, and so are the replies: one message per request would double the cost of a small statement. A
+ * worker handles one message at a time. Requests that arrive while it is busy are sent together afterwards,
+ * and share one commit and one wake-up. A transaction that holds the writer does not wait for other requests.
  *
  * If a worker exits unexpectedly, all its databases become unusable and the process must exit (`onFatal`).
  */
@@ -45,7 +46,7 @@ import type {
 
 export interface WorkerPoolOptions {
   readonly workers: number;
-  /** Additional threads that may be started for heavy tenants. By default there are none, and tenants never move. */
+  /** The extra threads allowed for heavy tenants. By default there are none, and tenants never move. */
   readonly extraWorkers?: number;
   /** A worker that spends longer than this on one message is stuck. By default there is no limit. */
   readonly stuckMs?: number;
@@ -82,7 +83,7 @@ export interface Captured {
   readonly storage: StorageState;
 }
 
-/** A tenant's channel to its worker. Requests are handled in the order of `send`, but a `read` may overtake. */
+/** A tenant's channel to its worker. Requests are handled in `send` order, but a `read` may overtake them. */
 export interface WorkerChannel {
   send<Name extends OperationName>(
     kind: Name,
@@ -254,7 +255,7 @@ export class WorkerPool {
     await line.worker.terminate();
   }
 
-  /** The last resort for a statement without interrupt checks, which would keep its tenant and a processor for ever. */
+  /** The last resort for an uninterruptible statement, which would occupy its tenant and a CPU for ever. */
   #watch(line: Line, stuckMs: number): void {
     const { progress, busySinceMs } = line;
     this.#clock.after(stuckMs, () => {
@@ -292,8 +293,8 @@ export class WorkerPool {
   }
 
   /**
-   * Clients that were answered together send their next requests within two turns. Sending the first alone would make the
-   * others wait for its commit, so requests are gathered that long, unless they are urgent.
+   * Clients that were answered together send their next requests within two turns. Sending the first alone
+   * would make the others wait for its commit, so requests are gathered that long, unless they are urgent.
    */
   #flush(line: Line): void {
     if (line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog)) return;
@@ -390,8 +391,9 @@ const isUrgent = ({ holdsWriter, hasWrites, outgoing, ungathered }: Line, readsM
   (holdsWriter || (!hasWrites && outgoing.length >= readsMin)) && ungathered < ungatheredMessagesMax;
 
 /**
- * Simple reads do not wait for a long statement of their tenant; above all, a login that has come to KILL it. They may overtake
- * the tenant's other requests, because none of those has been answered. Looks at the waiting requests from index `from` on.
+ * Simple reads do not wait for a long statement of their tenant; above all, a login that has come to KILL it.
+ * They may overtake the tenant's other requests, because none of those has been answered. Looks at the
+ * waiting requests from index `from` on.
  */
 function sendOvertaking(line: Line, from: number): void {
   const reads: ReadRequest[] = [];

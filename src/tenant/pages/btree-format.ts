@@ -29,7 +29,7 @@ export function readVarint(bytes: Buffer, from: number, words: Int32Array, into:
   }
 }
 
-/** The offsets of the page numbers in a b-tree page other than page 1: its children, and the starts of overflow chains. */
+/** Yields the offsets of the child and overflow chain pointers in a b-tree page other than page 1. */
 export function* pagePointers(
   page: Buffer,
   usableBytes: number,

@@ -1,9 +1,9 @@
 /**
  * The durable checkpoint record stored next to a tenant's database (format: codec/checkpoint-record.ts).
  *
- * A record may be written only after the database file is durable up to its LSN, and log may be recycled only up to a record
- * that this module has written (L7). A record found at startup may exist only in the page cache, left by a failed write, so it
- * is written again before it is trusted.
+ * A record may be written only after the database file is durable up to its LSN, and log may be recycled only
+ * up to a record that this module has written (L7). A record found at startup may exist only in the page
+ * cache, left by a failed write, so it is written again before it is trusted.
  */
 import fs from 'node:fs';
 import { dirname } from 'node:path';
@@ -27,8 +27,8 @@ export class CheckpointMeta {
   #sequence = -1;
 
   /**
-   * Opens the record at `path`; there need not be one yet. Throws OBS_TENANT_CHECKPOINT_CORRUPT if it is damaged or
-   * belongs to another incarnation. `isDurable`: this process has flushed it before.
+   * Opens the record at `path`; there need not be one yet. Throws OBS_TENANT_CHECKPOINT_CORRUPT if it is
+   * damaged or belongs to another incarnation. `isDurable`: this process has flushed it before.
    */
   constructor(path: string, incarnation: string, isDurable = false) {
     this.#path = path;
@@ -85,8 +85,8 @@ export class CheckpointMeta {
   }
 
   /**
-   * Like `write`, but flushes in the thread pool, so that other tenants keep running. Calls must not overlap, and
-   * `record` keeps its old value until this resolves.
+   * Like `write`, but flushes in the thread pool, so that other tenants keep running. Calls must not overlap,
+   * and `record` keeps its old value until this resolves.
    */
   async writeLater(record: CheckpointRecord): Promise<void> {
     const fd = this.#fd;

@@ -1,12 +1,13 @@
 /**
  * The durable page checksums of one database (format: codec/checksum-record.ts).
  *
- * Checksums are written ahead: a record for LSN X is durable before the log is told that the file may hold pages up to X.
- * Recovery redoes the log to exactly that LSN, so it knows every page's checksum, however far the copy had come.
+ * Checksums are written ahead: a record for LSN X is durable before the log is told that the file may hold
+ * pages up to X. Recovery redoes the log to exactly that LSN, so it knows every page's checksum, however far
+ * the copy had come.
  *
- * Must never supply a checksum that an intact page could fail. A checksum that may be outdated is dropped instead, and is
- * computed again from the page. That covers a missing or damaged file, a file left behind by a release that does not
- * maintain it, and a record that did not fit on a full disk.
+ * Must never supply a checksum that an intact page could fail. A checksum that may be outdated is dropped
+ * instead, and is computed again from the page. That covers a missing or damaged file, a file left behind by
+ * a release that does not maintain it, and a record that did not fit on a full disk.
  */
 import fs from 'node:fs';
 import { dirname } from 'node:path';
@@ -40,8 +41,9 @@ export class ChecksumFile {
   #writes: Promise<void> = Promise.resolve();
 
   /**
-   * Loads the checksums for a recovery that redoes the log from `checkpoint` to at least `redoTo`. Later records describe a
-   * copy that never began. Without a checkpoint the database is rebuilt from the log, and nothing is loaded.
+   * Loads the checksums for a recovery that redoes the log from `checkpoint` to at least `redoTo`. Later
+   * records describe a copy that never began. Without a checkpoint the database is rebuilt from the log, and
+   * nothing is loaded.
    */
   constructor(path: string, incarnation: string, checkpoint: Lsn | undefined, redoTo: Lsn) {
     this.#path = path;
@@ -75,7 +77,7 @@ export class ChecksumFile {
     this.#databasePages = Math.max(databasePages, this.table.highest);
   }
 
-  /** Takes a checksum computed from the database file, for a page that no record has changed since recovery. */
+  /** Adopts a checksum computed from the database file, for a page no record has changed since recovery. */
   adopt(pgno: number, checksum: number): void {
     if (this.table.get(pgno) !== 0 || pgno > this.#databasePages) return;
     this.table.set(pgno, checksum);
@@ -105,7 +107,7 @@ export class ChecksumFile {
     });
   }
 
-  /** Rewrites a long file as one record. Call after a copy, when recovery no longer needs the earlier states. */
+  /** Rewrites a long file as one record. Call after a copy, when recovery no longer needs earlier states. */
   compact(): Promise<void> {
     return this.#write(async () => {
       if (this.#bytes > 2 * 8 * this.table.highest + checksumFileSlackBytes) await this.#rewrite();
@@ -169,7 +171,10 @@ export class ChecksumFile {
   }
 }
 
-/** Replaces everything from `position` on. If the file was deleted, the gap makes the new one unreadable, as it should be. */
+/**
+ * Replaces all data from `position` on. If the file was deleted, the gap makes the new file unreadable, as
+ * intended.
+ */
 async function writeDurably(path: string, position: number, bytes: Uint8Array): Promise<void> {
   const fd = await withDescriptor(() => fs.openSync(path, 'a', 0o600));
   try {

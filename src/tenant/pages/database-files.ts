@@ -1,9 +1,11 @@
 /**
- * The file descriptors of one tenant's database, `-wal` and `-shm` files. The process has no others apart from SQLite's own.
+ * The file descriptors of one tenant's database, `-wal` and `-shm` files. The process has no others apart
+ * from SQLite's own.
  *
- * Closing any descriptor of the database or the `-shm` drops every POSIX lock that this process holds on that file, in all
- * threads. Another program could then take locks that SQLite believes it holds. So these descriptors are opened once, after
- * the first connection (the guard), and closed after the last one. No other code may open those paths, even for reading.
+ * Closing any descriptor of the database or the `-shm` drops every POSIX lock that this process holds on that
+ * file, in all threads. Another program could then take locks that SQLite believes it holds. So these
+ * descriptors are opened once, after the first connection (the guard), and closed after the last one. No
+ * other code may open those paths, even for reading.
  *
  * The database file is opened read-only: while it is being served, only SQLite's checkpoints write to it.
  */
@@ -47,7 +49,7 @@ export class DatabaseFiles {
       const stored = (header[0] as number) * 256 + (header[1] as number);
       return new DatabaseFiles(path, stored === 1 ? 65_536 : stored, { database, wal, shm });
     } catch (error) {
-      // The caller closes its connections after this error, so the locks that these closes drop do not matter.
+      // The caller closes its connections after this error, so dropping their locks here is harmless.
       for (const fd of fds) fs.closeSync(fd);
       throw fileFailed('open', path, error);
     }
@@ -150,7 +152,7 @@ export class DatabaseFiles {
   }
 }
 
-/** The error for a failed file operation. It is fatal for the process, unless only a descriptor was missing. */
+/** The error for a failed file operation. It is fatal unless the process only ran out of descriptors. */
 export const fileFailed = (operation: string, path: string, cause: unknown): ObError =>
   lacksDescriptor(cause)
     ? new ObError('OBS_SERVER_EXHAUSTED', { lack: 'file descriptors' }, cause)

@@ -1,6 +1,6 @@
 /**
- * The preconditions for rewriting a database file without SQLite: no process has it open, and there is no SQLite side file
- * that would be replayed into it.
+ * The preconditions for rewriting a database file without SQLite: no process has it open, and there is no
+ * SQLite side file that would be replayed into it.
  */
 import fs from 'node:fs';
 import { dirname } from 'node:path';
@@ -9,8 +9,8 @@ import { lockListingKeepBytes, lockListingKeepMs } from '../limits.ts';
 import { fileFailed } from './database-files.ts';
 
 /**
- * Durably deletes `-wal`, `-shm` and `-journal`. No connection may have the database open. Nothing is lost, because the
- * database file is only a cache of the log.
+ * Durably deletes `-wal`, `-shm` and `-journal`. No connection may have the database open. Nothing is lost,
+ * because the database file is only a cache of the log.
  */
 export function dropSideFiles(path: string): void {
   try {
@@ -22,9 +22,10 @@ export function dropSideFiles(path: string): void {
 }
 
 /**
- * Drops the side files before a recovery. Returns whether another program may have copied the WAL into the file since this
- * one closed it: SQLite does so when its last connection closes, and then deletes the `-wal`, which the engine never does.
- * An empty `-wal` is left in place of the old one, so that the answer is the same if this recovery fails.
+ * Drops the side files before a recovery. Returns whether another program may have copied the WAL into the
+ * file since this one closed it: SQLite does so when its last connection closes, and then deletes the `-wal`,
+ * which the engine never does. An empty `-wal` is left in place of the old one, so that the answer is the
+ * same if this recovery fails.
  */
 export function resetSideFiles(path: string): { readonly wasCheckpointedByAnother: boolean } {
   const hadWal = fs.existsSync(`${path}-wal`);
@@ -85,10 +86,10 @@ interface FileLock {
 let kept: { readonly text: string; readonly atMs: number } | undefined;
 
 /**
- * Reading the locks blocks every file lock on the machine, for a quarter of a second if 2,000 databases are open. So a
- * long listing is reused for a database that no connection has begun to use since this process started: SQLite's first
- * connection creates or truncates the `-shm`. A connection in exclusive locking mode has none, so if it is
- * younger than the listing, it is noticed only once it has written to the `-wal`.
+ * Reading the locks blocks every file lock on the machine, for a quarter of a second if 2,000 databases are
+ * open. So a long listing is reused for a database that no connection has begun to use since this process
+ * started: SQLite's first connection creates or truncates the `-shm`. A connection in exclusive locking mode
+ * has none, so if it is younger than the listing, it is noticed only once it has written to the `-wal`.
  */
 function reusableListing(path: string): string | undefined {
   if (kept === undefined || performance.now() - kept.atMs > lockListingKeepMs) return undefined;

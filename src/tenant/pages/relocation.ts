@@ -1,6 +1,6 @@
 /**
- * Moves pages of a closed database to new pages at its end, and frees their old places. Its content stays the same. The
- * database must not use auto-vacuum, whose pointer map this does not update.
+ * Moves pages of a closed database to new pages at its end, and frees their old places. Its content stays the
+ * same. The database must not use auto-vacuum, whose pointer map this does not update.
  */
 import fs from 'node:fs';
 import { setImmediate } from 'node:timers/promises';

@@ -1,9 +1,10 @@
 /**
- * A startup self-test of the assumptions that the page code makes about the machine and SQLite: byte order, file formats, and
- * that writes to the `-shm` are visible to connections that have it mapped. A machine that fails the test must not serve,
- * because it would silently corrupt databases.
+ * A startup self-test of the assumptions that the page code makes about the machine and SQLite: byte order,
+ * file formats, and that writes to the `-shm` are visible to connections that have it mapped. A machine that
+ * fails the test must not serve, because it would silently corrupt databases.
  *
- * Takes a few tens of milliseconds. It runs in a scratch directory next to the data, because file systems differ.
+ * Takes a few tens of milliseconds. It runs in a scratch directory next to the data, because file systems
+ * differ.
  */
 import fs from 'node:fs';
 import { join } from 'node:path';
@@ -23,8 +24,8 @@ const oldestSqlite = [3, 51, 3];
 const scratchPrefix = 'page-self-test-';
 
 /**
- * Throws OBS_TENANT_PLATFORM, saying what is wrong, if pages cannot be captured and applied in this directory;
- * OBS_TENANT_FILE_FAILED if the disk is full.
+ * Throws OBS_TENANT_PLATFORM, saying what is wrong, if pages cannot be captured and applied in this
+ * directory; OBS_TENANT_FILE_FAILED if the disk is full.
  */
 export function provePages(directory: string): void {
   try {

@@ -1,6 +1,7 @@
 /**
- * Names the value and the key of a duplicate, and the constraint of a foreign key failure, as MySQL does. SQLite reports neither, so a
- * variant of the failed statement runs again and passes them to a function. That run is always rolled back.
+ * Names the value and the key of a duplicate, and the constraint of a foreign key failure, as MySQL does.
+ * SQLite reports neither, so a variant of the failed statement runs again and passes them to a function. That
+ * run is always rolled back.
  */
 import { ObError } from '../../base/errors.ts';
 import { type SqliteToken, sqliteTokens } from '../../base/sqlite-script.ts';
@@ -12,9 +13,9 @@ import { isSqliteError } from '../sqlite-errors.ts';
 interface Write {
   readonly verb: string;
   readonly table: string;
-  /** without its RETURNING clause */
+  /** The statement without its RETURNING clause. */
   readonly sql: string;
-  /** those outside parentheses, from the verb on */
+  /** The tokens outside parentheses, starting at the command keyword. */
   readonly tokens: readonly SqliteToken[];
 }
 
@@ -99,7 +100,7 @@ function renamedCheckError(
 interface UniqueKey {
   readonly table: string;
   readonly index: string;
-  /** null for an expression */
+  /** An entry is null for an expression. */
   readonly columns: readonly (string | null)[];
 }
 
@@ -135,7 +136,10 @@ function violatedKey(connection: Connection, about: string, target: string): Uni
   };
 }
 
-/** An INSERT shows the conflicting row to an upsert. An UPDATE or an upsert computes a row's values just before it checks them. */
+/**
+ * An INSERT exposes the conflicting row to an upsert. An UPDATE or an upsert computes a row's values just
+ * before checking them.
+ */
 function valueProbes({ sql, tokens }: Write, columns: readonly string[]): readonly string[] {
   const set = tokens.findIndex(({ text }) => text === 'set');
   if (set < 0) {
@@ -209,7 +213,7 @@ const foreignKeysSql = `SELECT t.name AS child, t.sql AS createSql, f.id, f."tab
 
 const namesIn = (list: string): string[] => JSON.parse(list) as string[];
 
-/** The text that follows "a foreign key constraint fails". The session replaces `main` by its name for the database. */
+/** The text after "a foreign key constraint fails". The session replaces `main` with its database name. */
 function constraintText({ child, createSql, id, parent, from, to, onDelete, onUpdate }: ForeignKey): string {
   const { name = '' } = storedTable(child, createSql).foreignKeys.at(-1 - id) ?? {};
   const list = (names: string): string => namesIn(names).map(backquoted).join(', ');
@@ -264,7 +268,10 @@ function foreignKeyError(
   return new ObError('OBS_SQL_FOREIGN_KEY_PARENT', { constraint: constraintText(referenced) });
 }
 
-/** The error with MySQL's details, or `error` itself. `mayRepeat`: the statement is short enough to run again without interrupt checks. */
+/**
+ * Returns the error with MySQL's details, or `error` itself. `mayRepeat` means that the statement is short
+ * enough to rerun without interrupt checks.
+ */
 export function withViolatedKey(
   error: unknown,
   connection: Connection,

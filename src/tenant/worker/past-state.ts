@@ -1,4 +1,4 @@
-/** The worker's part of a rewind (`main/rewind.ts`): it prepares a file with a past state, and turns its pages into redo. */
+/** The worker side of a rewind (`main/rewind.ts`): prepares a past state's file and turns it into redo. */
 import fs from 'node:fs';
 import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
@@ -69,7 +69,7 @@ export class PastState {
     };
   }
 
-  /** For each page, an upper bound of the bytes that `redo` needs for it, or 0 if it is the same as the tenant's. */
+  /** Returns an upper bound on the bytes that `redo` needs for each page, or 0 if it matches the tenant's. */
   compare(pages: readonly number[]): number[] {
     const { frames, previous } = threadScratch();
     const ranges = new DeltaRanges();
@@ -154,7 +154,7 @@ function copyTable(from: Connection, to: Connection, table: string): void {
     to.prepare(`INSERT INTO ${table} VALUES (${row.map(() => '?').join()})`).run(row);
 }
 
-/** An id that was handed out may be known outside the database, so AUTO_INCREMENT must not generate it again. */
+/** An issued id may be known outside the database, so AUTO_INCREMENT must not generate it again. */
 function keepCounters(from: Connection, to: Connection): void {
   if ([from, to].some(database => definitionOf(database, 'sqlite_sequence') === undefined)) return;
   const raise = to.prepare('UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ?');

@@ -1,9 +1,9 @@
 /**
- * Handles one tenant's requests in its worker: translates them into `TenantCore` calls, batches the writes of a message, and
- * replies. Every reply carries the newest commit that its session may have seen.
+ * Handles one tenant's requests in its worker: translates them into `TenantCore` calls, batches the writes of
+ * a message, and replies. Every reply carries the newest commit that its session may have seen.
  *
- * Catalogued errors and SQLite errors are returned as replies. Any other error is a broken invariant and terminates the
- * thread, and with it the process.
+ * Catalogued errors and SQLite errors are returned as replies. Any other error is a broken invariant and
+ * terminates the thread, and with it the process.
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -52,7 +52,7 @@ export class TenantRequestHandler {
     if (this.#core !== undefined) this.#core.cacheKibibytes = kibibytes;
   }
 
-  /** Reads and the statements of transactions run at once, before the writes that came with them; writes wait for their batch. */
+  /** Reads and transaction statements run at once, ahead of accompanying writes, which await their batch. */
   handle(request: WorkerRequest): void {
     switch (request.kind) {
       case 'writes':
@@ -71,7 +71,7 @@ export class TenantRequestHandler {
     }
   }
 
-  /** Serves a read in the middle of a long statement of this tenant. False if it has to wait for the end of that statement. */
+  /** Serves a read during a long statement of this tenant. False if the read must wait for that to end. */
   readNested({ id, statement, mayLeave }: ReadRequest): boolean {
     const core = must(this.#core, 'an open tenant');
     if (core.hasUncapturedCommit) return false;
@@ -161,7 +161,7 @@ export class TenantRequestHandler {
     this.#reply({ kind: 'written', tenant: this.#tenant, sequence, ids, changes, rowids });
   }
 
-  /** Adds the statements of a run to a batch, with the requests they belong to; those the guard refuses are answered. */
+  /** Adds a run's statements and their requests to a batch, and responds to those that the guard refuses. */
   #guard(run: WriteRun, batch: BatchMember[], owners: number[]): void {
     const { sql, rowsMax, internal, pragmas, plannedFor, ids, parameters } = run;
     const core = must(this.#core, 'an open tenant');
@@ -189,7 +189,7 @@ export class TenantRequestHandler {
     try {
       const value = this.#run(request);
       if (value instanceof Promise) {
-        // A failed flush must end the process. `#fail` rethrows an unexpected error, which the runtime treats as fatal.
+        // A failed flush must end the process. `#fail` rethrows unexpected errors, which are then fatal.
         void value.then(
           answer => this.#answer(id, answer),
           (error: unknown) => this.#fail(id, error),
@@ -360,7 +360,7 @@ function begin(core: TenantCore, request: WorkerOperations['begin']['request']):
   return { mayRefuseCommit: core.runner.mayRefuseCommit };
 }
 
-/** A leader's copy waits for readers when its WAL has reached the limit. Snapshots in this thread cannot end meanwhile. */
+/** At the WAL limit, a leader's copy waits for readers. Snapshots in this thread cannot end meanwhile. */
 function copy(core: TenantCore, { end, readersWaitMs }: WorkerOperations['copy']['request']): CopiedState {
   const work = () => core.copy(end, readersWaitMs);
   return end === null || readersWaitMs === 0

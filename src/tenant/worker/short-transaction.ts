@@ -1,9 +1,11 @@
 /**
- * A transaction that holds the writer only inside one request, in the worker: one that arrived whole, or an optimistic one. It
- * takes only quick statements with small results that succeed. Anything else is left to an ordinary write transaction.
+ * A transaction that holds the writer only inside one request, in the worker: one that arrived whole, or an
+ * optimistic one. It takes only quick statements with small results that succeed. Anything else is left to an
+ * ordinary write transaction.
  *
- * An optimistic transaction is rolled back after each statement, and repeated before the next. Its last repetition is the one that
- * commits. Must never let a repetition pass whose results differ from those that the client was shown.
+ * An optimistic transaction is rolled back after each statement, and repeated before the next. Its last
+ * repetition is the one that commits. Must never let a repetition pass whose results differ from those that
+ * the client was shown.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isObError, ObError } from '../../base/errors.ts';

@@ -1,6 +1,7 @@
 /**
- * Enforces a tenant's size limit through SQLite's `max_page_count`, so that a statement fails before it has filled the disk.
- * A full tenant can still be read, reuse its free pages, and have its credentials and its limit changed.
+ * Enforces a tenant's size limit through SQLite's `max_page_count`, so that a statement fails before it has
+ * filled the disk. A full tenant can still be read, reuse its free pages, and have its credentials and its
+ * limit changed.
  */
 import { statfsSync } from 'node:fs';
 import { ObError } from '../../base/errors.ts';

@@ -1,7 +1,7 @@
 /**
- * One SQLite connection of a tenant, with its prepared statements, in the worker. It is opened with the settings that capture
- * and apply rely on: no automatic checkpoint, no fsync (the clog provides durability), and no waiting for locks (the thread
- * that would wait is the one that holds them).
+ * One SQLite connection of a tenant, with its prepared statements, in the worker. It is opened with the
+ * settings that capture and apply rely on: no automatic checkpoint, no fsync (the clog provides durability),
+ * and no waiting for locks (the thread that would wait is the one that holds them).
  */
 import { isDeepStrictEqual } from 'node:util';
 import Database from 'better-sqlite3';
@@ -67,7 +67,7 @@ export class SqlConnection {
     );
   }
 
-  /** Closes the connection if setup fails. Otherwise it would keep its locks and files until garbage collection. */
+  /** Closes the connection if setup fails, or it would keep its locks and files until garbage collection. */
   static #prepared(connection: Connection, prepare: (connection: Connection) => void): SqlConnection {
     try {
       prepare(connection);
@@ -139,8 +139,8 @@ export class SqlConnection {
   }
 
   /**
-   * Like `forget`, after an undo of commits. SQLite compares only the schema's version number, so with a different
-   * schema of the same number it would write to the wrong pages. Call outside transactions.
+   * Like `forget`, after an undo of commits. SQLite compares only the schema's version number, so with a
+   * different schema of the same number it would write to the wrong pages. Call outside transactions.
    */
   forgetCommitted(): void {
     this.forget();

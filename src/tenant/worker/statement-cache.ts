@@ -1,9 +1,10 @@
 /**
- * The prepared statements of one connection, keyed by SQL text. The connection clears them when the schema changes. A
- * statement is cached on its second use: most texts from clients that use no parameters occur once, and a cached statement
- * holds SQLite memory until it is evicted.
+ * The prepared statements of one connection, keyed by SQL text. The connection clears them when the schema
+ * changes. A statement is cached on its second use: most texts from clients that use no parameters occur
+ * once, and a cached statement holds SQLite memory until it is evicted.
  *
- * Results are bounded (rows by the caller's limit, bytes by `resultBytesMax`) and are never truncated silently.
+ * Results are bounded (rows by the caller's limit, bytes by `resultBytesMax`) and are never truncated
+ * silently.
  */
 import type Database from 'better-sqlite3';
 import type { Cell, Column } from '../../base/cell.ts';
@@ -46,7 +47,7 @@ export class PreparedStatement {
   /** The original, or a statement with interrupt checks if this run may be long. */
   #statement: Database.Statement;
   readonly #cost: StatementCost;
-  /** A variant with limits, as a fast path for small results. Undefined if unavailable or once a result exceeded it. */
+  /** A limited variant, as a fast path for small results. Undefined if unavailable or ever exceeded. */
   #limited: Database.Statement | undefined;
   readonly #connection: Connection;
   readonly #inserts: boolean;
@@ -110,7 +111,7 @@ export class PreparedStatement {
     const isTooLarge = names.map(name => `octet_length(${name}) > ${bytesMax}`).join(' OR ');
     const check = `SELECT * FROM __obs_rows WHERE CASE WHEN ${isTooLarge} THEN ${failing} ELSE 1 END`;
     const limit = `\nLIMIT ${fastRowsMax + 1}`;
-    // With the limit outside, SQLite flattens the query. That is faster, but expressions run twice and order is lost.
+    // With an outer limit SQLite flattens the query. That is faster, but repeats expressions and loses order.
     const isPlain = !/\border\b/i.test(text) && columns.every(({ column }) => column !== null);
     const [inside, outside] = isPlain ? ['', limit] : [limit, ''];
     this.#limited = this.#connection.prepare(
@@ -153,8 +154,8 @@ export class PreparedStatement {
   }
 
   /**
-   * Runs it. `bound` comes from `bindable`. Throws SQLite's errors as they are, and OBS_SQL_RESULT_TOO_LARGE; a writing
-   * statement whose result is too large has written: the caller undoes it.
+   * Runs it. `bound` comes from `bindable`. Throws SQLite's errors as they are, and OBS_SQL_RESULT_TOO_LARGE;
+   * a writing statement whose result is too large has written: the caller undoes it.
    */
   run(bound: readonly unknown[], rowsMax: number, bytesMax = engineResultBytesMax): StatementResult {
     const statement = this.#cost.beforeRun(bound) ?? this.#original;
@@ -306,7 +307,7 @@ export class PreparedStatement {
 /** An expression that ends its statement with an error: the integer has no positive counterpart. */
 const failing = 'abs(-9223372036854775807 - 1)';
 
-/** Returns undefined on any failure, including an oversized value. The row-by-row fallback reports the cause. */
+/** Returns undefined on any failure, even an oversized value. The row-by-row fallback reports the cause. */
 function allOf(
   statement: Database.Statement,
   bound: readonly unknown[],

@@ -1,7 +1,8 @@
 /**
- * Runs client statements on a tenant's connections in its worker: reads, write batches and explicit transactions. One explicit
- * write transaction runs at a time, on the writer. Each read transaction has its own reader, and an upgradable one also a
- * read set (`read-set.ts`). An optimistic transaction (`short-transaction.ts`) may have such a snapshot too.
+ * Runs client statements on a tenant's connections in its worker: reads, write batches and explicit
+ * transactions. One explicit write transaction runs at a time, on the writer. Each read transaction has its
+ * own reader, and an upgradable one also a read set (`read-set.ts`). An optimistic transaction
+ * (`short-transaction.ts`) may have such a snapshot too.
  *
  * It does not know about the log: `tenant-core.ts` captures redo after each call that may have committed.
  */
@@ -172,8 +173,8 @@ export class StatementRunner {
   }
 
   /**
-   * Continues an upgradable or optimistic transaction on the writer. Ends it with OBS_TENANT_SERIALIZATION unless its results
-   * hold at `sequence`, the newest commit.
+   * Continues an upgradable or optimistic transaction on the writer. Ends it with OBS_TENANT_SERIALIZATION
+   * unless its results hold at `sequence`, the newest commit.
    */
   upgrade(session: SessionHandle, foreignKeys: boolean, sequence: number): void {
     const optimistic = this.#optimistic.get(session);
@@ -208,7 +209,7 @@ export class StatementRunner {
     this.#optimistic.set(session, { steps, foreignKeys, hasSnapshot });
   }
 
-  /** Runs the statement after the transaction's earlier ones, and rolls all back. Null if it needs to keep the writer. */
+  /** Replays the transaction, runs the statement and rolls all back. Null if it needs to keep the writer. */
   #stepOptimistic(
     { session, statement, hidesRowid }: WorkerOperations['step']['request'],
     { steps, foreignKeys, hasSnapshot }: Optimistic,
@@ -259,8 +260,9 @@ export class StatementRunner {
   }
 
   /**
-   * Runs `work` while no snapshot is open, if all of them are upgradable. Those whose reads still hold continue at `sequence`,
-   * the newest commit, and the others end. Overlapping snapshots would otherwise keep the WAL from ever restarting.
+   * Runs `work` while no snapshot is open, if all of them are upgradable. Those whose reads still hold
+   * continue at `sequence`, the newest commit, and the others end. Overlapping snapshots would otherwise keep
+   * the WAL from ever restarting.
    */
   withoutSnapshots<Result>(sequence: number, work: () => Result): Result {
     const isPinned = [...this.#reads.values()].some(({ readSet }) => readSet === undefined);
@@ -401,8 +403,8 @@ export class StatementRunner {
   }
 
   /**
-   * Returns true for a write transaction, which may have committed changes. A refused COMMIT leaves it open, unless
-   * `isFinal`. SQLite rolls it back after a full disk or an I/O error.
+   * Returns true for a write transaction, which may have committed changes. A refused COMMIT leaves it open,
+   * unless `isFinal`. SQLite rolls it back after a full disk or an I/O error.
    */
   commit(session: SessionHandle, isFinal = false): boolean {
     if (this.#endRead(session)) return false;
@@ -502,7 +504,7 @@ export class StatementRunner {
     }
   }
 
-  /** Closes the session's cursor and read transaction. Runs at every transaction end; returns false for a write. */
+  /** Closes the session's cursor and read transaction at every transaction end. Returns false for a write. */
   #endRead(session: SessionHandle): boolean {
     this.#cursors.get(session)?.connection.closeCursor();
     this.#cursors.delete(session);

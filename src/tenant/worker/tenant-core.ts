@@ -1,12 +1,12 @@
 /**
- * One tenant's database in its worker thread, and the sole owner of its connections and file descriptors. It recovers the
- * database from the log, runs statements, captures their commits (leader) or injects redo from the log (follower), undoes
- * commits that the log rejected, and copies committed pages into the file.
+ * One tenant's database in its worker thread, and the sole owner of its connections and file descriptors. It
+ * recovers the database from the log, runs statements, captures their commits (leader) or injects redo from
+ * the log (follower), undoes commits that the log rejected, and copies committed pages into the file.
  *
- * Synchronous except for its flushes. It never decides what is committed: the main thread tells it what to undo and what to
- * copy. Invariants: each commit is captured before the next request runs (K4), only committed changes reach the database file,
- * a follower shows only complete prefixes of the log (D2), and no page that fails its checksum is captured, used as a base or
- * sent in a snapshot.
+ * Synchronous except for its flushes. It never decides what is committed: the main thread tells it what to
+ * undo and what to copy. Invariants: each commit is captured before the next request runs (K4), only
+ * committed changes reach the database file, a follower shows only complete prefixes of the log (D2), and no
+ * page that fails its checksum is captured, used as a base or sent in a snapshot.
  */
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -65,7 +65,7 @@ export interface NumberedCommit {
 
 const logStart: LogPosition = { lsn: lsn(0), scn: scn(0), checksum: 0 };
 
-/** The state between `recover` and `start`, when there are no readers and redo goes directly into the file. */
+/** The state between `recover` and `start`, when there are no readers and redo goes directly to the file. */
 interface Recovery {
   readonly reader: RedoReader;
   raw: RawRedo | undefined;
@@ -313,8 +313,8 @@ export class TenantCore {
   }
 
   /**
-   * Captures and numbers the last call's commit. Call directly after each call that may have committed. On a damaged
-   * database it rewinds the commit instead, and throws OBS_TENANT_PAGE_DAMAGED.
+   * Captures and numbers the last call's commit. Call directly after each call that may have committed. On a
+   * damaged database it rewinds the commit instead, and throws OBS_TENANT_PAGE_DAMAGED.
    */
   capture(transactions: number): NumberedCommit | undefined {
     const { capture, writer } = this.#served();
@@ -351,7 +351,7 @@ export class TenantCore {
     throw must(checksums.damage, 'the damage that the commit was rewound for');
   }
 
-  /** Captures what another program has committed. Its frames are in the WAL before its commit is, so only the count proves it. */
+  /** Captures another program's commit. Its frames reach the WAL first, so only the count proves a commit. */
   captureForeign(): NumberedCommit | undefined {
     const capture = must(this.#served().capture, 'a leader captures');
     capture.commitFailed();
@@ -429,8 +429,8 @@ export class TenantCore {
   }
 
   /**
-   * `position`: a group boundary to apply from; entries that end at or before `appliedLsn` are in the database. Null, with
-   * nothing changed, if another program has committed what was not captured yet.
+   * `position`: a group boundary to apply from; entries that end at or before `appliedLsn` are in the
+   * database. Null, with nothing changed, if another program has committed what was not captured yet.
    */
   demote(position: LogPosition, appliedLsn: Lsn): AppliedState | null {
     const serving = this.#served();
@@ -447,8 +447,9 @@ export class TenantCore {
   }
 
   /**
-   * Undoes every commit after `sequence`, in place. Only committed frames are ever copied, so the WAL cannot have been
-   * copied or restarted since the first of them, except by another program (OBS_TENANT_CAPTURE_LOST).
+   * Undoes every commit after `sequence`, in place. Only committed frames are ever copied, so the WAL cannot
+   * have been copied or restarted since the first of them, except by another program
+   * (OBS_TENANT_CAPTURE_LOST).
    */
   undo(sequence: number): void {
     const { capture, runner } = this.#served();

@@ -1,11 +1,11 @@
 /**
- * Runs writes that are ready at the same time in one SQLite transaction. Each write is atomic, and a failed one does not
- * affect the others. A member may also be a short transaction, which runs under a savepoint.
+ * Runs writes that are ready at the same time in one SQLite transaction. Each write is atomic, and a failed
+ * one does not affect the others. A member may also be a short transaction, which runs under a savepoint.
  *
- * SQLite's statement journal undoes a failed statement. If the failure has a wider effect (the statement rolls back the whole
- * transaction, or COMMIT fails), the batch is undone and its statements are rerun one by one, so that each gets its own
- * outcome. Deferred foreign keys are checked at COMMIT, where another write of the batch could satisfy or violate them, so
- * writes to a schema that has any are never batched.
+ * SQLite's statement journal undoes a failed statement. If the failure has a wider effect (the statement
+ * rolls back the whole transaction, or COMMIT fails), the batch is undone and its statements are rerun one by
+ * one, so that each gets its own outcome. Deferred foreign keys are checked at COMMIT, where another write of
+ * the batch could satisfy or violate them, so writes to a schema that has any are never batched.
  */
 import { assert, must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -43,13 +43,13 @@ export interface GuardedStatement {
 
 interface BatchedTransaction {
   readonly kind: 'transaction';
-  /** Runs the statements inside the writer's transaction, or throws. It may be called again after a rollback. */
+  /** Runs the statements in the writer's transaction, or throws. It may be called again after a rollback. */
   readonly run: () => readonly StatementResult[];
 }
 
 export type BatchMember = GuardedStatement | BatchedTransaction;
 
-/** Runs a batch on the writer, which must be outside a transaction. Never throws for a statement's failure. */
+/** Runs a batch on the writer, which must be outside a transaction. Never throws for a failed statement. */
 export function runBatch(writer: SqlConnection, batch: readonly BatchMember[]): BatchOutcome {
   assert(!writer.inTransaction, 'a batch starts outside transactions');
   const shared = batch.length > 1 && batch.every(({ kind }) => kind !== 'alone');
@@ -137,7 +137,10 @@ function runStatement(writer: SqlConnection, one: BatchMember, place: 'shared' |
   }
 }
 
-/** The server's own statements are left alone, since their values may be secrets. An exact one keeps SQLite's error. */
+/**
+ * The server's own statements are skipped, since their values may be secrets. An exact statement keeps
+ * SQLite's error.
+ */
 export function explainedError(
   error: unknown,
   writer: SqlConnection,
@@ -151,8 +154,8 @@ export function explainedError(
 }
 
 /**
- * Runs a statement atomically inside the open transaction. One that returns rows may exceed the result limit after it
- * has written, and one on a virtual table may fail at any point.
+ * Runs a statement atomically inside the open transaction. One that returns rows may exceed the result limit
+ * after it has written, and one on a virtual table may fail at any point.
  */
 export function runUndoable(
   writer: SqlConnection,
@@ -203,8 +206,8 @@ function runInOwnTransaction(
 }
 
 /**
- * VACUUM rewrites the whole database as one log entry. It therefore runs only if that entry fits, and is skipped if
- * nothing was written since the last one: MySQL's tools request it once for each table.
+ * VACUUM rewrites the whole database as one log entry. It therefore runs only if that entry fits, and is
+ * skipped if nothing was written since the last one: MySQL's tools request it once for each table.
  */
 function runVacuum(writer: SqlConnection, prepared: PreparedStatement): StatementResult {
   // The PRAGMA alone only records the setting in this connection.

@@ -1,6 +1,6 @@
 /**
- * Binds expressions: resolves their names, finds the operation of each call, and infers types. A name or a function that it does not
- * know is left for SQLite to resolve or to refuse.
+ * Binds expressions: resolves their names, finds the operation of each call, and infers types. A name or a
+ * function that it does not know is left for SQLite to resolve or to refuse.
  */
 import { expressionHeightMax } from '../../limits.ts';
 import type { TableShape } from '../../plan.ts';
@@ -38,7 +38,7 @@ export interface BindOptions {
   /** Without it, no name has a type. */
   readonly shapeOf?: ShapeLookup | undefined;
   readonly views?: MentionedViews | undefined;
-  /** of literals and parameters */
+  /** The collation of literals and parameters. */
   readonly collation?: Collation | undefined;
   /** sql_mode is not strict, so INSERT may omit a column that has no default */
   readonly isLenient?: boolean;
@@ -46,7 +46,7 @@ export interface BindOptions {
   readonly kindOf?: ((placeholder: syntax.Placeholder) => ParameterKind | undefined) | undefined;
   /** Returns a session variable that the client has set. */
   readonly setting?: (name: string) => Cell | undefined;
-  /** the session's time zone; undefined for UTC */
+  /** The session's time zone, or undefined for UTC. */
   readonly zone?: string | undefined;
 }
 
@@ -66,11 +66,11 @@ const charactersOf = (value: string): number =>
 export class Binder {
   readonly statement: StatementText;
   readonly options: BindOptions;
-  /** every table that has been bound */
+  /** Every table that has been bound. */
   readonly sources: Source[] = [];
-  /** those of the stored tables that have an index of an expression */
+  /** The bound stored tables that have an expression index. */
   readonly indexedTables = new Set<TableShape>();
-  /** a subquery or an existing row has been read, which a write needs a privilege for */
+  /** True if a subquery or an existing row has been read, for which a write needs a privilege. */
   reads = false;
   hasBoundValues = false;
   #height = 0;
@@ -193,7 +193,7 @@ export class Binder {
     };
   }
 
-  /** A text that no argument gives a collation has the connection's. An argument may have one that only SQLite knows. */
+  /** Text has the connection's collation unless an argument supplies one, possibly known only to SQLite. */
   #collated(type: SqlType, args: readonly Value[]): SqlType {
     const { collation } = this.options;
     if (collation === undefined || type.kind !== 'text' || type.collation !== undefined) return type;
@@ -259,7 +259,7 @@ export class Binder {
           !field.source.isOptional;
         return scope.assigned?.(field, scope !== innermost) ?? columnValue(field, isCommon ? undefined : sql);
       }
-      // SQLite reports a name that is ambiguous, and resolves one that may belong to a table that only it knows.
+      // SQLite reports an ambiguous name, and resolves one that may belong to a table that only it knows.
       const mayOwn = ({ name: own, outputs }: Source) =>
         table === undefined ? !outputs.isComplete : own !== null && lower(own) === table;
       if (other !== undefined || scope.sources.some(mayOwn)) break;

@@ -154,7 +154,7 @@ const withoutPositions = (expression: Expression): string =>
     /^(start|end|spaced|at|written)$/.test(key) ? undefined : value,
   );
 
-/** SQLite sorts a compound by an expression that its first member selects. Returns the position of that item. */
+/** SQLite sorts a compound by an expression that its first member selects. Returns that item's position. */
 function repeatedItem(key: Expression, body: syntax.QueryBody): Expression | undefined {
   const [first] = body.kind === 'compound' ? body.members : [];
   if (key.kind !== 'call' || first?.kind !== 'select') return undefined;
@@ -173,7 +173,7 @@ function bindStar(table: Name | null, { fields: all, merged }: Visible, scope: S
   const fields = !isComplete ? [] : table === null ? all : sources.flatMap(fieldsOf);
   if (!isComplete || table !== null || merged.length === 0)
     return [{ kind: 'star', table, values: fields.map(field => columnValue(field)), isComplete }];
-  // SQLite would leave the common columns of a join in their places. Those of its FULL JOIN have the value of either side.
+  // SQLite would leave a join's common columns in place. In its FULL JOIN they take either side's value.
   const common = new Set(
     sources.every(source => source.isOptional) ? merged.map(({ output }) => output.name) : [],
   );
@@ -228,7 +228,10 @@ export function resultValues(
   );
 }
 
-/** MySQL rounds a quotient to its scale where it keeps rows in a temporary table. Otherwise the query that reads it gets all its digits. */
+/**
+ * MySQL rounds a quotient to its scale when it stores rows in a temporary table. Otherwise the outer query
+ * gets all the digits.
+ */
 export const roundsItems = ({ distinct, group }: Pick<Select, 'distinct' | 'group'>): boolean =>
   distinct || group.length > 0;
 
@@ -284,7 +287,7 @@ function bindSelect(
   const values = keys.length + select.group.length === 0 ? [] : resultValues(items).map(({ value }) => value);
   const group = select.group.map(key => itemAt(key, values) ?? binder.value(key, scope));
 
-  // HAVING prefers a select item to a column, unless that is grouped. A sort key prefers it if it is only a name.
+  // HAVING prefers a select item to an ungrouped column. A sort key that is a bare name prefers the item.
   const hidingItems = select.having === null && keys.length === 0 ? undefined : namedItems(items, false);
   const order = keys.map(({ value, direction }) => ({
     value:

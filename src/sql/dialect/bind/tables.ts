@@ -1,4 +1,4 @@
-/** Binds table references: stored tables, system tables, common table expressions, derived tables and joins. */
+/** Binds table references: stored, system and derived tables, common table expressions and joins. */
 import { allWeights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
 import { joinedTablesMax } from '../../limits.ts';
@@ -20,7 +20,7 @@ import { checkComparison } from '../differences/values.ts';
 export interface Tables {
   readonly from: From;
   readonly sources: readonly Source[];
-  /** the columns of `*`, in MySQL's order */
+  /** The columns of `*`, in MySQL's order. */
   readonly fields: readonly Field[];
   readonly merged: readonly Field[];
 }

@@ -1,4 +1,4 @@
-/** The tree that the binder returns: every name is resolved, every call has its operation, and every value has its type. */
+/** The binder's output tree, in which names are resolved, calls have operations and values have types. */
 import type { TableShape } from '../../plan.ts';
 import type { Arguments, Operation } from '../operations/operation.ts';
 import type * as syntax from '../parse/tree.ts';
@@ -11,9 +11,9 @@ export type Value = { readonly type: SqlType } & (
   | syntax.Literal
   | syntax.Placeholder
   | ColumnValue
-  /** a select item that an alias or a position stands for; `sql` is that name or number */
+  /** A select item referenced by alias or position. `sql` is that name or number. */
   | { readonly kind: 'item'; readonly sql: string; readonly value: Value }
-  /** a value that has been printed already */
+  /** A value that has already been printed. */
   | { readonly kind: 'printed'; readonly sql: Fragment }
   | { readonly kind: 'row'; readonly values: readonly Value[] }
   | { readonly kind: 'query'; readonly query: Query }
@@ -24,7 +24,7 @@ export interface ColumnValue {
   readonly kind: 'column';
   readonly type: SqlType;
   readonly sql: string;
-  /** absent for a name that only SQLite can resolve */
+  /** Absent for a name that only SQLite can resolve. */
   readonly field?: Field;
   /** SQLite converts what it is compared with to its type, and may have an index of it */
   readonly isStored: boolean;
@@ -37,7 +37,7 @@ export interface Call {
   readonly args: Arguments<Value>;
   readonly clauses: CallClauses<Value> | undefined;
   readonly syntax: syntax.Call;
-  /** only its truth matters, and a row for which it is false is left out */
+  /** Only the truth value matters, and rows for which it is false are omitted. */
   readonly isCondition?: true;
 }
 
@@ -47,9 +47,9 @@ export interface Output {
   /** A result has this name however the query spells it, as MySQL does for `information_schema`. */
   readonly keepsName?: boolean;
   readonly type: SqlType;
-  /** the table's column, if this is one or passes one on unchanged */
+  /** The table column, if this value is one or passes one through unchanged. */
   readonly origin?: { readonly shape: TableShape; readonly typed: TypedColumn } | undefined;
-  /** if its type is unknown: it is computed, so SQLite converts nothing to it */
+  /** True if a value of unknown type is computed, so that SQLite converts nothing to match it. */
   readonly isUntyped?: boolean;
 }
 
@@ -61,11 +61,11 @@ export interface Outputs {
 
 /** A table as one query names it. */
 export interface Source {
-  /** its alias, or else its name */
+  /** The source's alias, or else its name. */
   readonly name: Name | null;
   readonly shape: TableShape | null;
   readonly outputs: Outputs;
-  /** an outer join may give NULL for its columns; set while the join is bound */
+  /** True if an outer join may return NULL for this source's columns. Set while binding the join. */
   isOptional: boolean;
 }
 
@@ -108,7 +108,7 @@ export interface Select {
   readonly group: readonly Value[];
   readonly having: Value | null;
   readonly windows: readonly { readonly name: Name; readonly window: Window<Value> }[];
-  /** it has GROUP BY or an aggregate */
+  /** True if the query has GROUP BY or an aggregate. */
   readonly isGrouped: boolean;
 }
 

@@ -4,8 +4,8 @@ import { longestMember, type ValueType } from '../../../builtins/values/value-ty
 import type { TypedColumn } from '../print/column-values.ts';
 
 /**
- * `unknown`: a bound string, a column of an earlier release, or the result of a function of SQLite; it may be any value.
- * `number`: the result of arithmetic on such a value.
+ * `unknown`: a bound string, a column of an earlier release, or the result of a function of SQLite; it may be
+ * any value. `number`: the result of arithmetic on such a value.
  */
 type Kind =
   | 'null'
@@ -27,7 +27,7 @@ type Kind =
 export interface Collation {
   /** `default` compares bytes too, but LIKE ignores the case of ASCII letters. `nocase` is SQLite's. */
   readonly name: 'default' | 'binary' | 'nocase' | Weights;
-  /** Where it comes from; the first of these prevails. That of a text in JSON is as weak as the connection's. */
+  /** The collation's origin, strongest first. That of text in JSON is as weak as the connection's. */
   readonly origin: 'clause' | 'column' | 'connection';
   /** MySQL's name, if it is the collation of a text column or of a COLLATE clause. */
   readonly declared?: string;
@@ -35,22 +35,22 @@ export interface Collation {
 
 export interface SqlType {
   readonly kind: Kind;
-  /** the most characters of a value as text; NaN if that is not known */
+  /** The maximum number of characters in a value's text, or NaN if unknown. */
   readonly length: number;
-  /** fraction digits of a number or a time; of a `number`, those of its DECIMAL operands */
+  /** The fractional digits of a number or a time. A `number` has those of its DECIMAL operands. */
   readonly scale: number;
   readonly nullable: boolean;
   readonly unsigned?: boolean;
   /** MySQL's name, where it is not the usual one of the kind: `int`, `year`, `char`, `mediumtext` */
   readonly name?: string | undefined;
   readonly members?: readonly string[];
-  /** absent where SQLite alone knows it */
+  /** Absent if only SQLite knows the collation. */
   readonly collation?: Collation | undefined;
-  /** a DECIMAL that has digits beyond its scale, as a quotient has until it is shown */
+  /** True for a DECIMAL with digits beyond its scale, such as a quotient before it is displayed. */
   readonly unrounded?: boolean;
-  /** the result of a condition, which JSON takes for `true` or `false` */
+  /** True for the result of a condition, which JSON treats as `true` or `false`. */
   readonly isBoolean?: boolean;
-  /** What is known of an `unknown` value: the kind of a bound string, or that it is a date in any spelling. */
+  /** A hint for an `unknown` value: the kind of a bound string, or that it is a date in any format. */
   readonly holds?: 'decimal' | 'numeral' | 'text' | 'bytes' | 'date' | undefined;
 }
 
@@ -286,7 +286,7 @@ function declaredType(type: ValueType, declaration: string): SqlType {
   }
 }
 
-/** A column of an earlier release may hold anything, unless it is an ENUM. A view does not record collations. */
+/** An earlier release's column may hold anything, unless it is an ENUM. A view does not record collations. */
 export function columnType({ column, type, typeText, strict }: TypedColumn, isOfView: boolean): SqlType {
   const declared = strict || type.kind === 'enum' ? declaredType(type, typeText) : unknown;
   const name =

@@ -1,6 +1,6 @@
 /**
- * Applies `ob_refuse_differences` to the views, triggers and tables that a statement reaches. They may be older
- * than the setting, so their MySQL text is translated again with it, and the translation is discarded.
+ * Applies `ob_refuse_differences` to the views, triggers and tables that a statement reaches. They may be
+ * older than the setting, so their MySQL text is translated again with it, and the translation is discarded.
  */
 import { isObError } from '../../../base/errors.ts';
 import { declarationOf, partsOf, splitSource } from '../../../base/stored-schema.ts';

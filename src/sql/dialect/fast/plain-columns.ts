@@ -1,4 +1,4 @@
-/** Lists the columns that the fast path may name, and the values that SQLite compares with each as MySQL does. */
+/** Lists the columns the fast path may name, and the values that SQLite compares with each as MySQL does. */
 import type { ParameterKind } from '../../parameter-kinds.ts';
 import type { TableShape } from '../../plan.ts';
 import { outputsOfTable } from '../bind/scope.ts';

@@ -1,6 +1,6 @@
 /**
- * Fast path: passes a short statement on one table to SQLite without translating it. It takes only this grammar,
- * and only where each column's type proves that SQLite compares it with its values as MySQL does.
+ * Fast path: passes a short statement on one table to SQLite without translating it. It takes only this
+ * grammar, and only where each column's type proves that SQLite compares it with its values as MySQL does.
  *
  *   SELECT [DISTINCT] columns FROM table [WHERE condition] [ORDER BY columns] [LIMIT count]
  *   UPDATE table SET column = literal | column ± integer WHERE condition

@@ -1,6 +1,7 @@
 /**
- * The tokens of one statement, with the lookups every rewrite needs: matching parentheses, parameter numbers and the source
- * text between two tokens. Unbalanced parentheses are rejected here, so later steps never read past the end.
+ * The tokens of one statement, with the lookups every rewrite needs: matching parentheses, parameter numbers
+ * and the source text between two tokens. Unbalanced parentheses are rejected here, so later steps never read
+ * past the end.
  */
 import { ObError } from '../../../base/errors.ts';
 import { dialectNestingMax } from '../../limits.ts';
@@ -41,7 +42,7 @@ export class StatementText {
   readonly #partners = new Map<number, number>();
   readonly #parameterNumbers = new Map<number, number>();
   readonly parameterCount: number;
-  /** a hint says that what it reads may be a little old */
+  /** True if a hint allows the statement to read slightly stale data. */
   readonly weak: boolean;
   readonly pipesAsConcat: boolean;
   readonly noAutoValueOnZero: boolean;

@@ -102,7 +102,8 @@ function groupConcat({ args, clauses }: Call, printer: Printer): Fragment {
       'use SELECT DISTINCT in a subquery',
     );
   if (separator === ',') return printer.call('group_concat', [value], sorted);
-  // With DISTINCT, SQLite's separator is a comma. A Unicode noncharacter after each value distinguishes it from commas inside values.
+  // With DISTINCT, SQLite's separator is a comma. A Unicode noncharacter after each value distinguishes the
+  // separator from commas inside values.
   const end = 'char(64976)';
   const marked = withCollation(sql`(${value} || ${end})`, { kind: 'printed', sql: [], type: args[0].type });
   return sql`replace(replace(${printer.call('group_concat', [marked], sorted)}, ${end} || ',', ${quoteText(separator)}), ${end}, '')`;

@@ -1,4 +1,4 @@
-/** Arithmetic and bit operators, and the mathematical functions. The lengths and scales of their results are MySQL's. */
+/** Arithmetic operators, bit operators and mathematical functions, with MySQL's result lengths and scales. */
 import {
   divisorFunction,
   integerFunction,
@@ -46,7 +46,10 @@ interface Digits {
   readonly unsigned: boolean;
 }
 
-/** The type of arithmetic on two values. `digits` gives that of exact operands; `isInteger`: of two integers, it is one. */
+/**
+ * The result type of arithmetic on two values. `digits` applies to exact operands. With `isInteger`, two
+ * integers yield an integer.
+ */
 const arithmeticType =
   (digits: (a: SqlType, b: SqlType) => Digits, isInteger = true): TypeRule =>
   ([left, right]) => {
@@ -134,7 +137,7 @@ const plain = (type: TypeRule, at: number): Operation =>
     ),
   );
 
-/** SQLite's operator drops the fractions of its operands, and its function always returns a floating-point number. */
+/** SQLite's operator truncates its operands, and its function always returns a floating-point number. */
 const remainder = operator(maybe(remainderType), (left, right, { type, syntax, args }, printer) => {
   // An integer that a client sent as text must not pass through floating point.
   const numeric = (operand: Fragment, value: Value): Fragment =>
@@ -165,7 +168,7 @@ function wholeQuotient({ args: [left, right] }: Call, printer: Printer): Fragmen
 
 const bitOperators = ['|', '&', '^', '<<', '>>', '~'] as const;
 
-/** MySQL computes in 64 bits without a sign, and SQLite with one. The bits are the same, so only the final result is checked. */
+/** MySQL uses 64 unsigned bits and SQLite signed ones. They match, so only the final result is checked. */
 function bits(printer: Printer, value: Value): Fragment {
   if (!isCall(value, ...bitOperators)) return asInteger(printer, value);
   const [name, [left = [], right = []]] = [value.syntax.name, value.args.map(arg => bits(printer, arg))];

@@ -73,7 +73,10 @@ const swapped = (operator: string): string =>
     less === undefined ? `<${more}` : `>${less}`,
   );
 
-/** A column of an earlier release may hold several spellings of one datetime, so a literal becomes the first, the last or all of them. */
+/**
+ * A column from an earlier release may hold one datetime in several formats, so a literal becomes the first,
+ * the last or all of them.
+ */
 function compareSpellings(
   printer: Printer,
   column: Value,
@@ -131,7 +134,7 @@ const comparison = custom(
   },
 );
 
-/** BETWEEN, CASE and FIELD do not compare documents. They take a document as a number beside numbers, or as its text. */
+/** BETWEEN, CASE and FIELD compare a document as a number among numbers, and otherwise as its text. */
 function withoutDocuments(printer: Printer, operands: Operands): Operands {
   if (printer.binder.options.shapeOf === undefined) return operands;
   const areNumbers = operands.some(({ type }) => isNumeric(type) || type.holds === 'decimal');

@@ -1,4 +1,7 @@
-/** Date and time functions. SQLite's own read only the stored form and end at milliseconds, so most have an exact version on the server. */
+/**
+ * Date and time functions. SQLite's own read only the stored form and have millisecond precision, so the
+ * server has exact versions of most.
+ */
 import { unitsOf } from '../../../builtins/functions/moment-arithmetic.ts';
 import { fractionDigits } from '../../../builtins/functions/moments.ts';
 import { localFunction, utcFunction } from '../../../builtins/values/value-functions.ts';
@@ -257,7 +260,7 @@ const addedType: TypeRule = (args, clauses) => {
 
 const unitDigits: Readonly<Record<string, number>> = { year: 4, quarter: 1, hour: 3, microsecond: 6 };
 
-/** The digits of the unit's fields and a sign. Only the first field of several may have more than two digits. */
+/** Counts the digits of the unit's fields and a sign. Only the first field may have more than two digits. */
 function extractedLength(unit: string): number {
   const [first = '', ...others] = unitsOf(unit);
   const leading = first === 'day' && others.length > 0 ? 6 : (unitDigits[first] ?? 2);

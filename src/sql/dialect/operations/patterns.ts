@@ -21,7 +21,7 @@ import { matchSql } from '../schema/full-text-keys.ts';
 import { custom, define, many, maybe, type Operations, server, strictly, typesOf } from './operation.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
-/** A match heeds case only in a binary string, after BINARY, or in a column that declares a binary collation itself. */
+/** A match is case-sensitive only for a binary string, BINARY, or a column with its own binary collation. */
 const heedsCase = (values: readonly Value[]): boolean =>
   values.some(({ type }) => type.kind === 'binary') ||
   commonCollation(typesOf(values.filter(({ type }) => type.kind !== 'enum')))?.name === 'binary';
@@ -38,7 +38,7 @@ function globOf(pattern: string, escape: string): string {
   return glob;
 }
 
-/** The same for a pattern that SQLite computes. Escaped characters are replaced by private-use characters meanwhile. */
+/** The same for a pattern that SQLite computes. Private-use characters temporarily replace escaped ones. */
 function globOfValue(pattern: Fragment, escape: string): Fragment {
   const escaped =
     escape === ''
@@ -77,7 +77,7 @@ function withoutZeros(value: Value, given: Fragment): Fragment {
 
 function like({ args: [value, pattern, escape], isCondition }: Call, printer: Printer): Fragment {
   const [subject, given, mark] = [matched(printer, value), matched(printer, pattern), printer.value(escape)];
-  // SQLite searches the index of an undeclared or NOCASE column only if the pattern is applied to it directly.
+  // SQLite uses the index of an undeclared or NOCASE column only if the pattern is applied to it directly.
   const isDirect =
     printer.isPortable ||
     (value.kind === 'column' && (value.type.kind === 'unknown' || value.type.collation?.name === 'nocase'));

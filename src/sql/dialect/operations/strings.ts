@@ -38,7 +38,7 @@ import { functionPrefix } from '../../../builtins/functions/definition.ts';
 /** What MySQL assumes where a length depends on a value. */
 const longest = 2 ** 24;
 
-/** A string that is made of the arguments at `positions`, or of all. In strict mode MySQL marks each as nullable. */
+/** A string built from the arguments at `positions`, or from all. MySQL's strict mode marks it nullable. */
 const madeOf = (length: (args: Arguments<Value>) => number, ...positions: readonly number[]): TypeRule =>
   maybe(args =>
     stringOf(
@@ -155,7 +155,10 @@ const findInSet: Form = (args, call, printer) => {
   return sql`((${find(args[1])} > 0) * ${find([quoteText(type.members?.join() ?? '')])})`;
 };
 
-/** SQLite trims any of the characters, and MySQL the whole string. A stored definition keeps SQLite's function unless that is known to be wrong. */
+/**
+ * SQLite trims any of the characters, while MySQL trims the whole string. A stored definition keeps SQLite's
+ * function unless that is known to be wrong.
+ */
 const trimFrom: Form = ([value, removed, side], { args }, printer) => {
   const mayBeLonger =
     args[1].kind === 'string' ? args[1].text.length > 1 : printer.binder.options.shapeOf !== undefined;

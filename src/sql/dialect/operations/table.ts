@@ -61,7 +61,7 @@ const native = custom(
 const nativeAggregate: Operation = { ...native, isAggregate: true };
 const nativeAggregates = /^(total|string_agg|median|percentile\w*|jsonb?_group_(array|object))$/;
 
-/** With another number of arguments, a name means SQLite's function, as in `date(x, 'unixepoch')` or `max(a, b)`. */
+/** With a different arity, a name means SQLite's function, like `date(x, 'unixepoch')` or `max(a, b)`. */
 export function operationOf({ name, args }: Call): Operation {
   const operation = table.get(name);
   if (operation !== undefined && args.length >= operation.least && args.length <= operation.most)

@@ -1,6 +1,7 @@
 /**
- * Applies collations. SQLite knows that of a column, and ignores the case of ASCII letters with NOCASE. A collation with weights is the
- * server's: its texts are compared by their keys, of which the column's keys have indexes.
+ * Applies collations. SQLite knows that of a column, and ignores the case of ASCII letters with NOCASE. A
+ * collation with weights is the server's: its texts are compared by their keys, of which the column's keys
+ * have indexes.
  */
 import { collated, tenantCollations, type Weights, weightsOf } from '../../../base/collations.ts';
 import type { Value } from '../bind/typed-tree.ts';
@@ -9,7 +10,7 @@ import { bare, called, type Fragment, grouped, rank, sql } from './fragment.ts';
 import type { Printer } from './printer.ts';
 import { checkCollation } from '../differences/values.ts';
 
-/** MySQL's collation as one of SQLite's: `_bin` compares bytes, the others ignore the case of ASCII letters. */
+/** Maps a MySQL collation to SQLite's: `_bin` compares bytes, and the others ignore ASCII case. */
 export const collationOf = (name: string): 'BINARY' | 'NOCASE' =>
   /_ci$/i.test(name) || /^nocase$/i.test(name) ? 'NOCASE' : 'BINARY';
 

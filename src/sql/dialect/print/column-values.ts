@@ -1,6 +1,7 @@
 /**
- * Applies a column's MySQL type to the values that a statement stores in it. A literal is converted and checked during
- * translation. Any other value is wrapped in a function that does the same when SQLite has computed it.
+ * Applies a column's MySQL type to the values that a statement stores in it. A literal is converted and
+ * checked during translation. Any other value is wrapped in a function that does the same when SQLite has
+ * computed it.
  */
 import { ObError } from '../../../base/errors.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
@@ -30,12 +31,12 @@ export interface TypedColumn {
   readonly column: TableColumn;
   readonly type: ValueType;
   readonly typeText: string;
-  /** every stored value has the canonical form of `type`; a column of an earlier release may hold anything */
+  /** All stored values have the canonical form of `type`. An earlier release's column may hold anything. */
   readonly strict: boolean;
   readonly portable: boolean;
-  /** under IGNORE: an invalid value is replaced by the nearest valid one, with a warning */
+  /** Under IGNORE, an invalid value is replaced by the nearest valid one, with a warning. */
   readonly adjusts?: boolean;
-  /** the session's time zone, for a column whose values depend on it */
+  /** The session's time zone, for a column whose values depend on it. */
   readonly zone?: string;
 }
 
@@ -93,8 +94,8 @@ export function storingAs(
 }
 
 /**
- * The SQLite text of a default as a column of the type stores it; the same text unless it is a literal that the type changes.
- * Throws OBS_SQL_INVALID_DEFAULT.
+ * The SQLite text of a default as a column of the type stores it; the same text unless it is a literal that
+ * the type changes. Throws OBS_SQL_INVALID_DEFAULT.
  */
 export function storedConstant(text: string, type: string | undefined, column: string): string {
   const isQuoted = /^'(?:[^']|'')*'$/.test(text);
@@ -134,7 +135,7 @@ export function storing(value: Fragment, typed: TypedColumn, isDouble = false): 
   return storingAs(given, typeText, column.name, adjusts, isDouble && type.kind === 'integer');
 }
 
-/** The default of a column in strict mode. SQLite computes the current time in UTC, and a literal was declared in UTC. */
+/** A column's default in strict mode. Both SQLite's current time and a declared literal are in UTC. */
 export function storedDefault(typed: TypedColumn): Fragment {
   const { column, zone, type } = typed;
   const value = column.autoIncrement ? 'NULL' : `(${column.defaultSql ?? 'NULL'})`;

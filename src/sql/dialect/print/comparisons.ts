@@ -1,6 +1,6 @@
 /**
- * Converts the operands of a comparison so that SQLite compares them as MySQL does. Wherever it can, it converts the value that a column
- * is compared with, so the column keeps its index.
+ * Converts the operands of a comparison so that SQLite compares them as MySQL does. Wherever it can, it
+ * converts the value that a column is compared with, so the column keeps its index.
  */
 import { parseDecimal } from '../../../base/decimal.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
@@ -59,9 +59,9 @@ export type Operands = readonly [Value, ...Value[]];
 interface Comparison {
   readonly printer: Printer;
   readonly operands: Operands;
-  /** those that are not the literal NULL */
+  /** The operands other than the literal NULL. */
   readonly values: readonly Value[];
-  /** the order of the values does not matter */
+  /** True if the ordering of the values does not matter. */
   readonly isEquality: boolean;
 }
 
@@ -73,7 +73,10 @@ export const mayBeNumber = (value: Value): boolean =>
   (isPlaceholder(value) && value.type.holds !== 'text') ||
   (value.kind === 'string' && parseDecimal(value.text) !== null);
 
-/** If an index has one of the operands, it and the others are printed with SQLite's functions: both sides of `LOWER(a) = LOWER(?)` must agree. */
+/**
+ * If one operand is indexed, all are printed with SQLite's functions, because both sides of `LOWER(a) =
+ * LOWER(?)` must agree.
+ */
 export function asIndexed(printer: Printer, operands: Operands): Operands {
   const indexed = operands.map(value => printer.indexes.find(value));
   const at = indexed.findIndex(value => value !== null);
@@ -121,7 +124,7 @@ function resolved(printer: Printer, operands: Operands): Operands {
 
 const isNumber = ({ type }: Value): boolean => isNumeric(type) || type.holds === 'decimal';
 
-/** IN and CASE compare their operand with each value by itself. Values of one class can share its conversion. */
+/** IN and CASE compare their operand with each value in turn. Values of a class can share its conversion. */
 export function comparisonClass(operand: Value, value: Value): string {
   if (operand.kind === 'row' && value.kind === 'row')
     return operand.values.map((each, at) => comparisonClass(each, value.values[at] ?? each)).join();
@@ -131,7 +134,7 @@ export function comparisonClass(operand: Value, value: Value): string {
   return isTemporal(value.type) && !isTemporal(operand.type) ? 'date' : '';
 }
 
-/** A column without a declaration may hold values of any type, so it keeps SQLite's comparison and its index. */
+/** An undeclared column may hold values of any type, so it keeps SQLite's comparison and its index. */
 function warnOfUndeclared(printer: Printer, operands: Operands, isEquality: boolean): void {
   const isWord = (value: Value): boolean =>
     value.type.holds === 'text' || (value.kind === 'string' && !mayBeNumber(value));
@@ -241,7 +244,7 @@ function asDates({ printer, operands, values }: Comparison): readonly Fragment[]
   });
 }
 
-/** The text of a time does not sort as the time does if it is negative or has 100 hours, so times are compared as numbers. */
+/** Times are compared as numbers, because their text sorts wrongly if negative or from 100 hours up. */
 function asTimes({ printer, operands, values, isEquality }: Comparison): readonly Fragment[] {
   const [column, ...others] = values.filter(value => !isLiteral(value) && !isPlaceholder(value));
   const scale = column?.type.scale ?? 0;
@@ -283,7 +286,7 @@ export function withTimeRange(
   );
 }
 
-/** Adds ranges of texts to a condition that equates a text column with numbers, so that its index is searched. */
+/** Adds text ranges to a condition that equates a text column with numbers, so that its index is used. */
 export function withNumeralRanges(
   printer: Printer,
   condition: Fragment,

@@ -1,6 +1,7 @@
 /**
- * MySQL's implicit conversions: each prints a value as a number, a text, a date or a document. In SQLite a DECIMAL is an integer or the
- * nearest double, a date or a time is its canonical text, an ENUM or a SET is the text of its members, and JSON is the document's text.
+ * MySQL's implicit conversions: each prints a value as a number, a text, a date or a document. In SQLite a
+ * DECIMAL is an integer or the nearest double, a date or a time is its canonical text, an ENUM or a SET is
+ * the text of its members, and JSON is the document's text.
  */
 import { parseDecimal } from '../../../base/decimal.ts';
 import { momentText, readMoment } from '../../../builtins/functions/moments.ts';
@@ -54,7 +55,7 @@ const leadingNumberText = (text: string): string =>
 const numberOfBytes = (bytes: Uint8Array): string =>
   String(BigInt(`0x0${Buffer.from(bytes.subarray(-8)).toString('hex')}`));
 
-/** SQLite itself reads the leading number of a text in arithmetic, so a value of unknown type needs nothing. */
+/** In arithmetic SQLite reads a text's leading number, so a value of unknown type needs no conversion. */
 export const asNumber: Convert = (printer, value) => {
   const { type } = value;
   if (value.kind === 'bytes' && value.isHexadecimal) return [numberOfBytes(value.bytes)];
@@ -146,7 +147,7 @@ export const asText: Convert = (printer, value) => {
   return mayBeReal && !printer.isPortable ? called(textFunction, printer.value(value)) : printer.value(value);
 };
 
-/** In the stored form, which SQLite's date functions read. A column of an earlier release is left to them as it is. */
+/** Converts to the stored form for SQLite's date functions. An earlier release's column is left as it is. */
 export const asDate: Convert = (printer, value) => {
   const isValid =
     value.kind === 'string' &&
@@ -161,7 +162,7 @@ export const asDate: Convert = (printer, value) => {
     : called(`${functionPrefix}datetime`, printer.value(value));
 };
 
-/** The text of a document. In a stored definition, JSON_EXTRACT is SQLite's, which gives a string without its quotes. */
+/** The text of a document. A stored definition uses SQLite's JSON_EXTRACT, which returns strings unquoted. */
 export const asDocument: Convert = (printer, value) => {
   if (!printer.isPortable || !isCall(value, 'json_extract') || printer.binder.options.shapeOf === undefined)
     return printer.value(value);
@@ -177,7 +178,7 @@ export const unquoted = (printer: Printer, value: Value): Value =>
     ? printed(called(`${functionPrefix}json_unquote`, printer.value(value)), textType(Number.NaN))
     : value;
 
-/** For a function or a column of SQLite, JSON_EXTRACT gives what SQLite's own does: a number, or a string without its quotes. */
+/** For a SQLite function or column, JSON_EXTRACT returns a number or an unquoted string, as SQLite's does. */
 export const asNative: Convert = (printer, value) =>
   isCall(value, 'json_extract') && !printer.isPortable
     ? called('json_extract', printer.value(value), "'$'")
@@ -192,7 +193,7 @@ export const asNormalJson: Convert = (printer, value) =>
 /** Whether JSON takes the value for `true` or `false`. */
 export const isBoolean = ({ type }: Value): boolean => type.isBoolean === true;
 
-/** As an argument of SQLite's JSON functions, which take a text for a string unless `json()` has marked it. */
+/** An argument for SQLite's JSON functions, which treat text as a string unless `json()` has marked it. */
 export const asJsonValue: Convert = (printer, value) => {
   const { type } = value;
   if (value.kind === 'true' || value.kind === 'false') return [`json('${value.kind}')`];
@@ -233,7 +234,7 @@ export function asType(printer: Printer, value: Value, type: SqlType): Fragment 
   return printer.value(value);
 }
 
-/** A value without the affinity of its column or its CAST, so that SQLite converts nothing that it is compared with. */
+/** Strips a value's column or CAST affinity, so that SQLite converts nothing that is compared with it. */
 export const withoutAffinity = (value: Fragment): Fragment => grouped(rank.sign, sql`+${value}`);
 
 /** The conversions that the signatures of operations name. */
@@ -247,7 +248,7 @@ export const conversions = {
   date: asDate,
   document: asDocument,
   jsonValue: asJsonValue,
-  /** a keyword as a string */
+  /** Prints a keyword as a string. */
   word: (_, value) => [quoteText(value.kind === 'word' ? value.text : '')],
 } satisfies Record<string, Convert>;
 

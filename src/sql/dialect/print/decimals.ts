@@ -1,4 +1,4 @@
-/** Prints exact arithmetic on DECIMAL values, which the server's function computes. One call evaluates a whole chain of operators. */
+/** Prints exact DECIMAL arithmetic. One call to the server's function evaluates a whole operator chain. */
 import { fixedText, formatDecimal, parseDecimal } from '../../../base/decimal.ts';
 import { decimalFunction } from '../../../builtins/values/decimal-arithmetic.ts';
 import { type Call, isCall, type Value, wordOf } from '../bind/typed-tree.ts';
@@ -18,7 +18,10 @@ export function losesDigits(text: string): boolean {
   return written !== null && fixedText(Number(text), written.scale, false) !== formatDecimal(written);
 }
 
-/** Each character of `operators` stands between two operands. `mayBeText`: the result may be text, which keeps all its digits. */
+/**
+ * Each character of `operators` goes between two operands. With `mayBeText` the result may be text, which
+ * keeps all its digits.
+ */
 export const decimalCall = (
   operators: string,
   scale: number,
@@ -26,7 +29,7 @@ export const decimalCall = (
   mayBeText = false,
 ): Fragment => called(decimalFunction, `'${operators}'`, String(scale), mayBeText ? '1' : '0', ...operands);
 
-/** Whether SQLite's own operator could lose digits. A parameter takes part exactly, but a column of an earlier release does not. */
+/** Whether SQLite's operator could lose digits. A parameter is exact; an earlier release's column is not. */
 function isDecimalOperation(value: Value): value is Call {
   if (!isCall(value, '+', '-', '*', '/', '%')) return false;
   if (value.type.kind === 'decimal') return value.type.scale > 0;
@@ -60,7 +63,7 @@ export function exactChain(printer: Printer, value: Value, mayBeText: boolean): 
     );
   const operands: Fragment[] = [];
   let operators = '';
-  // The function gives products their precedence, so an operand joins the chain wherever it needs no parentheses.
+  // The function gives products precedence, so an operand joins the chain if it needs no parentheses.
   const add = (each: Value, joining: string): void => {
     if (!isDecimalOperation(each) || !joining.includes(each.syntax.name) || operands.length >= operandsMax)
       return void operands.push(asExact(printer, each));
@@ -76,7 +79,10 @@ export function exactChain(printer: Printer, value: Value, mayBeText: boolean): 
 export const decimalText = (value: Fragment, scale: number): Fragment =>
   sql`iif(${value} IS NULL, NULL, printf('%.${scale}f', ${value}))`;
 
-/** ROUND or TRUNCATE with SQLite's own functions. 20.895 is a little less in binary, so the value is first scaled to its units. */
+/**
+ * Prints ROUND or TRUNCATE with SQLite's own functions. 20.895 is slightly smaller in binary, so the value is
+ * first scaled to its units.
+ */
 export function portableDigits(
   how: 'round' | 'trunc',
   value: Fragment,

@@ -1,8 +1,8 @@
 /**
- * Prints the conditions of WHERE, ON and HAVING. In strict mode, a write must not choose a row because of a text
- * that is no number, a division by zero or an overflow: `DELETE … WHERE name = 0` would remove nearly every row.
- * MySQL fails for any such row that it examines, which depends on its plan. Here the write fails if the row
- * matches, and has a warning otherwise.
+ * Prints the conditions of WHERE, ON and HAVING. In strict mode, a write must not choose a row because of a
+ * text that is no number, a division by zero or an overflow: `DELETE … WHERE name = 0` would remove nearly
+ * every row. MySQL fails for any such row that it examines, which depends on its plan. Here the write fails
+ * if the row matches, and has a warning otherwise.
  */
 import { contains, isCall, type Value } from '../bind/typed-tree.ts';
 import { server } from '../operations/operation.ts';

@@ -1,4 +1,4 @@
-/** Prints what values are grouped and sorted by, where SQLite's order of their stored forms is not MySQL's. */
+/** Prints grouping and sort keys for values whose stored forms SQLite orders differently from MySQL. */
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import { isCall, type Value } from '../bind/typed-tree.ts';
 import type { SortKey } from '../parse/tree.ts';
@@ -9,8 +9,8 @@ import type { Printer } from './printer.ts';
 import { checkKey } from '../differences/values.ts';
 
 /**
- * An SQLite value that is ordered as MySQL orders documents. That of a JSON number or string is the number or the text, so it compares
- * with SQL values too. SQLite's own extraction comes close.
+ * An SQLite value that is ordered as MySQL orders documents. That of a JSON number or string is the number or
+ * the text, so it compares with SQL values too. SQLite's own extraction comes close.
  */
 export function jsonKey(printer: Printer, value: Value): Fragment {
   if (!printer.isPortable) return called(`${functionPrefix}json_key`, printer.value(value));

@@ -1,6 +1,7 @@
 /**
- * Values for the columns of earlier releases and of native SQLite, which store whatever they are given. Drivers send
- * '2024-01-31 10:00:00.000', and such a column may hold the same datetime without the fraction or without the time.
+ * Values for the columns of earlier releases and of native SQLite, which store whatever they are given.
+ * Drivers send '2024-01-31 10:00:00.000', and such a column may hold the same datetime without the fraction
+ * or without the time.
  */
 import type { TableColumn } from '../../plan.ts';
 import { contains, isCall, type Output, type Value } from '../bind/typed-tree.ts';
@@ -20,7 +21,7 @@ export const isLenientNumber = (output: Output | undefined): boolean =>
 
 export const hasSpellings = (text: string): boolean => wholeSecond.test(text);
 
-/** All spellings of the literal in sort order, if it is a datetime with a fraction of zeros and `column` is lenient. */
+/** All forms of the literal in sort order, if it is a datetime with zero fraction and `column` is lenient. */
 export function spellingsOf(column: Value, literal: Value): readonly string[] | undefined {
   if (column.kind !== 'column' || column.type.kind !== 'unknown' || literal.kind !== 'string')
     return undefined;
@@ -45,7 +46,10 @@ const mayHaveFraction = (value: Value): boolean =>
   (isNumeric(value.type) && value.type.scale > 0) ||
   (value.type.kind === 'number' && (value.kind === 'query' || value.kind === 'column'));
 
-/** `given`, which is the text of `value`, as MySQL would store it: a datetime at the column's precision, and an integer rounded. */
+/**
+ * Converts `given`, the text of `value`, as MySQL would store it: a datetime gets the column's precision, and
+ * an integer is rounded.
+ */
 export function lenientValue(given: Fragment, value: Value, column: TableColumn | undefined): Fragment {
   const type = column?.declaredType ?? '';
   if (value.kind === 'string' && wholeSecond.test(value.text)) {
@@ -58,7 +62,7 @@ export function lenientValue(given: Fragment, value: Value, column: TableColumn 
     : given;
 }
 
-/** What the column gives when it is read after its assignment: SQLite converts a value to the column's type as it stores it. */
+/** The value read from a column after assignment. SQLite converts it to the column's type when storing it. */
 export function readBack(value: Fragment, { declaredType }: TableColumn): Fragment {
   const affinity = affinities.find(([pattern]) => pattern.test(declaredType))?.[1];
   return affinity === undefined ? value : sql`CAST(${bare(value)} AS ${affinity})`;

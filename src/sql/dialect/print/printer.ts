@@ -1,4 +1,4 @@
-/** Prints typed values as SQLite text. The table of operations prints each call; `queries.ts` prints queries. */
+/** Prints typed values as SQLite text. The operation table prints calls, and `queries.ts` prints queries. */
 import type { ObError } from '../../../base/errors.ts';
 import { localFunction } from '../../../builtins/values/value-functions.ts';
 import { translationStepsMax } from '../../limits.ts';
@@ -28,9 +28,9 @@ import { remedies } from '../differences/refusal.ts';
 export class Printer {
   readonly binder: Binder;
   readonly indexes: ExpressionIndexes;
-  /** only SQLite's own functions should be used, as in a stored definition */
+  /** True if only SQLite's own functions should be used, as in a stored definition. */
   isPortable: boolean;
-  /** the value goes into a strict column, so a zero divisor or a text that is no number must be reported */
+  /** The value goes into a strict column, so a zero divisor or non-numeric text must be reported. */
   checksOperands = false;
   /** Counts the printed operands that `checksOperands` applies to, whether or not it was set. */
   checkable = 0;

@@ -1,4 +1,4 @@
-/** Prints queries. Where a query's results need a conversion that SQLite's syntax has no place for, another query reads them. */
+/** Prints queries. An outer query converts results where SQLite's syntax has no place for the conversion. */
 import { integerFunction, manyRowsFunction } from '../../../builtins/values/value-functions.ts';
 import { resultValues, roundsItems } from '../bind/queries.ts';
 import {
@@ -72,7 +72,7 @@ export function printQuery(printer: Printer, query: Query, reader: Reader): Frag
     body.kind === 'select'
       ? printSelect(printer, body, order, reader)
       : printSorted(printer, body, order, reader);
-  // SQLite counts a whole table at once, unless it has pushed an outer condition into the query. A LIMIT prevents that.
+  // SQLite counts a whole table at once unless it pushes down an outer condition, which a LIMIT prevents.
   const isTotal = reader === 'table' && body.kind === 'select' && body.isGrouped && body.group.length === 0;
   return [
     printWith(printer, query.with),
@@ -129,7 +129,7 @@ function withoutDuplicates(printer: Printer, rows: Fragment, outputs: Outputs): 
 const hasGroupKeys = (printer: Printer, { list, isComplete }: Outputs): boolean =>
   isComplete && list.some(output => needsGroupKey(printer, output));
 
-/** A subquery that stands for one value must have at most one row (error 1242). SQLite would take its first. */
+/** A scalar subquery must return at most one row (error 1242). SQLite would use the first row. */
 export function printScalarQuery(printer: Printer, query: Query): Fragment {
   const { body, limit } = query;
   const rows = printQuery(printer, query, 'expression');
@@ -204,7 +204,7 @@ function printCompound(
   });
 }
 
-/** A result's value: in its collation and in MySQL's spelling. A TIMESTAMP stays in UTC until it is sent or read. */
+/** A result value in its collation and MySQL's format. A TIMESTAMP stays in UTC until it is sent or read. */
 function itemValue(printer: Printer, value: Value, reader: Reader, rounds: boolean): Fragment {
   const { type } = value;
   if ((value.kind === 'column' && type.unrounded !== true) || type.kind === 'timestamp')

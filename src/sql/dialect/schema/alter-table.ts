@@ -1,6 +1,7 @@
 /**
- * Runs ALTER TABLE and DROP INDEX, one change after the other in one transaction. Indexes, renames and a new last column are changed in place.
- * Other changes edit a draft of the table, and consecutive ones share a rebuild.
+ * Runs ALTER TABLE and DROP INDEX, one change after the other in one transaction. Indexes, renames and a new
+ * last column are changed in place. Other changes edit a draft of the table, and consecutive ones share a
+ * rebuild.
  */
 import { ObError } from '../../../base/errors.ts';
 import { constraintNames, partsOf, storedTable } from '../../../base/stored-schema.ts';
@@ -99,11 +100,11 @@ class Alteration {
   readonly #query: SchemaQuery;
   readonly #checksForeignKeys: boolean;
   #shape: TableShape;
-  /** edits that wait for a rebuild */
+  /** The edits that are waiting for a rebuild. */
   #pending: TableDefinition | null = null;
   readonly #dropped = new Set<string>();
   readonly #original: TableShape;
-  /** the table before its first rebuild */
+  /** The table's schema before its first rebuild. */
   #rebuiltFrom: TableShape | null = null;
 
   constructor(query: SchemaQuery, shape: TableShape, checksForeignKeys: boolean) {
@@ -381,7 +382,10 @@ function columnBeforePosition(cursor: TokenCursor): ColumnDefinition {
   return column;
 }
 
-/** Recreates the ON UPDATE triggers for these columns. They name every column, and SQLite drops none that a trigger names. */
+/**
+ * Recreates the ON UPDATE triggers for these columns. The triggers name every column, and SQLite cannot drop
+ * a column that a trigger names.
+ */
 function stampsAnew(
   shape: TableShape,
   columns: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Translates a column definition of CREATE TABLE or ALTER TABLE … ADD from MySQL to SQLite. The declared type keeps its
- * MySQL name, because clients read it back, unless SQLite would derive an affinity that changes values (VARBINARY '007' must
- * not become 7).
+ * Translates a column definition of CREATE TABLE or ALTER TABLE … ADD from MySQL to SQLite. The declared type
+ * keeps its MySQL name, because clients read it back, unless SQLite would derive an affinity that changes
+ * values (VARBINARY '007' must not become 7).
  */
 import {
   type Declaration,
@@ -25,7 +25,7 @@ export interface ColumnDefinition {
   readonly name: string;
   readonly type: string;
   readonly declared: Declaration;
-  /** an integer type, which can be the table's row id */
+  /** True for an integer type, which can be the table's row id. */
   readonly integer: boolean;
   readonly autoIncrement: boolean;
   readonly primaryKey: boolean;
@@ -52,7 +52,7 @@ const integerTypes = new Set([
   'int4',
   'int8',
 ]);
-/** types whose name alone gives SQLite the wrong affinity */
+/** The types whose name alone would give the wrong affinity in SQLite. */
 const replacedTypes: Readonly<Record<string, string>> = {
   bool: 'TINYINT(1)',
   boolean: 'TINYINT(1)',
@@ -107,7 +107,7 @@ interface ColumnType {
   readonly text: string;
   readonly integer: boolean;
   readonly serial: boolean;
-  /** values of an ENUM, else none */
+  /** The values of an ENUM. Empty for other types. */
   readonly choices: readonly string[];
 }
 
@@ -161,7 +161,10 @@ function definitionSql(cursor: TokenCursor, from: number, to: number): string {
   return cursor.statement.symbol(from) === '(' ? `(${sql})` : sql;
 }
 
-/** Reads a parenthesised expression of a check, a generated column or a key. It keeps its MySQL text, unless the two read the same. */
+/**
+ * Reads the parenthesised expression of a check, a generated column or a key. The MySQL text is kept unless
+ * it matches the translation.
+ */
 function storedExpression(cursor: TokenCursor, convert = (sql: string) => sql): string {
   const [from, to] = cursor.brackets();
   const sql = convert(definitionSql(cursor, from - 1, to + 1));
@@ -252,9 +255,9 @@ const exactMax = 2 ** 53;
 const watchedFractionMax = 4;
 
 /**
- * SQLite stores a fractional DECIMAL in floating point, which is exact to 15 digits. If the type allows more, this
- * clause rejects values that are too large to keep their fraction, unless they have at most 15 digits. Null if all
- * values fit.
+ * SQLite stores a fractional DECIMAL in floating point, which is exact to 15 digits. If the type allows more,
+ * this clause rejects values that are too large to keep their fraction, unless they have at most 15 digits.
+ * Null if all values fit.
  */
 function digitsClause(name: string, type: string): string | null {
   const [, precision, scale = 0] =
@@ -389,8 +392,8 @@ export function checkClause(cursor: TokenCursor): string {
 }
 
 /**
- * MySQL's implicit zero value for a NOT NULL column. It fills existing rows after ALTER TABLE … ADD, and missing values
- * with IGNORE.
+ * MySQL's implicit zero value for a NOT NULL column. It fills existing rows after ALTER TABLE … ADD, and
+ * missing values with IGNORE.
  */
 export function implicitDefault(type: string): string {
   if (/int|^(decimal|numeric|float|double|real|bit|year)/i.test(type)) return '0';
@@ -400,7 +403,7 @@ export function implicitDefault(type: string): string {
   return /^(datetime|timestamp)/i.test(type) ? "'0000-00-00 00:00:00'" : "''";
 }
 
-/** The default as the column stores it. SQLite's schema has it as it was declared. Throws OBS_SQL_INVALID_DEFAULT. */
+/** The default in its stored form. SQLite's schema has the declared form. Throws OBS_SQL_INVALID_DEFAULT. */
 export const convertedDefault = ({ defaultSql, declared, name }: ColumnDefinition): string | null =>
   defaultSql === null ? null : storedConstant(defaultSql, declared.type, name);
 

@@ -1,4 +1,4 @@
-/** Runs CREATE TABLE … AS: declares the columns as the query's, and then inserts its rows as INSERT … SELECT does. */
+/** Runs CREATE TABLE … AS: declares the query's columns, then inserts its rows as INSERT … SELECT does. */
 import type { AlterPlan, LexicalMode, SchemaQuery } from '../../plan.ts';
 import { rewriteCreateTable } from './create-table.ts';
 import { finish, quoteName } from '../print/fragment.ts';

@@ -1,7 +1,8 @@
 /**
  * Translates CREATE TABLE. Keys become indexes (`indexes.ts`), and the declaration is kept in comments
  * (`stored-schema.ts`). An integer primary key is the rowid, and AUTO_INCREMENT never reuses an id. ON UPDATE
- * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and AUTO_INCREMENT are ignored.
+ * CURRENT_TIMESTAMP is implemented with triggers. Table options other than COLLATE, COMMENT and
+ * AUTO_INCREMENT are ignored.
  */
 import { weightsOf } from '../../../base/collations.ts';
 import { type Declaration, declarationComment } from '../../../base/stored-schema.ts';
@@ -46,12 +47,12 @@ export interface TableDefinition {
     readonly name: string | null;
     /** SQLite text from CHECK or FOREIGN KEY on */
     readonly sql: string;
-    /** the index that a foreign key gets unless another index begins with its columns */
+    /** The index that a foreign key gets unless another index begins with its columns. */
     readonly key?: KeyDefinition;
   }[];
 }
 
-/** Name of the trigger that sets a table's ON UPDATE columns. Its companion triggers add a number to this name. */
+/** The name of the trigger that sets a table's ON UPDATE columns. Companion triggers add a number to it. */
 export const stampName = (table: string): string => indexName(table, 'on update');
 
 /** Reads from such a trigger's text which columns it sets. */
@@ -68,10 +69,10 @@ function currentTimeAs(typeText = ''): string {
 }
 
 /**
- * The triggers that maintain ON UPDATE CURRENT_TIMESTAMP columns. Their text is canonical, so it is recognised when a
- * table is renamed. The last one sets the timestamp when one of the `others` changed. The rest restore a value that the
- * statement assigned explicitly, even if it equals the old value. They must run after it, and SQLite runs the newest
- * trigger first.
+ * The triggers that maintain ON UPDATE CURRENT_TIMESTAMP columns. Their text is canonical, so it is
+ * recognised when a table is renamed. The last one sets the timestamp when one of the `others` changed. The
+ * rest restore a value that the statement assigned explicitly, even if it equals the old value. They must run
+ * after it, and SQLite runs the newest trigger first.
  */
 export function stampTriggers(
   table: string,
@@ -137,8 +138,8 @@ export function rewriteCreateTable(
     ...tableStatements(head, table, ifNotExists, definition, cursor.has('strict')),
     ...firstSequence(cursor, table, definition),
   ];
-  // An existing table is left unchanged. Another client may create it meanwhile, so the other statements also use IF
-  // NOT EXISTS.
+  // An existing table is left unchanged. Another client may create it meanwhile, so the other statements also
+  // use IF NOT EXISTS.
   return known === null ? statements : statements.slice(0, 1);
 }
 
@@ -223,7 +224,7 @@ export const caselessOf = (columns: readonly ColumnDefinition[]): CaselessColumn
     ),
   );
 
-/** The statements that a dump carries in place of the definition. `known`: the table that IF NOT EXISTS found. */
+/** The statements that replace the definition in a dump. `known` is the table that IF NOT EXISTS found. */
 function nativeTable(
   cursor: TokenCursor,
   table: string,

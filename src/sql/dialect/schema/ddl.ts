@@ -1,6 +1,6 @@
 /**
- * Translates CREATE of tables and indexes, DROP of tables and views, RENAME and TRUNCATE. A translation that consists of
- * several SQLite statements runs as one unit.
+ * Translates CREATE of tables and indexes, DROP of tables and views, RENAME and TRUNCATE. A translation that
+ * consists of several SQLite statements runs as one unit.
  */
 import { ObError } from '../../../base/errors.ts';
 import type { DatabasePlan, DialectContext } from '../../plan.ts';
@@ -15,7 +15,7 @@ import { notSupported, type StatementText } from '../lex/statement-text.ts';
 import { renamedShape, renameTable } from './table-shape.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
 
-/** CREATE DATABASE or DROP DATABASE; null for any other statement. A character set and other options are ignored. */
+/** Plans CREATE or DROP DATABASE, ignoring the character set and other options. Null for other statements. */
 export function planDatabase(statement: StatementText): DatabasePlan | null {
   const cursor = new TokenCursor(statement);
   const action = cursor.takeOne('create', 'alter', 'drop');
@@ -142,9 +142,9 @@ function dropNames(
 }
 
 /**
- * With foreign keys on, SQLite deletes a table's rows before dropping it, which triggers the foreign key actions of
- * referencing rows. MySQL never touches those, so a table is dropped only together with or after the tables that
- * reference it. Throws OBS_SQL_TABLE_REFERENCED.
+ * With foreign keys on, SQLite deletes a table's rows before dropping it, which triggers the foreign key
+ * actions of referencing rows. MySQL never touches those, so a table is dropped only together with or after
+ * the tables that reference it. Throws OBS_SQL_TABLE_REFERENCED.
  */
 function childrenFirst(names: readonly string[], shapeOf: ShapeLookup): readonly string[] {
   const left = new Map(names.map(name => [name.toLowerCase(), name]));
@@ -164,7 +164,7 @@ function childrenFirst(names: readonly string[], shapeOf: ShapeLookup): readonly
   return ordered;
 }
 
-/** RENAME TABLE a TO b, c TO d. A table renamed twice in one statement (a swap) is followed by its new name. */
+/** Translates RENAME TABLE a TO b, c TO d. A table renamed twice (a swap) is tracked by its new name. */
 function rename(cursor: TokenCursor, shapeOf: ShapeLookup): readonly string[] {
   cursor.expect('rename', 'table');
   const moved = new Map<string, string>();

@@ -1,4 +1,4 @@
-/** MySQL's names for the keys and constraints that a definition leaves unnamed. Migrations drop them by these names. */
+/** MySQL's generated names for unnamed keys and constraints. Migrations drop them by these names. */
 import { declarationComment, freeConstraintName, isNamedAfter } from '../../../base/stored-schema.ts';
 import { quoteName } from '../print/fragment.ts';
 import type { TableDefinition } from './create-table.ts';
@@ -20,7 +20,7 @@ export function constraintsSql(
   });
 }
 
-/** An unnamed key is named after its first column, with _2, _3 … if that name is taken. Adds the name to `taken`. */
+/** Names a key after its first column, with _2, _3 … if that name is taken. Adds the name to `taken`. */
 export function freeKeyName(
   key: KeyDefinition,
   taken: Set<string>,

@@ -1,7 +1,8 @@
 /**
- * The SQLite indexes of a key. They are named `table$key`, because index names are per table in MySQL and per database in SQLite.
- * A key on a prefix indexes the whole column, so that lookups can use it. If it is unique, a second, hidden index on the prefix
- * enforces that. A key with `_ci` columns has a hidden index on their sort keys too, which queries use and an export removes.
+ * The SQLite indexes of a key. They are named `table$key`, because index names are per table in MySQL and per
+ * database in SQLite. A key on a prefix indexes the whole column, so that lookups can use it. If it is
+ * unique, a second, hidden index on the prefix enforces that. A key with `_ci` columns has a hidden index on
+ * their sort keys too, which queries use and an export removes.
  */
 import { collated, type Weights } from '../../../base/collations.ts';
 import { ObError } from '../../../base/errors.ts';
@@ -49,7 +50,7 @@ export const implicitKeys = ({ keys, attached }: TableShape): readonly TableKey[
     attached.some(({ name, sql }) => name === index && partsOf(sql).declaration.implicit === true),
   );
 
-/** The columns that compare without case, by lower-case name. Those without weights use SQLite's `NOCASE` alone. */
+/** The case-insensitive columns, by lower-case name. Those without weights use only SQLite's `NOCASE`. */
 export type CaselessColumns = ReadonlyMap<string, Weights | undefined>;
 
 export function createKeySql(
@@ -93,7 +94,7 @@ export function createKeySql(
   ];
 }
 
-/** Adds a key to a table. As in MySQL, it replaces the implicit keys that it can serve, and may take one's name. */
+/** Adds a key to a table. As in MySQL, it replaces implicit keys that it covers, and may take one's name. */
 export function addKeySql(
   shape: TableShape,
   key: KeyDefinition,
@@ -121,7 +122,7 @@ const caselessColumns = ({ name, sql }: TableShape): CaselessColumns =>
     ),
   );
 
-/** Throws OBS_SQL_NO_SUCH_INDEX, and OBS_SQL_NOT_SUPPORTED for a key that SQLite keeps in the table's definition. */
+/** Throws OBS_SQL_NO_SUCH_INDEX, or OBS_SQL_NOT_SUPPORTED for a key inside SQLite's table definition. */
 function indexesOf(shape: TableShape, key: string): TableShape['attached'] {
   const index = findKey(shape, key)?.index;
   if (index === undefined) throw new ObError('OBS_SQL_NO_SUCH_INDEX', { index: key });

@@ -1,4 +1,4 @@
-/** The changes of ALTER TABLE as edits of a table's definition. Pure; `table-rebuild.ts` applies the result. */
+/** Expresses ALTER TABLE as edits to a table's definition. Pure; `table-rebuild.ts` applies the result. */
 import { ObError } from '../../../base/errors.ts';
 import { type ColumnDefinition, defaultClause } from './column-definition.ts';
 import { isText, type TableDefinition, withCollation } from './create-table.ts';

@@ -1,7 +1,8 @@
 /**
- * Rebuilds a table for the changes that SQLite cannot make in place. A draft starts as the table's own SHOW CREATE TABLE, is edited,
- * and then replaces the table. The rows pass through a copy, because renaming a table would redirect the views, triggers and
- * foreign keys that name it. The caller holds one write transaction with foreign keys off.
+ * Rebuilds a table for the changes that SQLite cannot make in place. A draft starts as the table's own SHOW
+ * CREATE TABLE, is edited, and then replaces the table. The rows pass through a copy, because renaming a
+ * table would redirect the views, triggers and foreign keys that name it. The caller holds one write
+ * transaction with foreign keys off.
  */
 import { ObError } from '../../../base/errors.ts';
 import { partsOf, storedTable } from '../../../base/stored-schema.ts';

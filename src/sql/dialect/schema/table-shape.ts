@@ -1,7 +1,7 @@
 /**
- * Table metadata for the dialect, read from SQLite's schema by an internal query: columns, defaults, the generated id,
- * indexes, triggers, and foreign keys in both directions. A cache of it must be cleared after any DDL and after a role
- * change.
+ * Table metadata for the dialect, read from SQLite's schema by an internal query: columns, defaults, the
+ * generated id, indexes, triggers, and foreign keys in both directions. A cache of it must be cleared after
+ * any DDL and after a role change.
  */
 import type { Cell } from '../../../base/cell.ts';
 import { ObError } from '../../../base/errors.ts';
@@ -23,8 +23,8 @@ import { type ShapeLookup, TableNeeded } from '../bind/shape-lookup.ts';
 const text = (cell: Cell | undefined): string => (typeof cell === 'string' ? cell : String(cell ?? ''));
 
 /**
- * The shape of a table or view; null when there is none of that name, or it is a hidden or a shadow table. A view that cannot run has no
- * columns, so that it can still be shown and dropped.
+ * The shape of a table or view; null when there is none of that name, or it is a hidden or a shadow table. A
+ * view that cannot run has no columns, so that it can still be shown and dropped.
  */
 export async function loadTableShape(query: SchemaQuery, name: string): Promise<TableShape | null> {
   if (/^(__obs_|sqlite_)/i.test(name) || name.endsWith(fullTextSuffix)) return null;
@@ -96,7 +96,7 @@ export async function loadTableShape(query: SchemaQuery, name: string): Promise<
         ...column,
         mysqlType,
         fillsKey,
-        // A table without a collation gets utf8mb4_bin when it is rebuilt or dumped, so that one is no choice.
+        // A rebuild or dump gives utf8mb4_bin to a table with no collation, so it is not an explicit choice.
         bytewise: bytewise || (!caseless && collation !== 'utf8mb4_bin'),
         caseless,
         ...(collation === 'utf8mb4_bin' ? {} : { collation }),
@@ -223,8 +223,8 @@ export function renamedShape(shape: TableShape, name: string): TableShape {
 }
 
 /**
- * The statements that rename a table. Its indexes and the ON UPDATE triggers take the new name with them, so that the old
- * name is free again: swapping two tables by renaming is an everyday migration.
+ * The statements that rename a table. Its indexes and the ON UPDATE triggers take the new name with them, so
+ * that the old name is free again: swapping two tables by renaming is an everyday migration.
  */
 export function renameTable(shape: TableShape, newName: string): readonly string[] {
   const moved = ({ name, attached }: TableShape) =>

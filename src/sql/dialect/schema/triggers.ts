@@ -1,9 +1,11 @@
 /**
- * Runs CREATE TRIGGER and DROP TRIGGER. Each step of a body becomes one SQLite trigger, `name$step N` after the first, which carries
- * the declaration. SQLite runs the newest trigger first, so they are created in reverse.
+ * Runs CREATE TRIGGER and DROP TRIGGER. Each step of a body becomes one SQLite trigger, `name$step N` after
+ * the first, which carries the declaration. SQLite runs the newest trigger first, so they are created in
+ * reverse.
  *
- * SQLite cannot assign to NEW, so SET NEW.column updates the row after it was written. Such an update, like that of an ON UPDATE column,
- * must not fire the client's UPDATE triggers: a row in `assigningTable` marks it while it runs.
+ * SQLite cannot assign to NEW, so SET NEW.column updates the row after it was written. Such an update, like
+ * that of an ON UPDATE column, must not fire the client's UPDATE triggers: a row in `assigningTable` marks it
+ * while it runs.
  */
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment, declarationOf } from '../../../base/stored-schema.ts';
@@ -80,7 +82,7 @@ export function planTrigger(statement: StatementText, shapeOf: ShapeLookup): Alt
   return { kind: 'alter', alsoNeeds: triggerPrivileges, apply };
 }
 
-/** Translates the triggers again that may write to a table, because they convert and check by its column types. */
+/** Retranslates the triggers that may write to a table, since they convert and check by its column types. */
 export async function retranslateTriggers(query: SchemaQuery, changed: string): Promise<void> {
   const { rows } = await query(
     "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND instr(lower(sql), lower(?)) > 0 ORDER BY rowid",
@@ -151,7 +153,7 @@ function stepSql(
   const all = event === 'UPDATE' ? [`NOT EXISTS (SELECT 1 FROM ${marks})`, ...conditions] : conditions;
   const head = `${event} ON ${table}${all.length === 0 ? '' : ` WHEN ${all.join(' AND ')}`}`;
   if (assigns === undefined) return `${timing} ${head} BEGIN ${sql}; END`;
-  // Assigning an ON UPDATE column to itself keeps it from being stamped. The last assignment to a column counts.
+  // Assigning an ON UPDATE column to itself prevents its automatic update. A column's last assignment wins.
   const kept = stampedOf(shape)
     .map(name => `${quoteName(name)} = ${quoteName(name)}, `)
     .join('');

@@ -1,6 +1,7 @@
 /**
- * Emulates the parts of information_schema that clients and drivers use. Each table reference is replaced by a subquery over
- * SQLite's schema, so any query works, including joins, and sees the statement's snapshot. Hidden system tables are omitted.
+ * Emulates the parts of information_schema that clients and drivers use. Each table reference is replaced by
+ * a subquery over SQLite's schema, so any query works, including joins, and sees the statement's snapshot.
+ * Hidden system tables are omitted.
  */
 import { listedCollations } from '../../../base/collations.ts';
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
@@ -76,7 +77,7 @@ const columnRows: string =
   `coalesce(${ofColumn('collation')}, iif(${ofColumn('caseless')}, 'utf8mb4_general_ci', 'utf8mb4_bin')) AS collation, ` +
   `coalesce(${ofColumn('comment')}, '') AS comment, ${declaredText(ofColumn('generated'))} AS expression ` +
   `FROM ${objects} AS t, pragma_table_xinfo(t.name) AS c WHERE c.hidden <> 1 ` +
-  // dumps name the columns of a table that has an invisible one, and so keep the ids that tie its rows to others
+  // Dumps name a table's columns if one is invisible, and so keep the ids that link its rows to others.
   `UNION ALL SELECT t.name, 'rowid', (SELECT count(*) + 1 FROM pragma_table_info(t.name)), NULL, 'NO', 'bigint', 'bigint', NULL, 'PRI', 'INVISIBLE', NULL, '', '' FROM ${objects} AS t WHERE ${isFullTextSql}`;
 
 const isTextColumn = "data_type LIKE '%char%' OR data_type LIKE '%text%' OR data_type IN ('enum', 'set')";
@@ -85,7 +86,7 @@ const textLength =
   "coalesce(size, CASE substr(data_type, 1, 4) WHEN 'tiny' THEN 255 WHEN 'medi' THEN 16777215 WHEN 'long' THEN 4294967295 ELSE 65535 END)";
 const hasLength = `${isTextColumn} OR data_type LIKE '%binary' OR data_type LIKE '%blob'`;
 
-/** The triggers that clients declared on tables. Native ones fire by their `position`, which a dump must keep. */
+/** The table triggers that clients declared. Native ones fire in `position` order, which a dump must keep. */
 export const triggerRows: string = `(SELECT * FROM (SELECT name, position, tbl_name AS table_name, d ->> 'event' AS event, d ->> 'timing' AS timing, d ->> 'body' AS body FROM (SELECT name, tbl_name, ${functionPrefix}declared_trigger(name, sql) AS d, iif(instr(sql, '/*mysql '), 0, rowid) AS position FROM sqlite_schema AS made WHERE type = 'trigger' AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = lower(made.tbl_name)))) WHERE body IS NOT NULL)`;
 export const triggerMode = "'STRICT_TRANS_TABLES'";
 

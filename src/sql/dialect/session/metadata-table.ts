@@ -1,4 +1,4 @@
-/** Builds the subqueries that stand for MySQL's metadata tables, and decides which of their columns ignore case. */
+/** Builds the subqueries that emulate MySQL's metadata tables, and decides which columns ignore case. */
 import type { Cell } from '../../../base/cell.ts';
 import type { Outputs } from '../bind/typed-tree.ts';
 import { orNull, text, unknown } from '../bind/types.ts';
@@ -9,7 +9,10 @@ export interface MetadataTable {
   readonly outputs: Outputs;
 }
 
-/** The text columns that ignore case in MySQL, where `lower_case_table_names` is 1. Types, defaults and definitions heed it. */
+/**
+ * The text columns that ignore case in MySQL when `lower_case_table_names` is 1. Types, defaults and
+ * definitions are case-sensitive.
+ */
 const ignoresCase = (column: string): boolean =>
   /_(NAME|SCHEMA|CATALOG|TABLE)$|COLLATION|NULLABLE/.test(column) ||
   /^(ENGINE|EXTRA|PRIVILEGES|IS_VISIBLE|TABLE_COMMENT|CHARACTER_SET_CLIENT|ACTION_ORIENTATION)$/.test(column);

@@ -1,7 +1,7 @@
 /**
- * Keeps statements about other databases away from the tenant's tables. Every statement that is parsed passes here first,
- * so the later steps may drop a table's qualifier without looking at it. `../database-names.ts` says which names are the
- * tenant's own.
+ * Keeps statements about other databases away from the tenant's tables. Every statement that is parsed passes
+ * here first, so the later steps may drop a table's qualifier without looking at it. `../database-names.ts`
+ * says which names are the tenant's own.
  */
 import { ObError } from '../../../base/errors.ts';
 import { isSystemDatabase } from '../../database-names.ts';
@@ -13,13 +13,13 @@ import { StatementText } from '../lex/statement-text.ts';
 import { shownDatabase, type TableReference, tableReferences } from '../lex/table-references.ts';
 
 interface CheckedStatement {
-  /** what is left to run: DROP … IF EXISTS loses the tables of other databases, and may become empty */
+  /** The statement left to run. DROP … IF EXISTS omits other databases' tables, and may become empty. */
   readonly statement: StatementText;
-  /** the qualifiers that were accepted as the tenant's database; a translation is valid only where they all are */
+  /** The qualifiers accepted as the tenant's database. A translation is valid only where all refer to it. */
   readonly databases: readonly string[];
 }
 
-/** Throws MySQL's error for a table or database that does not exist, or TableNeeded if the stored name must be read first. */
+/** Throws MySQL's error for a missing table or database, or TableNeeded to read the stored name first. */
 export function checkDatabases(statement: StatementText, context: DialectContext): CheckedStatement {
   const databases = new Set<string>();
   const isOwn = (database: string | null): boolean => {
@@ -59,7 +59,7 @@ function readsSystemTable(
   if (use === 'column') return isSystemDatabase(database);
   if (use !== 'read') return false;
   const place = (database ?? context.schema)?.toLowerCase();
-  // SHOW and DESCRIBE look a table up among the tenant's, and only a query resolves unqualified system tables.
+  // SHOW and DESCRIBE search the tenant's tables. Only a query resolves unqualified system tables.
   const isQuery = /^(select|with|values|)$/.test(statement.word(0));
   if (!isQuery && (database === null || from === 1 || statement.word(0) === 'show')) return false;
   if (place === 'oceanbase') return viewNames.has(table.toLowerCase());

@@ -1,7 +1,7 @@
 /**
- * Parses all forms of SET into assignments and their values. Literals, variables and the few functions that drivers and dumps use are
- * evaluated here, and any other expression by a query. Result sizes are checked before evaluation, because a short statement can
- * reference a large variable many times.
+ * Parses all forms of SET into assignments and their values. Literals, variables and the few functions that
+ * drivers and dumps use are evaluated here, and any other expression by a query. Result sizes are checked
+ * before evaluation, because a short statement can reference a large variable many times.
  */
 import type { Cell } from '../../../base/cell.ts';
 import { isObError, ObError } from '../../../base/errors.ts';
@@ -17,8 +17,8 @@ import { isStoredVariable } from '../../plan-writes.ts';
 import { effectiveVariables, readOnlyVariables, splitVariable, systemVariables } from './variables.ts';
 
 /**
- * The plan of one SET statement, and the expressions that its assignments with a `column` need. Throws OBS_SQL_PARSE,
- * OBS_SQL_UNKNOWN_VARIABLE, OBS_SQL_READ_ONLY_VARIABLE, OBS_SQL_VARIABLE_BYTES.
+ * The plan of one SET statement, and the expressions that its assignments with a `column` need. Throws
+ * OBS_SQL_PARSE, OBS_SQL_UNKNOWN_VARIABLE, OBS_SQL_READ_ONLY_VARIABLE, OBS_SQL_VARIABLE_BYTES.
  */
 export function planSet(
   statement: StatementText,
@@ -95,7 +95,10 @@ function names(cursor: TokenCursor): readonly Assignment[] {
 
 const isolationLevels = ['READ-UNCOMMITTED', 'READ-COMMITTED', 'REPEATABLE-READ', 'SERIALIZABLE'];
 
-/** SET [SESSION | GLOBAL] TRANSACTION ISOLATION LEVEL … , READ ONLY | READ WRITE. Without a scope they are the next transaction's. */
+/**
+ * Parses SET [SESSION | GLOBAL] TRANSACTION ISOLATION LEVEL … , READ ONLY | READ WRITE. Without a scope, the
+ * settings apply to the next transaction.
+ */
 function transactionSettings(cursor: TokenCursor): Plan | null {
   const scoped = cursor.word(1) === 'transaction' && /^(session|local|global)$/.test(cursor.word());
   if (!scoped && cursor.word() !== 'transaction') return null;

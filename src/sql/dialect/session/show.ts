@@ -1,7 +1,7 @@
 /**
- * Translates SHOW, DESCRIBE, EXPLAIN and HELP. Statements about the tenant's tables become queries over SQLite's schema
- * (class `show`, allowed for any user). Statements about the server are answered here or by the views. LIKE and WHERE filter
- * the result columns, as in MySQL.
+ * Translates SHOW, DESCRIBE, EXPLAIN and HELP. Statements about the tenant's tables become queries over
+ * SQLite's schema (class `show`, allowed for any user). Statements about the server are answered here or by
+ * the views. LIKE and WHERE filter the result columns, as in MySQL.
  */
 import type { Cell, Column } from '../../../base/cell.ts';
 import { isSystemDatabase } from '../../database-names.ts';
@@ -60,7 +60,10 @@ export const answer = (names: readonly string[], rows: readonly (readonly Cell[]
 });
 const noRows = (names: readonly string[]): RowsAnswer => answer(names, []);
 
-/** If a trigger's collation is not the database's, mysqldump writes an ALTER DATABASE, which ties the dump to this database's name. */
+/**
+ * If a trigger's collation differs from the database's, mysqldump writes an ALTER DATABASE, which ties the
+ * dump to this database's name.
+ */
 const triggerCharsets = sql`'utf8mb4' AS character_set_client, ${tenantCollation} AS collation_connection, ${tenantCollation} AS "Database Collation"`;
 
 /** Selects the columns of `information_schema` that SHOW has under the same names, in SHOW's spelling. */
@@ -190,7 +193,7 @@ class ShowPlanner {
     }
   }
 
-  /** FROM or IN a database: the one that is named, else the current one. `other-databases.ts` has checked it. */
+  /** Returns the database after FROM or IN, or else the current one. `other-databases.ts` has checked it. */
   #database(): string {
     const named = this.#cursor.takeOne('from', 'in') === undefined ? null : this.#cursor.name();
     const name = named ?? this.#context.schema ?? this.#context.tenant;

@@ -1,6 +1,6 @@
 /**
- * The system variables that clients query, with their defaults. Only a few have an effect, which the session implements. The
- * others exist because drivers and dumps read, save and restore them.
+ * The system variables that clients query, with their defaults. Only a few have an effect, which the session
+ * implements. The others exist because drivers and dumps read, save and restore them.
  */
 import type { Cell } from '../../../base/cell.ts';
 import { serverVersion } from '../../../mysql/wire-constants.ts';
@@ -198,7 +198,7 @@ export const effectiveVariables: ReadonlySet<string> = new Set([
   'wait_timeout',
 ]);
 
-/** 0 where the tenant accepts writes, and 1 elsewhere. Proxies and drivers find the writable server by one of them. */
+/** These are 0 where the tenant is writable and 1 elsewhere. Proxies and drivers find the writer by them. */
 export const roleVariables: ReadonlySet<string> = new Set([
   'innodb_read_only',
   'read_only',

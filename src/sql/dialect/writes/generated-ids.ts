@@ -1,4 +1,4 @@
-/** Finds out which rows of an INSERT have their ids generated, and how the statement reports the first of them. */
+/** Determines which rows of an INSERT get generated ids, and how the statement reports the first id. */
 import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import type { IdSource, TableShape } from '../../plan.ts';
 import type { Insert, WrittenValue } from '../parse/tree.ts';
@@ -7,7 +7,7 @@ import { isZero, rowIdKey } from './stored-values.ts';
 
 export interface GeneratedId {
   readonly column: string;
-  /** as `ids` of the plan */
+  /** The same as the plan's `ids`. */
   readonly sources: readonly IdSource[];
 }
 
@@ -17,8 +17,8 @@ export const areGiven = ({ sources }: GeneratedId): boolean =>
   sources.length > 0 && sources.every(source => source === 'given');
 
 /**
- * The value of an expression or query is unknown. If it were NULL but counted as supplied, LAST_INSERT_ID() would keep the id of an
- * older row.
+ * The value of an expression or query is unknown. If it were NULL but counted as supplied, LAST_INSERT_ID()
+ * would keep the id of an older row.
  */
 function sourceOf(value: WrittenValue, keepsZero: boolean): IdSource {
   if (value.kind === 'parameter') return value.index;
@@ -27,8 +27,8 @@ function sourceOf(value: WrittenValue, keepsZero: boolean): IdSource {
 }
 
 /**
- * The column whose ids are generated: that of AUTO_INCREMENT, or else a key that is SQLite's row id, which SQLite fills when the
- * statement does not. `names`: the columns of the rows' values.
+ * The column whose ids are generated: that of AUTO_INCREMENT, or else a key that is SQLite's row id, which
+ * SQLite fills when the statement does not. `names`: the columns of the rows' values.
  */
 export function generatedId(
   { source, resolution }: Insert,
@@ -42,7 +42,7 @@ export function generatedId(
   const at = names.findIndex(name => name.toLowerCase() === column.toLowerCase());
   if (source.kind === 'query')
     return generated === undefined && at >= 0 ? undefined : { column, sources: [] };
-  // Without sources, the session counts the affected rows. Those of REPLACE do not tell how many it has inserted.
+  // Without sources the session counts affected rows, which for REPLACE is not the number inserted.
   if (at < 0 && resolution !== 'REPLACE') return { column, sources: [] };
   const sources = source.rows.map(({ [at]: value }) =>
     value === undefined ? 'made' : generated === undefined ? 'given' : sourceOf(value, keepsZero),
@@ -50,7 +50,10 @@ export function generatedId(
   return generated === undefined && !areMade(sources) ? undefined : { column, sources };
 }
 
-/** An id is also generated for a row that IGNORE skips, so the first used id cannot be derived from the count. Its row reports it instead. */
+/**
+ * A row that IGNORE skips also gets an id, so the first used id cannot be derived from the count. The row
+ * that uses it reports it instead.
+ */
 export const firstUsedId = (id: GeneratedId): Fragment =>
   sql` RETURNING ${rememberingFunction}(NULL, ${quoteName(id.column)}) AS ${rememberingFunction}`;
 
@@ -60,7 +63,10 @@ export function markSuppliedId(id: GeneratedId, row: number, column: string, val
   return mayBeSupplied ? sql`${rememberingFunction}(NULL, NULL, ${value})` : value;
 }
 
-/** Reports the id of the row that an upsert has found. It is an always-true condition, because assigning the id would trigger foreign key checks. */
+/**
+ * Reports the id of the row that an upsert found. This is an always-true condition, because assigning the id
+ * would trigger foreign key checks.
+ */
 export function foundId(id: GeneratedId | undefined): Fragment {
   if (id === undefined) return [];
   const name = quoteName(id.column);

@@ -1,6 +1,7 @@
 /**
- * Translates INSERT and REPLACE. The table's schema determines what a value means (DEFAULT in any column; 0 or a parameter in an
- * AUTO_INCREMENT column), what an omitted column gets, and whether there is an insert id to report.
+ * Translates INSERT and REPLACE. The table's schema determines what a value means (DEFAULT in any column; 0
+ * or a parameter in an AUTO_INCREMENT column), what an omitted column gets, and whether there is an insert id
+ * to report.
  */
 import { ObError } from '../../../base/errors.ts';
 import { nullErrorFunction } from '../../../builtins/values/value-functions.ts';
@@ -35,15 +36,16 @@ interface Target {
   readonly printer: Printer;
   readonly insert: Insert;
   readonly shape: TableShape | null;
-  /** in the order of a row's values */
+  /** The target columns, in the order of a row's values. */
   readonly destinations: readonly Destination[];
-  /** columns that the statement omits and SQLite would not fill as MySQL does */
+  /** The columns that the statement omits and that SQLite would not fill as MySQL does. */
   readonly omitted: readonly { readonly name: string; readonly value: string }[];
 }
 
 /**
- * SQLite takes no value for a generated column, where MySQL allows DEFAULT. MariaDB's dumps contain the computed values, so under a
- * dump's sql_mode any value is dropped and computed again. Throws OBS_SQL_GENERATED_VALUE.
+ * SQLite takes no value for a generated column, where MySQL allows DEFAULT. MariaDB's dumps contain the
+ * computed values, so under a dump's sql_mode any value is dropped and computed again. Throws
+ * OBS_SQL_GENERATED_VALUE.
  */
 function withoutGeneratedValues(
   { binder: { statement } }: Printer,
@@ -90,13 +92,16 @@ function targetOf(printer: Printer, insert: Insert, shape: TableShape | null): T
   return { printer, insert, shape, destinations, omitted };
 }
 
-/** The value of a column for which a row has none; undefined where SQLite's default is right. Throws OBS_SQL_NO_DEFAULT. */
+/** The value for an omitted column, or undefined if SQLite's default is right. Throws OBS_SQL_NO_DEFAULT. */
 function implicitValue(shape: TableShape | null, { column, typed, zero }: Destination): string | undefined {
   if (zero !== undefined && column?.defaultSql === null) return zero;
   return shape === null || typed === undefined ? undefined : omittedValue(shape, typed);
 }
 
-/** For a column that takes no NULL, SQLite would generate a row id, REPLACE would store the default, and IGNORE would skip the row. */
+/**
+ * For a NULL in a NOT NULL column, SQLite would generate a row id, REPLACE would store the default, and
+ * IGNORE would skip the row.
+ */
 function notNull({ insert, shape }: Target, value: Fragment, destination: Destination): Fragment {
   const { typed } = destination;
   if (typed === undefined || shape === null || insert.resolution === 'IGNORE')
@@ -187,7 +192,7 @@ function queriedRows(target: Target, syntax: Query, scope: Scope): Fragment {
   return isUnchanged ? rows : reading(rows, values.length, [listed(values), omittedValues(target)]);
 }
 
-/** Some commands to an FTS5 table empty its index, or take rows out of it. A command names the column that has the table's name. */
+/** Some FTS5 commands empty the index or remove rows from it. They use the column named after the table. */
 const mayCommandFullText = ({ insert, shape }: Target): boolean =>
   shape?.fullText === true && insert.columns?.some(name => lower(name) === shape.name.toLowerCase()) === true;
 

@@ -1,7 +1,8 @@
 /**
- * Translates multi-table UPDATE and DELETE. The join runs as a query that yields the keys of the targets' rows, and their new values,
- * before any row changes. With one target it is a subquery. With several it is a statement of its own, which packs its rows into one
- * JSON array, and the statement of each target takes that array as its parameter.
+ * Translates multi-table UPDATE and DELETE. The join runs as a query that yields the keys of the targets'
+ * rows, and their new values, before any row changes. With one target it is a subquery. With several it is a
+ * statement of its own, which packs its rows into one JSON array, and the statement of each target takes that
+ * array as its parameter.
  */
 import { ObError } from '../../../base/errors.ts';
 import { packFunction, unpackFunction } from '../../../builtins/values/value-functions.ts';
@@ -21,7 +22,7 @@ import { printCondition } from '../print/filters.ts';
 /** What a statement does to one table. */
 interface Change {
   readonly shape: TableShape;
-  /** what it needs of each joined row: the key, then the new values */
+  /** The values needed from each joined row: the key, then the new values. */
   readonly values: readonly Fragment[];
   /** `rows` is a query of those values, as `v0`, `v1` and so on */
   statement(rows: Fragment): Fragment;

@@ -7,7 +7,7 @@ import { contains, isCall, keyPositions, type Value } from '../bind/typed-tree.t
 const isKey = (value: Value): boolean =>
   value.kind === 'row' ? value.values.some(isKey) : keyPositions(value).includes(0);
 
-/** MySQL asks its plan. This accepts whatever compares a key, and a constant unless it is known to be true. */
+/** MySQL checks its query plan. This accepts any key comparison, and any constant not known to be true. */
 function narrows(condition: Value): boolean {
   if (isCall(condition, 'and')) return condition.args.some(narrows);
   if (isCall(condition, 'or', 'not')) return condition.args.every(narrows);

@@ -1,4 +1,4 @@
-/** What a value of INSERT or UPDATE means in its column: DEFAULT, a zero that generates an id, and conversion to the column's type. */
+/** Interprets INSERT and UPDATE values for a column: DEFAULT, an id-generating zero and type conversion. */
 import type { Cell } from '../../../base/cell.ts';
 import { storedValue } from '../../../builtins/values/coercion.ts';
 import { isString, type ValueType } from '../../../builtins/values/value-type.ts';
@@ -24,13 +24,13 @@ import { checkDestination, checkRounding } from '../differences/values.ts';
 
 /** A column that a statement writes. */
 export interface Destination {
-  /** as the statement names it */
+  /** The column name as written in the statement. */
   readonly name: string;
-  /** undefined if the table has no such column, which SQLite will report */
+  /** Undefined if the table has no such column, which SQLite will report. */
   readonly column: TableColumn | undefined;
-  /** undefined unless the column is strict */
+  /** Undefined unless the column is strict. */
   readonly typed: TypedColumn | undefined;
-  /** under IGNORE: the value that takes the place of NULL */
+  /** The value that replaces NULL under IGNORE. */
   readonly zero: string | undefined;
 }
 
@@ -111,7 +111,7 @@ function forType(printer: Printer, value: Value, { kind }: ValueType): Fragment 
     : printer.value(value);
 }
 
-/** Undefined unless the value is a literal. A number with a fraction stays text, so that no digit is lost before it is rounded. */
+/** Undefined unless the value is a literal. A fraction stays text, so no digit is lost before rounding. */
 function cellOf(value: WrittenValue, type: ValueType): Cell | undefined {
   switch (value.kind) {
     case 'number':
@@ -135,13 +135,16 @@ export const defaultOf = (column: TableColumn | undefined): Fragment =>
     ? ['NULL']
     : [`(${column.defaultSql})`];
 
-/** What MySQL's IGNORE stores in the column for NULL, where SQLite's leaves the row out; undefined: it takes NULL, or makes an id. */
+/**
+ * The value that MySQL's IGNORE stores for NULL, where SQLite's skips the row. Undefined if the column
+ * accepts NULL or generates an id.
+ */
 function zeroOf(column: TableColumn | undefined, shape: TableShape | null): string | undefined {
   if (column?.notNull !== true || column.generated || column.autoIncrement || shape === null)
     return undefined;
   const isFilled = column.mysqlType === undefined || column.fillsKey === true;
   if (isFilled && rowIdKey(shape) === column.name) return undefined;
-  // the first value of an ENUM
+  // An ENUM uses its first value.
   const [, choices = ''] = shape.sql.split(`CHECK (${quoteName(column.name)} COLLATE BINARY IN (`);
   return /^'(?:[^']|'')*'/.exec(choices)?.[0] ?? implicitDefault(column.declaredType);
 }

@@ -60,7 +60,7 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
   const isOrdered =
     update.order.length > 0 && resolution === null && others === null && update.returning.length === 0;
   if (isOrdered && shape !== null && dependsOnOrder(shape, assignments)) {
-    // SQLite updates rows in its own order, but inserts them in that of the query. Each of these meets itself.
+    // SQLite updates rows in its own order but inserts in query order. Each row here conflicts with itself.
     const columns = shape.columns.flatMap(({ name, generated }) => (generated ? [] : quoteName(name)));
     const names = (shape.primaryKey.length === 0 ? ['_rowid_', ...columns] : columns).join(', ');
     const rows = sql`SELECT ${names} FROM ${tableSql(table)}${selection(printer, { ...update, where: update.where ?? { kind: 'true' } }, target, scope)}`;
@@ -81,7 +81,10 @@ export function translateUpdate(printer: Printer, update: Update, table: TableNa
   };
 }
 
-/** Whether a unique key is shifted, as in `SET position = position + 1`, and an insert of each row would have no effect of its own. */
+/**
+ * Whether a unique key is shifted, as in `SET position = position + 1`, and inserting each row would have no
+ * side effect.
+ */
 function dependsOnOrder(shape: TableShape, assignments: readonly StoredAssignment[]): boolean {
   const unique = shape.keys.flatMap(key => (key.unique ? key.columns.map(({ name }) => name ?? '') : []));
   const keyed = new Set([...shape.primaryKey, ...unique].map(name => name.toLowerCase()));
