@@ -493,6 +493,7 @@ describe('dump', () => {
       segment: /\/stream-[^/]+\/[^/]+$/,
       backup: /\/backup\/[^/]+\/record$/,
       'backup-piece': /\/backup\/[^/]+\/piece-[^/]+$/,
+      catalogue: /\/catalogue\/.+$/,
       head: /\/head$/,
       format: /\/format$/,
     };

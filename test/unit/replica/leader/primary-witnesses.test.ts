@@ -18,7 +18,7 @@ function server() {
       clock,
       sites,
       pull: { lastMessage, session: { connection: null } },
-      archives: { completeHead: async () => ({ checkpointScn: archivedScn(), quiet: [] }) },
+      archives: { completeHead: async () => ({ life: { scn: archivedScn(), renewMs: 0 } }) },
     });
     const ports = { life, timer: { sleep: (ms: number) => (clock.ms += ms) } };
     const head = { site: 'a', epoch: 1, log: { end: { scn: archivedScn() } } };
