@@ -13,8 +13,8 @@
  *     quiet/<incarnation>/<epoch>-<SCN>{.<writer>.<ticket>,=final}   marker of an idle tenant
  *     quiet/<incarnation>/<epoch>-<SCN>.<writer>.<ticket>.beacon     see `beacon.ts`
  *     clock/<incarnation>/<from>-<to>                  times for which a wrong clock spoiled the SCNs
- *     watermarks/<writer>                              how long the tenants with this writer's tickets stayed idle
- *     watermarks/<writer>.{anchor,notice}-<number>     see `watermark-writer.ts`
+ *     watermarks/<writer>                              how long this writer's tenants stayed idle
+ *     watermarks/<writer>.{anchor,notice}-<number>     see `watermark/writer.ts`
  *     watermarks/<writer>.call                         a notice for a beacon is waiting
  *
  * The names of segments and backup chunks include a hash of their content, so a repeated or late write stores

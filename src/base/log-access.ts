@@ -106,7 +106,8 @@ export interface LogReader {
    * start: give `from` to the `EntryAssembler` too, which passes over what ends before it. The bytes are
    * shared: do not change them. Throws OBS_LOG_RECYCLED below `beginLsn`, OBS_LOG_POSITION_INVALID beyond the
    * end, OBS_LOG_CORRUPT for a block that fails its checksum.
-   * @param into has room for `bytesMax` and one more group. The read may overwrite all of it, and return its start.
+   * @param into has room for `bytesMax` and one more group. The read may overwrite all of it, and
+   * return its start.
    */
   read(from: Lsn, bytesMax: number, into?: Uint8Array): Promise<LogChunk>;
   /** Called after each advance of the committed end, never re-entrantly. Returns the unsubscribe function. */

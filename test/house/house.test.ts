@@ -24,6 +24,7 @@ const longFiles: Readonly<Record<string, string>> = {
   'src/palf/leadership.ts': 'commit, lease and reconfiguration share the state of one term',
   'src/logstream/log-stream.ts': 'implements the whole log port',
   'src/archive/archiver/core.ts': 'one state machine',
+  'src/archive/archiver/driver.ts': 'executes every effect of that state machine',
   'src/standby/puller-core.ts': 'one state machine',
   'src/role/core.ts': 'one state machine',
   'src/tenant/main/sqlite-engine.ts': 'implements the whole engine port',

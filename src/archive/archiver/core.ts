@@ -1,6 +1,6 @@
 /**
  * The archiver's state machine: when to read, upload, write a manifest, merge and delete, the life cycle of a
- * round, and fencing. Pure: the driver (`archiver.ts`) executes the effects and reports the results. The
+ * round, and fencing. Pure: the driver (`driver.ts`) executes the effects and reports the results. The
  * chain in the store is the only durable state, so a crash at any point is just a restart. One activity runs
  * at a time, except that the segments of a batch are uploaded in parallel while the next is read.
  *
@@ -11,9 +11,7 @@
  * The store may lose what it acknowledged, and the log may be an older copy. A chain that was loaded is
  * therefore inspected (`integrity-core.ts`) before it is extended or a flush is answered, and a chain of
  * another history is left untouched.
- *
- * An archiver whose log stands still goes quiet: it has no timer, and its server's watermark vouches for it
- * (`watermark/core.ts`).
+ * An idle archiver has no timer; its server's watermark covers it (`watermark/core.ts`).
  */
 import { assert, must, unreachable } from '../../base/assert.ts';
 import { backoffMs } from '../../base/backoff.ts';
@@ -546,10 +544,7 @@ export class ArchiveCore {
     return now.mono >= this.#pendingSince + this.#collectMs();
   }
 
-  /**
-   * Half of the lag target is for collecting log and half for uploading it. A batch costs as much as many
-   * commits.
-   */
+  /** Batches are costly, so log is collected for half of the lag target. The rest is for the upload. */
   #collectMs(longLagMs = this.#settings.longLagMs): number {
     const { lagTargetMs, optionalHoldBytes, isOverloaded = false } = this.#settings;
     // Log that is held back must not come near the quota, here or at a standby.

@@ -31,7 +31,7 @@ export interface Copy
 }
 
 /** What is left to delete of an erased or expired tenant. */
-export interface Cleanup {
+interface Cleanup {
   readonly names: readonly string[];
   /** The archives that only other sites have written to. */
   readonly archives: readonly string[];

@@ -43,7 +43,7 @@ export class FollowerRegistry {
   #watch: { readonly log: LogReader; readonly end: () => void } | null = null;
 
   /**
-   * @param holdBytesMax the retention limit; it must be below the log disk's size, or a standby could stop its primary
+   * @param holdBytesMax must be below the log's quota, or a standby could stop its primary.
    */
   constructor(clock: Clock, holdBytesMax: () => number) {
     this.#clock = clock;

@@ -242,8 +242,10 @@ function nativeTable(
   return [...statements, ...searches, ...(last === undefined ? [] : [newSequenceSql(table, last)])];
 }
 
-/** Reads the parenthesised definition, and looks at the options after it. `isDump`: a SPATIAL key is left out with a warning,
- * so that the table and its rows still load. */
+/**
+ * Reads the parenthesised definition, and looks at the options after it. In a dump, a SPATIAL key is left out
+ * with a warning, so that the table and its rows still load.
+ */
 export function tableDefinition(
   outer: TokenCursor,
   isDump = false,
