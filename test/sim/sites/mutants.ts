@@ -164,6 +164,11 @@ export const logMutants: readonly Mutant[] = [
           return { ...view, governing, accessMode, modeVersion, sealed };
         },
       ),
+      wrap(
+        PalfCore.prototype,
+        it => it.outline,
+        real => ({ ...real(), record: replica().config }),
+      ),
       trackParts,
     ],
     caughtBy: /^M2:/,
