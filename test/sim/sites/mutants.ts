@@ -127,7 +127,7 @@ export const logMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^(L[146]|D[13]):|without its beginning|malformed|damaged|cannot read/,
-    seed: 69,
+    seed: 443,
   },
   {
     mistake: 'a log takes damage for its end',
@@ -172,7 +172,7 @@ export const logMutants: readonly Mutant[] = [
       trackParts,
     ],
     caughtBy: /^M2:/,
-    seed: 85,
+    seed: 88,
   },
   {
     mistake: 'a log is recycled above its base',
