@@ -182,7 +182,7 @@ export class ArchiveReader {
   }
 
   /**
-   * Resolves when the archive holds the log to there, whoever writes it. Throws OBS_ARCHIVE_NO_TENANT where
+   * Resolves when the archive has the log to that LSN, from any writer. Throws OBS_ARCHIVE_NO_TENANT where
    * it holds none, OBS_ARCHIVE_NOT_RUNNING when no more comes, and what `read` does.
    */
   async reaches(position: LogPosition, withinMs: number): Promise<void> {
