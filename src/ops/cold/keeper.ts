@@ -4,6 +4,7 @@
  */
 import { publicLocation } from '../../archive/store/location.ts';
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
+import { sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { Periodic } from '../../platform/periodic.ts';
@@ -168,11 +169,15 @@ export class ColdKeeper {
       return;
     const isOlder = ({ time }: ColdEntry, ms: number): boolean => wall - time > ms * 1_000;
     const entries = [...view.entries.values()];
+    // This server leads the sys tenant, so servers that seem to deny it a majority are only late with their
+    // heartbeats. A probe still ends the clearance of a tenant that has a replica here.
+    const areLate = speakerOf(topology, sysTenantId) === null;
+    const lacksMajority = ({ id }: ColdEntry): boolean =>
+      speakerOf(topology, id) === null &&
+      !(areLate && coldVoters(topology, id)?.includes(host.self) === true);
     // Another site may take a tenant without a majority for dead, so it loses its clearance.
     await table.release(
-      entries.filter(
-        each => speakerOf(topology, each.id) === null || (each.isPending === true && each.isDue === true),
-      ),
+      entries.filter(each => lacksMajority(each) || (each.isPending === true && each.isDue === true)),
     );
     const resting = entries.filter(({ isDue }) => isDue !== true);
     const unfit = resting.filter(

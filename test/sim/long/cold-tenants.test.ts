@@ -7,6 +7,7 @@ import type { ClusterInfo } from '../../../src/api/cluster/cluster-types.ts';
 import { attention } from '../../../src/api/status/tenant-attention.ts';
 import { must } from '../../../src/base/assert.ts';
 import { unlessFailed } from '../../../src/base/errors.ts';
+import { ServerWatch } from '../../../src/cluster/root/server-watch.ts';
 import { replicasBehind } from '../../../src/ops/caught-up.ts';
 import { nextSteps } from '../../../src/ops/cluster-steps.ts';
 import { createMetrics } from '../../../src/ops/metrics.ts';
@@ -18,9 +19,8 @@ import { SimRandom } from '../../support/sim/random.ts';
 import { runCommand } from '../clusters/cli.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { ColdSites, coolAfterMs, ofTenants, servingAt } from '../clusters/cold-sites.ts';
-import { totals } from '../clusters/costs.ts';
 import type { Site } from '../clusters/server.ts';
-import { applyPatches, wrap } from '../patch.ts';
+import { applyPatches, skip, wrap } from '../patch.ts';
 
 /** Without tenants, the sites are not paired either. */
 async function withCold(
@@ -223,24 +223,17 @@ test(
     }),
 );
 
-const [few = 2, many = 16] = process.env['OBS_COLD_TENANTS']?.split(',').map(Number) ?? [];
-
-test(
-  `Z8: a first write after a restart costs the same with ${few} and ${many} tenants`,
-  { tags: 'shard2' },
-  () =>
-    withCold(1, few, async sites => {
-      const measure = async (name: string) => {
-        const costs = await sites.scheduler.costs.during(async () => {
-          await sites.restart(sites.a);
-          await sites.untilCold();
-          expect(await sites.write(sites.a, name)).not.toBeNull();
-        });
-        return totals(ofTenants(costs));
-      };
-      const before = await measure('t0');
-      expect(before.open).toBeGreaterThan(0);
-      await sites.populate(many);
-      expect(await measure('t1')).toEqual(before);
-    }),
+test('Z8: late heartbeats of servers that still serve the sys tenant wake nothing', { tags: 'shard2' }, () =>
+  withCold(3, 1, async sites => {
+    const { a, scheduler } = sites;
+    const costs = await scheduler.costs.during(async () => {
+      const undo = applyPatches([skip(ServerWatch.prototype, it => it.hear)]);
+      await scheduler.sleep(5_000);
+      undo();
+      const statuses = first(a).parts.control.node.topology?.servers.map(({ status }) => status);
+      expect(statuses).not.toContain('ACTIVE');
+      await sites.untilCold();
+    });
+    expect(ofTenants(costs)).toEqual([]);
+  }),
 );
