@@ -27,7 +27,7 @@ import {
   type Thaw,
 } from './cold-record.ts';
 import { clearanceMs } from './limits.ts';
-import { storeRole } from './role-store.ts';
+import { replaceRoles } from './role-store.ts';
 import { coldVersion } from './sys-schema.ts';
 import type { Statements, SysRow, SysSession } from './sys-session.ts';
 
@@ -120,7 +120,7 @@ export class ColdTable {
       if (row?.revision !== revision || (await read(statements, [id])).length > 0) return null;
       const number = await this.#nextNumber(statements);
       const record = { ...intent, number, time: this.#clock.wall(), isPending: true };
-      await put(statements, id, number, record);
+      await put(statements, number, [{ id, record }]);
       await statements.run(
         'INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version',
         coldVersion,
@@ -160,20 +160,18 @@ export class ColdTable {
     keepsRole = false,
   ): Promise<RoleRow[]> {
     return this.#session.transaction(async statements => {
-      const rows: RoleRow[] = [];
+      const rows = new Map<TenantId, RoleRow>();
+      const kept: ColdRecord[] = [];
       for (const { record, row } of await read(statements, ids)) {
         const changed = record.isPending === true ? null : change(row, record);
         if (changed === null) continue;
-        const next = { ...changed, revision: row.revision + 1 };
-        if (!(await storeRole(statements, record.id, { expected: row, next, journal: [] }))) continue;
-        rows.push(next);
-        if (keepsRole && record.revision === row.revision)
-          await put(statements, record.id, await this.#nextNumber(statements), {
-            ...record,
-            revision: next.revision,
-          });
+        const revision = row.revision + 1;
+        rows.set(record.id, { ...changed, revision });
+        if (keepsRole && record.revision === row.revision) kept.push({ ...record, revision });
       }
-      return rows;
+      await replaceRoles(statements, rows);
+      await this.#replace(statements, kept);
+      return [...rows.values()];
     });
   }
 
@@ -247,7 +245,7 @@ export class ColdTable {
     // It has not served in a role that it was given while it was cold.
     const hasServed = clearance.hasServed && row.revision === record.revision;
     const woken = row.role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
-    await this.#remove(statements, stored, woken);
+    await this.#remove(statements, [stored], woken);
     return woken;
   }
 
@@ -258,38 +256,45 @@ export class ColdTable {
         records.slice(start, start + pageRecordsMax).map(each => [each.id, each.number]),
       );
       await this.#session.transaction(async statements => {
+        const changed: ColdRecord[] = [];
+        const removed: Stored[] = [];
         for (const stored of await read(statements, [...numbers.keys()])) {
           if (numbers.get(stored.record.id) !== stored.record.number) continue;
           const next = change(stored);
-          if (next === null) await this.#remove(statements, stored, null);
-          else await put(statements, next.id, await this.#nextNumber(statements), next);
+          if (next === null) removed.push(stored);
+          else changed.push(next);
         }
+        await this.#replace(statements, changed);
+        await this.#remove(statements, removed, null);
       });
     }
+  }
+
+  async #replace(statements: Statements, records: readonly ColdRecord[]): Promise<void> {
+    const rows = records.map(record => ({ id: record.id, record }));
+    if (rows.length > 0) await put(statements, await this.#nextNumber(statements), rows);
   }
 
   /**
    * A standby keeps the last heartbeat that covered it as its last contact. Earlier releases may lead once no
    * record remains.
    */
-  async #remove(statements: Statements, { record, row }: Stored, note: Woken | null): Promise<void> {
-    const { id, peer, end, isPending } = record;
-    const contact =
-      row.role === 'STANDBY' && isPending !== true ? this.#site.contacts[peer ?? ''] : undefined;
-    if (contact !== undefined)
+  async #remove(statements: Statements, removed: readonly Stored[], note: Woken | null): Promise<void> {
+    if (removed.length === 0) return;
+    const ends = removed.flatMap(({ record: { id, peer, end, isPending }, row: { role, epoch } }) => {
+      const contact = this.#site.contacts[peer ?? ''];
+      if (role !== 'STANDBY' || isPending === true || contact === undefined) return [];
+      return [[id, { lsn: end.lsn, scn: Math.max(end.scn, contact.scn), wall: contact.time, epoch }]];
+    });
+    if (ends.length > 0)
       await statements.run(
-        `INSERT INTO __obs_source_end VALUES (?, ?) ON CONFLICT DO UPDATE
-         SET source_end = json_patch(source_end, excluded.source_end)
+        `INSERT INTO __obs_source_end SELECT value ->> 0, value ->> 1 FROM json_each(?) WHERE true
+         ON CONFLICT DO UPDATE SET source_end = json_patch(source_end, excluded.source_end)
          WHERE source_end ->> 'wall' < excluded.source_end ->> 'wall'`,
-        id,
-        JSON.stringify({
-          lsn: end.lsn,
-          scn: Math.max(end.scn, contact.scn),
-          wall: contact.time,
-          epoch: row.epoch,
-        }),
+        JSON.stringify(ends),
       );
-    await put(statements, id, await this.#nextNumber(statements), null, note);
+    const rows = removed.map(({ record: { id } }) => ({ id, note }));
+    await put(statements, await this.#nextNumber(statements), rows);
     await statements.run(
       'DELETE FROM __obs_version WHERE version = ? AND NOT EXISTS (SELECT 1 FROM __obs_cold WHERE record IS NOT NULL)',
       coldVersion,
@@ -297,7 +302,7 @@ export class ColdTable {
   }
 
   #saveSite(statements: Statements): Promise<void> {
-    return put(statements, siteRow, this.#site.run, null, this.#site);
+    return put(statements, this.#site.run, [{ id: siteRow, note: this.#site }]);
   }
 
   async #nextNumber({ query }: Statements): Promise<number> {
@@ -335,13 +340,16 @@ async function read(statements: Statements, ids: readonly TenantId[]): Promise<S
   return rows.flatMap(row => storedOf(row) ?? []);
 }
 
+/** Numbers the changes from `first`. It is one statement, because every wake waits for the transaction. */
 async function put(
   { run }: Statements,
-  id: number,
-  change: number,
-  record: ColdRecord | null,
-  note: ColdSite | Woken | null = null,
+  first: number,
+  rows: readonly { id: number; record?: ColdRecord; note?: ColdSite | Woken | null }[],
 ): Promise<void> {
-  const texts = [record, note].map(value => value && JSON.stringify(value));
-  await run('INSERT OR REPLACE INTO __obs_cold VALUES (?, ?, ?, ?)', id, change, ...texts);
+  await run(
+    `INSERT OR REPLACE INTO __obs_cold
+     SELECT value ->> 'id', ? + key, value ->> 'record', value ->> 'note' FROM json_each(?)`,
+    first,
+    JSON.stringify(rows),
+  );
 }

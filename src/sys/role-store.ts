@@ -96,6 +96,18 @@ export async function storeRole(
   return true;
 }
 
+/** Replaces rows that this transaction has read. Their groups must be unchanged. */
+export async function replaceRoles({ run }: Statements, rows: ReadonlyMap<TenantId, RoleRow>): Promise<void> {
+  if (rows.size === 0) return;
+  await run(
+    `UPDATE __obs_role SET revision = value ->> '$[1].revision', role = value ->> '$[1].role',
+       switchover_status = value ->> '$[1].switchoverStatus', epoch = value ->> '$[1].epoch',
+       step = value ->> '$[1].step', row = value ->> 1
+     FROM json_each(?) WHERE tenant_id = value ->> 0`,
+    JSON.stringify([...rows]),
+  );
+}
+
 /** Call in the transaction that stores a member's row. */
 export async function markGroups({ run }: Statements): Promise<void> {
   await run('INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version', groupsVersion);

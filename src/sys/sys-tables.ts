@@ -228,11 +228,11 @@ export class SysTables implements SysStore {
 
   async startState(id: TenantId, leads = false): Promise<TenantStartState> {
     const thaw = leads ? await this.cold.thaw(id) : null;
-    const [row, [source], [end], [dest], isEnrolled] = await Promise.all([
+    const [row, [source], [end], archiveDest, isEnrolled] = await Promise.all([
       this.role(id),
       this.#session.rowsOf('__obs_restore_source', id),
       this.#sourceEnds.rowsOf('__obs_source_end', id),
-      this.#session.rowsOf('__obs_archive_dest', id),
+      this.archiveDest(id),
       this.#isEnrolled(null),
     ]);
     return {
@@ -244,10 +244,7 @@ export class SysTables implements SysStore {
       recoveryUntilScn: row.recoveryUntilScn,
       restoreSource: source === undefined ? null : this.#openSource(id, source),
       sourceEnd: end === undefined ? null : (JSON.parse(String(end['source_end'])) as StoredSourceEnd),
-      archiveDest:
-        dest === undefined
-          ? null
-          : (JSON.parse(this.#box.open(bytesOf(dest), `archive ${id}`)) as StoredArchiveDest),
+      archiveDest,
     };
   }
 
@@ -272,6 +269,25 @@ export class SysTables implements SysStore {
 
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void> {
     return this.#storeSourceEnds([id, JSON.stringify(end)]);
+  }
+
+  async archiveDest(id: TenantId): Promise<StoredArchiveDest | null> {
+    const [row] = await this.#session.rowsOf('__obs_archive_dest', id);
+    return row ? (JSON.parse(this.#box.open(bytesOf(row), `archive ${id}`)) as StoredArchiveDest) : null;
+  }
+
+  /** Skips the tenants that have a destination, or no longer exist. */
+  async addArchiveDests(dests: readonly (readonly [TenantId, StoredArchiveDest])[]): Promise<void> {
+    if (dests.length === 0) return;
+    const rows = dests.map(([id, dest]) => [
+      id,
+      Buffer.from(this.#box.seal(JSON.stringify(dest), `archive ${id}`)).toString('hex'),
+    ]);
+    await this.#session.run(
+      `INSERT INTO __obs_archive_dest SELECT value ->> 0, unhex(value ->> 1) FROM json_each(?)
+       WHERE value ->> 0 IN (SELECT id FROM __obs_tenant) ON CONFLICT DO NOTHING`,
+      JSON.stringify(rows),
+    );
   }
 
   async setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void> {

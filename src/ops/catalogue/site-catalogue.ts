@@ -100,6 +100,11 @@ export class SiteCatalogue {
     return this.#ports.store.close();
   }
 
+  /** Grows whenever a record of this site or of a paired one changes. */
+  get changes(): number {
+    return this.#ports.store.number;
+  }
+
   get findings(): SiteFinding[] {
     const missing =
       this.#silent.size === 0 ? [] : this.#missing().filter(({ site }) => this.#silent.has(site));

@@ -40,6 +40,7 @@ import {
   renewalTimeoutMs,
   retryMs,
   retryMsMax,
+  retryMsPerUnfenced,
 } from './limits.ts';
 import type { ObserverLink } from './observer-link.ts';
 import type { FailoverPorts, PeerLink } from './ports.ts';
@@ -64,6 +65,8 @@ export class EnrolledSite {
   /** What the last pass over the servers or tenants left undone. */
   #undone: SiteFinding | null = null;
   #workPauseMs = retryMs;
+  /** The tenants that the returning site had yet to fence in the last pass. */
+  #unfenced = 0;
   #owesReinstatement: boolean;
   /** The last event of each kind of condition, so that each change is recorded once. */
   readonly #noted = new Map<string, string>();
@@ -301,6 +304,7 @@ export class EnrolledSite {
 
   /** Does whatever the state calls for beyond renewals. Resolves with the pause before it is repeated. */
   async #doWork(): Promise<number | null> {
+    this.#unfenced = 0;
     try {
       await this.#settled(null);
       this.#undone = (await this.#enforce()) ?? (await this.#failOver()) ?? (await this.#reinstate());
@@ -312,7 +316,7 @@ export class EnrolledSite {
     const isIdle = this.#undone === null;
     const isUrgent = revocation === 'closing' || phase === 'starting';
     this.#workPauseMs = isIdle || isUrgent ? retryMs : Math.min(retryMsMax, 2 * this.#workPauseMs);
-    return isIdle && !isUrgent ? null : this.#workPauseMs;
+    return isIdle && !isUrgent ? null : Math.max(this.#workPauseMs, this.#unfenced * retryMsPerUnfenced);
   }
 
   async #enforce(): Promise<null> {
@@ -340,6 +344,7 @@ export class EnrolledSite {
     core.promoted();
     if ((await this.#settled(core.state.revocation)) !== 'closing') return failure;
     const [first, ...more] = await unfencedTenants(this.#ports, core.peer.id, this.routes.user);
+    this.#unfenced = more.length;
     if (first !== undefined)
       return {
         subject: core.peer.name,

@@ -14,6 +14,8 @@ export const consentPollMs = 20;
 /** The delay before retrying a failed sys tenant change or pass over the tenants. It doubles for a pass. */
 export const retryMs = 500;
 export const retryMsMax = 30_000;
+/** A pass lists the tenants of both sites, which must leave them time for fencing. */
+export const retryMsPerUnfenced = 0.5;
 /** How often a site checks whether it can give its assurance. */
 export const assuranceReviewMs = 5_000;
 /** Automatic promotions wait this long after a manual failover, to avoid colliding with `failover --all`. */

@@ -55,12 +55,7 @@ export async function promoteTenants(
   const terms = termsOf(core);
   const { promote } = planFailover(rows, terms, incarnation => core.waivers.of(incarnation));
   const mayStart = core.confirms({ enrolment: enrolment.id, generation });
-  const starting = mayStart
-    ? await byLastWrite(
-        ports,
-        promote.map(({ row }) => row),
-      )
-    : [];
+  const starting = mayStart ? promote.map(({ row }) => row) : [];
   const due = [...rows.filter(isMidFailover), ...starting];
   const guards = { maxLagMs: null, force: false, overrides: ['primary', 'archive'] } as const;
   const orderFor = ({ incarnation }: RoleRow): AutomaticOrder => ({
@@ -90,6 +85,11 @@ export async function promoteTenants(
     ({ row }) => row.revision === revisions.get(row.tenant),
   );
   const coldNames = new Set(standbys.map(({ row }) => row.tenant));
+  const { warm = [], idle = [] } = Object.groupBy(due, ({ tenant }) =>
+    coldNames.has(tenant) ? 'idle' : 'warm',
+  );
+  // Where most tenants are cold, the others are those in use, and a listing would only delay them.
+  const first = idle.length > warm.length ? warm : await byLastWrite(ports, warm);
   const time = ports.clock.wall();
   const ordering = cold?.failOver(
     standbys,
@@ -108,7 +108,7 @@ export async function promoteTenants(
     } else if (operation?.kind === 'undo-activate') await operations.resume(tenant);
     else await operations.activateStandby(tenant, { ...guards, verify: false, automatic: orderFor(row) });
   };
-  return forEach(ports, due, promotionsParallel, promoteOne, ports.promotions);
+  return forEach(ports, [...first, ...idle], promotionsParallel, promoteOne, ports.promotions);
 }
 
 /** The promoted tenants that the other site may still consider its own. They are woken to notify it. */

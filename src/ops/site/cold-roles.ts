@@ -11,7 +11,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { parseAddress } from '../../base/address.ts';
 import { unlessFailed } from '../../base/errors.ts';
 import { roleEpoch, type TenantId } from '../../base/scalars.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
@@ -32,8 +32,9 @@ import { decidedOrder, type RoleRow } from '../../role/row.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { ColdEntry, ColdRecord } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
-import type { SysStore } from '../../sys/sys-store.ts';
-import { coldRolesPageMax, coldSettleMs, handoverEpochsMax } from './limits.ts';
+import type { StoredArchiveDest } from '../../sys/sys-store.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
+import { coldRolesPageMax, coldSettleMs, handoverEpochsMax, handoverRetryMs } from './limits.ts';
 
 const token = z.string().max(64);
 const epoch = z.int().min(1).transform(roleEpoch);
@@ -56,7 +57,7 @@ export interface ColdRolesOptions {
   readonly table: ColdTable;
   readonly view: ColdView;
   readonly askSite: (site: string, request: HandoverRequest) => Promise<unknown>;
-  readonly store: Pick<SysStore, 'startState' | 'setArchiveDest'>;
+  readonly store: Pick<SysTables, 'archiveDest' | 'addArchiveDests'>;
   /** Where this site archives the tenants that it takes over from `peer`. */
   readonly defaultArchive: (peer: string | null) => string | null;
   readonly listArchive: (location: string) => Promise<readonly { readonly incarnation: string }[]>;
@@ -119,6 +120,7 @@ export class ColdRoles {
   /** The cold standbys among the tenants with these names. */
   async standbys(names: ReadonlySet<string>): Promise<ColdStandby[]> {
     const { table, view, clock, random } = this.#options;
+    if (names.size === 0) return [];
     const ids = [...view.entries.values()].flatMap(({ id, role }) => (role === 'STANDBY' ? id : []));
     return (await table.standing(ids)).flatMap(({ record, row }) => {
       if (!names.has(row.tenant) || this.#busy.has(record.id)) return [];
@@ -177,7 +179,9 @@ export class ColdRoles {
         await this.#rewrite(page, (row, { request, row: judged }) =>
           row.revision === judged.revision ? { ...row, handover: row.handover ?? request } : null,
         );
-        const primaries = await unlessFailed(this.#take(peer, idsOf(page)));
+        const take = () => unlessFailed(this.#take(peer, idsOf(page)));
+        // Giving up wakes all the remaining tenants, so one late response or lost connection is tolerated.
+        const primaries = (await take()) ?? (await sleep(this.#options.clock, handoverRetryMs).then(take));
         if (primaries === undefined) break;
         rows.push(...primaries);
       }
@@ -292,8 +296,9 @@ export class ColdRoles {
     const listings = new Map<string, Promise<ReadonlySet<string>>>();
     const list = async (location: string): Promise<ReadonlySet<string>> =>
       new Set((await unlessFailed(listArchive(location)))?.map(({ incarnation }) => incarnation));
+    const added: [TenantId, StoredArchiveDest][] = [];
     const isContinued = async ({ record: { id, peer, archived }, row }: Tenant): Promise<boolean> => {
-      const { archiveDest: own } = await store.startState(id);
+      const own = await store.archiveDest(id);
       if (archived === undefined) return own?.enabled !== true;
       if (own !== null && (!own.enabled || own.deferred)) return false;
       const location = own?.location ?? defaultArchive(peer);
@@ -303,11 +308,14 @@ export class ColdRoles {
       listings.set(location, listing);
       if (!(await listing).has(row.incarnation)) return false;
       const dest = own === null && !planOnly ? parseArchiveDest(`LOCATION=${location}`) : null;
-      if (dest !== null) await store.setArchiveDest(id, { ...dest, enabled: true, deferred: false });
+      if (dest !== null) added.push([id, { ...dest, enabled: true, deferred: false }]);
       return true;
     };
     const verdicts: boolean[] = [];
-    for (const page of pagesOf(tenants)) verdicts.push(...(await Promise.all(page.map(isContinued))));
+    for (const page of pagesOf(tenants)) {
+      verdicts.push(...(await Promise.all(page.map(isContinued))));
+      await store.addArchiveDests(added.splice(0));
+    }
     return tenants.filter((_, index) => verdicts[index] === true);
   }
 

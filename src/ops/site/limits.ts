@@ -2,10 +2,10 @@
 
 /**
  * The interval between comparisons of this site's tenants with those of its paired sites: a minimum, and an
- * amount per tenant.
+ * amount per tenant. The amount is smallest after a change of the tenants, and then doubles.
  */
 export const reconcileMs = 2_000;
-export const reconcileMsPerTenant = 20;
+export const reconcileMsPerTenant = { min: 2.5, max: 20 };
 /** Tenants set up concurrently. A source serves four snapshots at once, and one is left for other uses. */
 export const reconcileParallel = 3;
 /** The pause after a tenant's setup has failed doubles from `reconcileMs` up to this. */
@@ -19,6 +19,8 @@ export const listingPageMax = 2_000;
 export const listingMax = 100_000;
 /** A login to a paired site, or one request to it. */
 export const siteCallMs = 5_000;
+/** A request for its tenants. For the first page, it collects the status of them all. */
+export const listingCallMs = 30_000;
 /** How long a failover of many tenants relies on one probe of their primary's site. */
 export const probeValidMs = 10_000;
 /** How long `resume` applies an interrupted failover's overrides, except `primary`, to unstarted tenants. */
@@ -48,6 +50,8 @@ export const policyParallel = 16;
 export const coldRolesPageMax = 500;
 /** The interval at which stored orders and requests are sent to the paired site. */
 export const coldSettleMs = 1_000;
+/** The pause before a switchover repeats a failed request. The beat reconnects within it. */
+export const handoverRetryMs = 2_000;
 /** A handover may skip the epochs that rolled-back switchovers have reserved, but no more than this. */
 export const handoverEpochsMax = 16;
 /** A policy moves a protected tenant only to a standby that lacks at most this much log. */

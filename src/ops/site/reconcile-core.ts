@@ -8,7 +8,7 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { userOf } from './credential.ts';
-import { reconcileMs, reconcileParallel, reconcileRetryMsMax } from './limits.ts';
+import { reconcileMs, reconcileMsPerTenant, reconcileParallel, reconcileRetryMsMax } from './limits.ts';
 import type { Pairing, SiteState } from './site-store.ts';
 
 export interface RemoteTenant {
@@ -195,27 +195,59 @@ function archiveTasks(observation: Observation): Task[] {
   });
 }
 
+/** Spaces the comparisons, whose cost grows with the tenants. They are frequent only around a change. */
+export class ComparisonPace {
+  #last = { at: 0, tenants: 0, changes: 0, listed: '' };
+  #msPerTenant = reconcileMsPerTenant.min;
+
+  /** How often to call `isDue`. */
+  get pollMs(): number {
+    return Math.max(reconcileMs, this.#last.tenants * reconcileMsPerTenant.min);
+  }
+
+  /** `changes` counts those of the catalogue, which has the primaries of all paired sites. */
+  isDue(changes: number, now: number): boolean {
+    const { at, tenants } = this.#last;
+    // A timer may fire slightly early.
+    return changes !== this.#last.changes || now + this.pollMs / 2 >= at + tenants * this.#msPerTenant;
+  }
+
+  compared({ local, remote }: Omit<Observation, 'state'>, changes: number, now: number): void {
+    const { min, max } = reconcileMsPerTenant;
+    // The catalogue does not show a new standby, which a protection policy waits for.
+    const listed = [...remote.values()].map(all => all.filter(({ role }) => role !== null).length).join();
+    const isSame = changes === this.#last.changes && listed === this.#last.listed;
+    this.#msPerTenant = isSame ? Math.min(max, 2 * this.#msPerTenant) : min;
+    this.#last = { at: now, tenants: local.length, changes, listed };
+  }
+}
+
 /** Limits concurrent tasks, and backs off from failing ones so that they cannot starve the others. */
 export class TaskQueue {
-  #waiting: readonly Task[] = [];
+  #waiting = new Set<Task>();
   readonly #running = new Set<string>();
   readonly #failed = new Map<string, { count: number; retryAt: number; finding: SiteFinding }>();
 
   /** Replaces the waiting tasks. */
   plan(tasks: readonly Task[]): void {
     const byName = new Map(tasks.toReversed().map(task => [task.name, task]));
-    this.#waiting = tasks.filter(task => byName.get(task.name) === task && !this.#running.has(task.name));
+    this.#waiting = new Set(
+      tasks.filter(task => byName.get(task.name) === task && !this.#running.has(task.name)),
+    );
     for (const name of this.#failed.keys())
       if (!byName.has(name) && !this.#running.has(name)) this.#failed.delete(name);
   }
 
   /** The tasks to start now. */
   take(now: number): Task[] {
-    const due = this.#waiting
-      .filter(({ name }) => (this.#failed.get(name)?.retryAt ?? now) <= now)
-      .slice(0, reconcileParallel - this.#running.size);
-    for (const { name } of due) this.#running.add(name);
-    this.#waiting = this.#waiting.filter(task => !due.includes(task));
+    const due: Task[] = [];
+    for (const task of this.#waiting) {
+      if (this.#running.size >= reconcileParallel) break;
+      if ((this.#failed.get(task.name)?.retryAt ?? now) > now) continue;
+      this.#waiting.delete(task);
+      this.#running.add(task.name);
+      due.push(task);
+    }
     return due;
   }
 
@@ -228,7 +260,7 @@ export class TaskQueue {
   }
 
   get pending(): string[] {
-    return [...this.#running, ...this.#waiting.map(({ name }) => name)];
+    return [...this.#running, ...[...this.#waiting].map(({ name }) => name)];
   }
 
   get findings(): SiteFinding[] {

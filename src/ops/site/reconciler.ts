@@ -7,8 +7,8 @@ import { wallMicros } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import { reconcileMs, reconcileMsPerTenant } from './limits.ts';
 import {
+  ComparisonPace,
   hasDestination,
   type Observation,
   planOf,
@@ -23,6 +23,8 @@ export interface ReconcilerOptions {
   readonly store: SiteStore;
   readonly operations: ServerOperations;
   readonly list: (pairing: Pairing) => Promise<readonly RemoteTenant[]>;
+  /** The number of the catalogue's last change. */
+  readonly changes: () => number;
   readonly onObserved?: (observation: Observation) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -36,6 +38,7 @@ export class Reconciler {
   unready: readonly UnreadyTenant[] = [];
   readonly #options: ReconcilerOptions;
   readonly #queue = new TaskQueue();
+  #pace = new ComparisonPace();
   #findings: readonly SiteFinding[] = [];
   #timer: Timer | null = null;
   /** Counts changes of the settings. An observation that began before one is discarded. */
@@ -60,6 +63,7 @@ export class Reconciler {
     this.#findings = [];
     this.unready = [];
     this.#queue.plan([]);
+    this.#pace = new ComparisonPace();
     this.#schedule(0);
   }
 
@@ -76,11 +80,11 @@ export class Reconciler {
   }
 
   async #reconcile(): Promise<void> {
-    const { store, operations, list, logger } = this.#options;
-    const revision = this.#revision;
+    const { store, operations, list, clock, logger } = this.#options;
+    const [revision, changes] = [this.#revision, this.#options.changes()];
+    if (!this.#pace.isDue(changes, clock.now())) return this.#schedule(this.#pace.pollMs);
     const remote = new Map<string, readonly RemoteTenant[]>();
     const failures: SiteFinding[] = [];
-    let tenantCount = 0;
     try {
       const reachable = store.state.pairings.filter(({ from, isFollower }) => isFollower || from !== null);
       await Promise.all(
@@ -97,7 +101,7 @@ export class Reconciler {
       const busy = new Set(this.#queue.pending);
       const local = await operations.tenants();
       if (revision !== this.#revision) return;
-      tenantCount = local.length;
+      this.#pace.compared({ local, remote }, changes, clock.now());
       const { tasks, findings } = planOf({ state: store.state, local, remote });
       // A task that ended while the tenants were read may not show in them yet.
       const stillBusy = new Set(this.#queue.pending);
@@ -111,8 +115,7 @@ export class Reconciler {
       if (!this.#isStopped)
         logger.warn({ code: error.code }, 'cannot compare this site with its paired sites');
     }
-    if (revision === this.#revision)
-      this.#schedule(Math.max(reconcileMs, tenantCount * reconcileMsPerTenant));
+    if (revision === this.#revision) this.#schedule(this.#pace.pollMs);
   }
 
   #startTasks(): void {

@@ -144,6 +144,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#reconciler = new Reconciler({
       ...options,
       list: async pairing => this.catalogue.withoutEnded(await this.#observe(pairing)),
+      changes: () => this.catalogue.changes,
       onObserved: async observation => {
         await this.catalogue.observe(observation);
         await this.#policies.apply(observation);

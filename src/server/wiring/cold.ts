@@ -21,6 +21,7 @@ import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { PeerIdentity } from '../../standby/network/peer-tenant.ts';
 import type { ColdEntry, ColdIntent, ColdPage } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
 import { coldOp, connectPairedSite, listArchive, type SiteComponents } from './site.ts';
 
 export interface ColdComponentsOptions {
@@ -133,7 +134,8 @@ export class ColdComponents {
   }
 
   /** Speaks for the cold tenants until the returned function is called. */
-  lead(table: ColdTable): () => Promise<void> {
+  lead(store: SysTables): () => Promise<void> {
+    const { cold: table } = store;
     const { host, node, site, coolAfterMs } = this.#options;
     const control = site.control();
     const connect = async (from: string, secret: string) => {
@@ -151,6 +153,7 @@ export class ColdComponents {
     this.#keeper = keeper;
     this.roles = new ColdRoles({
       ...host,
+      store,
       table,
       view,
       askSite: (peer, request) => keeper.askSite(peer, request),

@@ -10,6 +10,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import type { SiteAccess } from '../../api/proxy/proxy-access.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
+import { listAll } from '../../archive/store/listing.ts';
 import { netAddress, splitAddresses } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
@@ -23,7 +24,7 @@ import type { NewEvent } from '../../ops/events/event-log.ts';
 import { peerCommandMs } from '../../ops/failover/limits.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
 import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
-import { invitationCallMs, listingMax, movesMs, siteCallMs } from '../../ops/site/limits.ts';
+import { invitationCallMs, listingCallMs, movesMs, siteCallMs } from '../../ops/site/limits.ts';
 import { demandPoll, PromotionDemand } from '../../ops/site/promotion-demand.ts';
 import { PromotionQueue } from '../../ops/site/promotion-queue.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
@@ -75,6 +76,7 @@ export interface SiteComponentsOptions {
 
 const listOp = 'list-tenants';
 const proxyOp = 'admit-proxy';
+const callMs: Readonly<Record<string, number>> = { [listOp]: listingCallMs, [proxyOp]: invitationCallMs };
 /** A paired site's request about automatic failover, and the same on its way to the root service. */
 export const failoverOp = 'auto-failover';
 export const failoverRootOp = 'failover.peer';
@@ -351,7 +353,7 @@ export class SiteComponents {
       openSnapshot: () => Promise.reject(refusal()),
       control: (op, request, peer) => {
         if (op === listOp)
-          return this.#askRoot('site.listing', { user: peer.user, site: peer.site, request });
+          return this.#askRoot('site.listing', { user: peer.user, site: peer.site, request }, listingCallMs);
         if (op === coldOp) return this.#options.serveCold(request, peer);
         if (op === catalogueOp) return this.#askRoot(op, { user: peer.user, request });
         if (op === failoverOp && isSiteUser(peer.user))
@@ -407,7 +409,13 @@ export class SiteComponents {
           ? null
           : {
               secret: clusterSecret,
-              settings: { palf, role, archive, jobs, tenant: { collation: tenant.collation } },
+              settings: {
+                palf,
+                role,
+                archive,
+                jobs,
+                tenant: { collation: tenant.collation, coolAfterMs: tenant.coolAfterMs },
+              },
               isEncrypted: clusterSecret.startsWith(tlsSecretPrefix) || config.cluster.tlsCertFile !== null,
             },
       mustBeUpgraded: kind => {
@@ -476,7 +484,7 @@ async function askPairedSite(
 ): Promise<unknown> {
   const connection = await connectPairedSite(host, from, secret, siteCallMs);
   try {
-    return await connection.control(op, request, op === proxyOp ? invitationCallMs : siteCallMs);
+    return await connection.control(op, request, callMs[op] ?? siteCallMs);
   } finally {
     connection.close();
   }
@@ -485,7 +493,7 @@ async function askPairedSite(
 export async function listArchive(host: TenantHost, location: string): Promise<RemoteTenant[]> {
   const store = await openHostStore(host, location, 'read', timing);
   try {
-    return (await store.list(tenantsPrefix, { max: listingMax })).map(key => {
+    return (await listAll(store, tenantsPrefix)).map(key => {
       const [name = '', incarnation = ''] = key.slice(tenantsPrefix.length).split('/').map(keyPartText);
       return { name, incarnation, role: null };
     });

@@ -349,7 +349,7 @@ export class TenantComponents {
       stops.push(await this.failover.lead(parts.engine, leads));
       await parts.replicasOpened();
       stops.push(await this.site.lead(parts.engine));
-      stops.push(this.cold.lead(parts.store.cold));
+      stops.push(this.cold.lead(parts.store));
       const root = await this.control.onLead(parts);
       stops.push(() => root.stop());
       return { stop };

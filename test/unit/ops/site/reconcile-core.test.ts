@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { reconcileParallel } from '../../../../src/ops/site/limits.ts';
-import { planOf, TaskQueue } from '../../../../src/ops/site/reconcile-core.ts';
+import { planOf, ComparisonPace, TaskQueue } from '../../../../src/ops/site/reconcile-core.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const secret = `obsite_${'1'.repeat(16)}_${'2'.repeat(64)}`;
@@ -122,4 +122,17 @@ test('the queue is bounded, and a failing task waits while others run', () => {
   expect(queue.take(1)).toEqual(tasks.slice(-1));
   queue.ended('t1', null, 1);
   expect(queue.take(60_000)).toEqual([tasks[0]]);
+});
+
+test('20,000 tenants are compared soon after a change, and rarely at rest', () => {
+  const pace = new ComparisonPace();
+  const observation = { local: new Array(20_000), remote: new Map() };
+  const seconds: number[] = [];
+  for (let now = 0; now <= 1_300_000; now += pace.pollMs) {
+    const changes = now < 1_160_000 ? 1 : 2;
+    if (!pace.isDue(changes, now)) continue;
+    pace.compared(observation, changes, now);
+    seconds.push(now / 1_000);
+  }
+  expect(seconds).toEqual([0, 50, 150, 350, 750, 1_150, 1_200, 1_250]);
 });
