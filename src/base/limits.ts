@@ -6,7 +6,8 @@
 // --- server ---
 export const configBytesMax = 1_048_576;
 export const uploadChunkBytesMax = 2_097_152;
-export const apiLineBytesMax = 67_108_864;
+/** One result of the API. The status of a full cluster lists every replica, at under 1 KB each. */
+export const apiLineBytesMax = 268_435_456;
 
 // --- MySQL front-end ---
 /** Bytes of pipelined commands that a client may send before its socket is paused. */

@@ -240,14 +240,14 @@ async function* linesOf(response: Response): AsyncGenerator<ApiLine> {
   // Not every browser can iterate over a stream.
   const reader = response.body?.getReader();
   for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
-    pending += decoder.decode(read.value as Uint8Array, { stream: true });
+    // Only the new text is searched, because the line of a large site has hundreds of chunks.
+    const [rest = '', ...starts] = decoder.decode(read.value as Uint8Array, { stream: true }).split('\n');
+    pending += rest;
     if (pending.length > apiLineBytesMax)
       throw new ObError('OBS_API_ANSWER_TOO_LONG', { bytes: apiLineBytesMax });
-    let end = pending.indexOf('\n');
-    while (end >= 0) {
-      yield JSON.parse(pending.slice(0, end)) as ApiLine;
-      pending = pending.slice(end + 1);
-      end = pending.indexOf('\n');
+    for (const start of starts) {
+      yield JSON.parse(pending) as ApiLine;
+      pending = start;
     }
   }
 }

@@ -41,6 +41,8 @@ const cacheMsPerRoute = 1;
 const requestMsPerTicket = 0.2;
 /** Adding a link restarts a watch, so new links form small groups, which merge at these sizes. */
 const linkGroupSizes = [1_024, 32, 1];
+/** The tickets of a group must fit one request. */
+const linkGroupMax = 8_192;
 
 interface WatchedSite {
   /** At least one config server. The others are discovered through it. */
@@ -372,6 +374,8 @@ function localised(url: string, response: WatchResponse): WatchResponse {
 
 /** `links` are oldest first. */
 function linkGroups(links: readonly RouteLink[]): RouteLink[][] {
+  if (links.length > linkGroupMax)
+    return [links.slice(0, linkGroupMax), ...linkGroups(links.slice(linkGroupMax))];
   const ends = linkGroupSizes.map(size => links.length - (links.length % size));
   return ends.map((end, index) => links.slice(ends[index - 1] ?? 0, end)).filter(group => group.length > 0);
 }

@@ -15,8 +15,8 @@ export const logDiskRoomBytes = 1_073_741_824;
 /** Intervals at which the root service checks servers and tasks, and probes unreachable servers. */
 export const rootTickMs = 500;
 export const silentServerProbeMs = 2_000;
-/** User tenants in one cluster. A proxy's watch request, with a ticket for each, must fit one request body. */
-export const tenantsMax = 5_000;
+/** User tenants in one cluster. */
+export const tenantsMax = 20_000;
 /** Release 0.1.0 needs the topology in one message. While such a server is a member, no tenant is added beyond this size. */
 export const legacyTopologyBytesMax = 786_432;
 /** Tenants and bytes in one page of topology changes, and the topologies from which the root service can send changes. */

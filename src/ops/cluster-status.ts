@@ -2,6 +2,7 @@
  * Tenant and cluster status. Collects what every reachable server reports about its own replicas, and serves
  * this server's reports to the others, in pages.
  */
+import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster/cluster-types.ts';
 import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
@@ -27,7 +28,7 @@ const pageRequest = z.object({
   max: z.int().min(1).max(nodeTenantsMax).optional(),
   /** Release 0.1.0 ignores this. */
   withFollowers: z.boolean().default(true),
-  /** No other tenants are wanted. Releases up to 0.2.0 ignore this. */
+  /** In ascending order. No other tenants are wanted. Releases up to 0.2.0 ignore this. */
   only: z.array(tenantShape).optional(),
 });
 
@@ -68,6 +69,8 @@ export interface ClusterStatusOptions {
 
 export class ClusterStatus {
   readonly #options: ClusterStatusOptions;
+  /** The local replicas in ascending order, as of the start of the latest listing. */
+  #ids: readonly TenantId[] | null = null;
 
   constructor(options: ClusterStatusOptions) {
     this.#options = options;
@@ -203,15 +206,23 @@ export class ClusterStatus {
     const { calls, self } = this.#options;
     const nodes = new Set([self, ...(topology?.servers ?? []).map(({ nodeId }) => nodeId)]);
     for (const node of lost) nodes.delete(node);
+    const end = request.only?.at(-1) ?? Number.POSITIVE_INFINITY;
     const ask = async (node: NodeId): Promise<readonly Info[]> => {
       const all: Info[] = [];
       for (let after = 0; ; ) {
-        const response = await calls.request(node, op, { ...request, after }, { timeoutMs: rootCallMs });
+        const only = request.only?.filter(id => id > after).slice(0, nodeTenantsMax);
+        const response = await calls.request(
+          node,
+          op,
+          { ...request, only, after },
+          { timeoutMs: rootCallMs },
+        );
         const { infos, isLast } = response as Page<Info>;
         all.push(...infos);
-        const last = infos.at(-1);
-        if (last === undefined || isLast) return all;
-        after = last.tenantId;
+        after = (isLast ? only?.at(-1) : infos.at(-1)?.tenantId) ?? end;
+        if (after >= end) return all;
+        // This server answers itself without I/O, and must renew its leases between the pages.
+        if (node === self) await setImmediate();
       }
     };
     const responses = await Promise.allSettled([...nodes].map(ask));
@@ -244,14 +255,20 @@ export class ClusterStatus {
     };
   }
 
+  #idsFor({ only, after, max }: PageRequest): readonly TenantId[] {
+    if (only !== undefined) return only;
+    if (after === 0 || max !== undefined) this.#ids = null;
+    return (this.#ids ??= this.#options.replicas.ids().toSorted((one, other) => one - other));
+  }
+
   #serveTenants(request: PageRequest): Page<TenantInfo> {
-    const { replicas, local } = this.#options;
-    return pageOf(request.only ?? replicas.ids(), request, id => local.tenantInfo(id, request.withFollowers));
+    const { local } = this.#options;
+    return pageOf(this.#idsFor(request), request, id => local.tenantInfo(id, request.withFollowers));
   }
 
   #serveLags(request: PageRequest): Page<Omit<TenantLags, 'name'>> {
-    const { replicas, local } = this.#options;
-    return pageOf(replicas.ids(), request, tenantId => {
+    const { local } = this.#options;
+    return pageOf(this.#idsFor(request), request, tenantId => {
       const info = local.tenantInfo(tenantId, false);
       return info === undefined || rank(info) > 0 ? undefined : { tenantId, lags: lagsOf(info) };
     });
@@ -259,14 +276,14 @@ export class ClusterStatus {
 
   #serveReplicas(request: PageRequest): Page<ReplicaInfo> {
     const { replicas, self, local } = this.#options;
-    return pageOf(replicas.ids(), request, id => {
+    return pageOf(this.#idsFor(request), request, id => {
       const [replica, columnstore] = [replicas.find(id), local.columnstoreInfo?.(id)];
       return replica && { ...replicaInfo(replica, self), ...(columnstore && { columnstore }) };
     });
   }
 }
 
-/** One page, ordered by tenant id and limited in count and bytes. */
+/** One page of the ordered `ids`, limited in count and bytes. */
 function pageOf<Info>(
   ids: readonly TenantId[],
   { after, max = nodeTenantsMax }: Pick<PageRequest, 'after' | 'max'>,
@@ -274,7 +291,8 @@ function pageOf<Info>(
 ): Page<Info> {
   const infos: Info[] = [];
   let bytes = 0;
-  for (const id of ids.filter(each => each > after).sort((one, other) => one - other)) {
+  for (const id of ids) {
+    if (id <= after) continue;
     if (infos.length >= max || bytes >= nodeTenantsBytes) return { infos, isLast: false };
     const info = infoOf(id);
     if (info === undefined) continue;

@@ -111,14 +111,13 @@ export class SiteRoutes {
     deltas = false,
   ): Changes & { readonly version: number } {
     const isVisible = (tenantId: number): boolean => only?.has(tenantId) ?? true;
-    const changed = this.#log
-      .slice(this.#log.findLastIndex(entry => entry.version <= version) + 1)
-      .filter(entry => isVisible(entry.value.tenantId) && this.#isCurrent(entry));
+    const changed = this.#log.slice(this.#log.findLastIndex(entry => entry.version <= version) + 1);
     const tenants: TenantRoute[] = [];
     const links: RouteLink[] = [];
     let bytes = 0;
     let reached = this.#version;
     for (const entry of changed) {
+      if (!isVisible(entry.value.tenantId) || !this.#isCurrent(entry)) continue;
       if (bytes >= bytesMax) {
         reached = entry.version - 1;
         break;

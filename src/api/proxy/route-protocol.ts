@@ -9,7 +9,7 @@ export const watchPath = '/api/v1/routes/watch';
 export const ticketWatchPath = '/api/v1/routes/watch-linked';
 /** The longest that a server holds a watch request. */
 const watchWaitMsMax = 30_000;
-/** One for each tenant that a cluster can hold. They fit one request body. */
+/** This many fit one request body. A watcher with more tickets makes several requests. */
 const watchTicketsMax = 10_000;
 export const linksPerTenantMax = 16;
 

@@ -228,11 +228,11 @@ export class ObjectDirectory {
       if (next === undefined) break;
       const path = join(this.#directory, next);
       const entries = await this.#lookup.find(path, () => readdir(path, { withFileTypes: true }));
-      for (const entry of entries ?? []) {
-        if (entry.name.startsWith('.')) continue;
-        pending.push(`${next}${entry.name}${entry.isDirectory() ? '/' : ''}`);
-      }
-      pending.sort((left, right) => (left < right ? 1 : -1));
+      const children = (entries ?? [])
+        .filter(({ name }) => !name.startsWith('.'))
+        .map(entry => `${next}${entry.name}${entry.isDirectory() ? '/' : ''}`);
+      // They sort before everything else that is pending.
+      for (const child of children.sort().reverse()) pending.push(child);
       while (search.keys.length < search.max) {
         const candidate = pending.pop();
         if (candidate === undefined) return;

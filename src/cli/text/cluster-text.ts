@@ -25,8 +25,9 @@ export function serversText(cluster: ClusterInfo): string {
 }
 
 export function clusterText(cluster: ClusterInfo): string {
+  const reported = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);
   const tenants = cluster.tenants.map(tenant => {
-    const replicas = cluster.replicas.filter(({ tenantId }) => tenantId === tenant.tenantId);
+    const replicas = reported.get(tenant.tenantId) ?? [];
     const leader = replicas.find(({ role }) => role === 'LEADER');
     return [
       tenant.name,

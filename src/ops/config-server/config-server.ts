@@ -8,7 +8,7 @@ import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import type { FleetService } from '../fleet/fleet-service.ts';
 import { ClusterRelay, type ClusterRelayOptions } from './cluster-relay.ts';
-import { tenantSampleMs, tenantSampleMsPerTenant, topologySampleMs } from './limits.ts';
+import { tenantSampleMs, tenantSampleMsMax, tenantSampleMsPerTenant, topologySampleMs } from './limits.ts';
 import { ProxyList } from './proxy-list.ts';
 import { type PublisherOptions, RoutePublisher } from './publisher.ts';
 import { RouteFeed } from './route-feed.ts';
@@ -64,7 +64,8 @@ export class ConfigServer {
     });
     this.#repeat(async () => {
       this.links.prune();
-      return Math.max(tenantSampleMs, (await this.publisher.sampleTenants()) * tenantSampleMsPerTenant);
+      const pauseMs = (await this.publisher.sampleTenants()) * tenantSampleMsPerTenant;
+      return Math.min(tenantSampleMsMax, Math.max(tenantSampleMs, pauseMs));
     });
   }
 

@@ -8,8 +8,11 @@ export const changeSampleTenants = 5;
 /** Intervals at which the topology, and the active tenants with the lag of their replicas, are sampled. */
 export const topologySampleMs = 200;
 export const tenantSampleMs = 1_000;
-/** The pause after a round grows by this much for each sampled tenant. */
+/** The pause after a round grows by this much for each sampled tenant, up to the maximum. */
 export const tenantSampleMsPerTenant = 1;
+export const tenantSampleMsMax = 5_000;
+/** Tenants that are sampled in one turn of the event loop. Their progress must fit one message. */
+export const sampledAtOnceMax = 5_000;
 /** Idle tenants that each round also samples, in rotation. */
 export const sweptTenants = 100;
 /** The minimum time between two catalogs, per listed tenant. */

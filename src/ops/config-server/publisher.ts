@@ -9,12 +9,13 @@ import { ChangeCursor } from '../../base/change-cursor.ts';
 import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import type { TenantEntry, Topology } from '../../cluster/topology.ts';
 import { type TenantChanges, tenantChanges } from '../../cluster/topology-copy.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
 import { signUrls } from '../../platform/signed-urls.ts';
 import {
   changeSampleMs,
   changeSampleTenants,
   changeWindowMs,
+  sampledAtOnceMax,
   sweptTenants,
   topologyMsPerTenant,
 } from './limits.ts';
@@ -106,20 +107,25 @@ export class RoutePublisher {
 
   /** Samples the tenants that may have changed, and a few others. Resolves with their number. */
   async sampleTenants(): Promise<number> {
-    const { self, feed, measureLag } = this.#options;
+    const { self, feed, clock, measureLag } = this.#options;
     // Nothing announces the changes of the sys tenant.
     this.#cursor.mark(sysTenantId);
     const { marked } = this.#cursor;
-    const due = this.#cursor.take();
-    const { led = [], others = [] } = Object.groupBy(due, tenantId =>
-      feed.routes.route(tenantId)?.leader === self ? 'led' : 'others',
-    );
-    await measureLag(led, others);
-    if (this.#stopped) return 0;
-    const unannounced = [...due].filter(tenantId => this.#sample(tenantId) && !marked.has(tenantId));
+    const due = [...this.#cursor.take()];
+    const unannounced: number[] = [];
+    for (let start = 0; start < due.length; start += sampledAtOnceMax) {
+      if (start > 0) await sleep(clock, 0);
+      const part = due.slice(start, start + sampledAtOnceMax);
+      const { led = [], others = [] } = Object.groupBy(part, tenantId =>
+        feed.routes.route(tenantId)?.leader === self ? 'led' : 'others',
+      );
+      await measureLag(led, others);
+      if (this.#stopped) return 0;
+      unannounced.push(...part.filter(tenantId => this.#sample(tenantId) && !marked.has(tenantId)));
+    }
     const suspects = unannounced.length >= commonCauseChanges ? this.#tenants.keys() : unannounced;
     for (const tenantId of suspects) this.#cursor.mark(tenantId);
-    return due.size;
+    return due.length;
   }
 
   stop(): void {

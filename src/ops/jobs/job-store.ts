@@ -13,14 +13,13 @@ export class JobStore {
 
   /** Leaves out the kinds of job that only a later release knows. */
   async load(): Promise<{ readonly rows: JobRow[]; readonly lastRunId: number }> {
-    const rows = await this.#session.query('SELECT row FROM __obs_schedule');
+    const rows: JobRow[] = [];
+    // The rows of all kinds together may be more than one query returns.
+    for (const kind of jobKinds)
+      for (const { row } of await this.#session.query('SELECT row FROM __obs_schedule WHERE kind = ?', kind))
+        rows.push(JSON.parse(String(row)) as JobRow);
     const [last] = await this.#session.query('SELECT max(id) AS id FROM __obs_schedule_run');
-    return {
-      rows: rows
-        .map(({ row }) => JSON.parse(String(row)) as JobRow)
-        .filter(({ kind }) => jobKinds.includes(kind)),
-      lastRunId: Number(last?.['id'] ?? 0),
-    };
+    return { rows, lastRunId: Number(last?.['id'] ?? 0) };
   }
 
   async save({ rows, finished, droppedTenants }: Changes): Promise<void> {

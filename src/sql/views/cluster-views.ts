@@ -29,11 +29,14 @@ export const configText = ({
   configVersion: { proposalId, sequence },
 }: Pick<ReplicaInfo, 'configVersion'>): string => `{proposal_id:${proposalId}, config_seq:${sequence}}`;
 
+const groupedReplicas = new WeakMap<readonly ReplicaInfo[], ReadonlyMap<number, ReplicaInfo[]>>();
+
 function isInSync(replica: ReplicaInfo, { cluster }: ViewInput): boolean {
   if (replica.role === 'LEADER') return true;
-  const leader = cluster?.replicas.find(
-    ({ tenantId, role }) => tenantId === replica.tenantId && role === 'LEADER',
-  );
+  const all = cluster?.replicas ?? [];
+  const byTenant = groupedReplicas.get(all) ?? Map.groupBy(all, ({ tenantId }) => tenantId);
+  groupedReplicas.set(all, byTenant);
+  const leader = byTenant.get(replica.tenantId)?.find(({ role }) => role === 'LEADER');
   return leader !== undefined && !replica.isImpaired && leader.endScn - replica.endScn <= inSyncMicros;
 }
 

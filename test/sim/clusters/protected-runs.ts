@@ -22,7 +22,7 @@ async function protect(world: SiteRoles, mode: ProtectionMode): Promise<void> {
     await world.untilAll(site, `are in ${mode}`, ({ protection }) => protection?.level === mode);
 }
 
-const enable = (world: SiteRoles): Promise<unknown> =>
+export const enable = (world: SiteRoles): Promise<unknown> =>
   world.call(world.a, 'auto-failover-enable', {
     observer: 'observer:2889',
     secret: 'secret'.repeat(8),

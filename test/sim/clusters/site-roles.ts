@@ -21,6 +21,7 @@ export interface SiteRolesOptions {
   readonly sizes?: readonly [number, number];
   readonly cools?: boolean;
   readonly hasArchive?: boolean;
+  readonly hasRoutes?: boolean;
   readonly seed?: number;
   readonly trace?: ((line: string) => void) | undefined;
 }
@@ -40,7 +41,7 @@ export class SiteRoles extends SimSites {
   #lastId = 0;
 
   constructor(options: SiteRolesOptions, script: (world: SiteRoles) => Promise<void>) {
-    super(options.sizes ?? [1, 1], new SimRandom(options.seed ?? 1), options.trace);
+    super(options.sizes ?? [1, 1], new SimRandom(options.seed ?? 1), options.trace, options.hasRoutes);
     this.names = Array.from({ length: options.tenants }, (_, index) => `t${index}`);
     this.#script = script;
     this.#hasArchive = options.hasArchive ?? true;

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import { watchRequestSchema } from '../../../src/api/proxy/route-protocol.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { movedSite } from '../../../src/client/moved-site.ts';
 import { routeTableOf, seenFrom } from '../../../src/client/route-table-core.ts';
@@ -183,6 +184,16 @@ test('a new link is followed without reading the routes of all other links again
   b.feed.merge({ tenants: [0, 65].map(n => ({ ...routes('b')[n], epoch: 2 })) });
   await expect.poll(() => epochs(watcher).filter(each => each === 'b2')).toHaveLength(2);
   expect(fullReads().slice(2)).toEqual([2]);
+});
+
+test('the tickets of more tenants than one request may name are split', async () => {
+  const routes = (id: string) => Array.from({ length: 10_240 }, (_, tenantId) => route(id, { tenantId }));
+  const [a, b] = [await configServer('a', routes('a')), await configServer('b')];
+  const linked = site('b', { configServers: [b.url] });
+  a.feed.merge({ links: routes('b').map(to => link(to.tenantId, to, { site: linked })) });
+  await watch([[a.url]]);
+  await expect.poll(() => b.requests.some(({ tickets }) => tickets.at(-1).tenantId === 10_239)).toBe(true);
+  expect(b.requests.every(body => watchRequestSchema.safeParse(body).success)).toBe(true);
 });
 
 test('ignoreLocalConfig decides whether the cache counts for a site that responds', async () => {
