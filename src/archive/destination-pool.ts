@@ -5,21 +5,17 @@
  * Uses that begin during the checks of opening a store, or soon after them, share their result. A missing
  * mount reads as an empty archive, so a user that finds nothing there must call `mustBeMounted`.
  */
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/logger.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
+import type { ServicePorts } from '../platform/service-ports.ts';
 import { checkKeptMs } from './limits.ts';
 import type { StoreAccess } from './store/location.ts';
 import { WatermarkWatcher } from './watermark/watcher.ts';
 import { WatermarkWriter } from './watermark/writer.ts';
 
-export interface DestinationPoolOptions {
+export interface DestinationPoolOptions extends ServicePorts {
   readonly open: (location: string, access: StoreAccess) => Promise<ObjectStore>;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export interface Destination {

@@ -52,6 +52,8 @@ export class ObError extends Error {
 export const isObError = (error: unknown, code?: ErrorCode): error is ObError =>
   error instanceof ObError && (code === undefined || error.code === code);
 
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
 /** True for a disk failure, a bug or a broken invariant, after which the process must exit. */
 export const isFatal = (error: unknown): boolean =>
   error instanceof AssertionError || (isObError(error) && (error.kind === 'disk' || error.kind === 'bug'));

@@ -97,3 +97,6 @@ export function* splitInSteps(sql: string): Generator<undefined, Script> {
   }
   return { statements, rest: sql.slice(from) };
 }
+
+export const doubleQuoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
+export const backquoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;

@@ -14,9 +14,8 @@ import { serverEventsReportMax, serverEventsWaitingMax } from '../base/limits.ts
 import type { LogState } from '../base/log-access.ts';
 import type { MonoMs, NodeId, TenantId } from '../base/scalars.ts';
 import type { Verdict } from '../palf/inputs.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/logger.ts';
 import { Periodic } from '../platform/periodic.ts';
+import type { ServicePorts } from '../platform/service-ports.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { nodeShape, parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
@@ -25,12 +24,10 @@ import { arbitrationProbeMs, arbitrationProbeTimeoutMs, probeSilenceMs } from '.
 import { sysTenant } from './root/root-state.ts';
 import type { ServerEvent } from './topology.ts';
 
-export interface ArbitrationWatchOptions {
+export interface ArbitrationWatchOptions extends ServicePorts {
   readonly self: NodeId;
   readonly calls: NodeCalls;
   readonly replicas: LocalReplicas;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly settings: () => ArbitrationSettings;
   /** Returns the servers that are known to be stopped. */
   readonly stopped: () => ReadonlySet<NodeId>;
@@ -38,7 +35,6 @@ export interface ArbitrationWatchOptions {
   /** True if the local disk has no space for more log. */
   readonly isFull: () => boolean;
   readonly isRootReachable: () => boolean;
-  readonly onFatal: (error: unknown) => void;
 }
 
 const healthSchema = z.object({

@@ -47,7 +47,6 @@ export function timeoutMsOf({ timeouts }: ArbitrationSettings, tenant: number): 
 
 export const isArbitrable = (fullReplicas: number): boolean => arbitratedReplicas.includes(fullReplicas);
 
-/** An arbiter's description of itself. */
 export const arbiterDescriptionSchema = z.object({
   format: z.literal('obstandby-arbiter'),
   nodeId: nodeShape,

@@ -41,7 +41,6 @@ const versionSchema = z.object({ format: z.literal('obstandby-cluster'), version
 
 export interface ClusterFile {
   readonly clusterId: string;
-  /** This server's id. */
   readonly nodeId: NodeId;
   readonly servers: readonly ClusterServer[];
   /** The last known locations of the sys tenant's replicas. */

@@ -7,9 +7,9 @@ import { isSurvivable, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
 import type { NodeId, TenantId } from '../base/scalars.ts';
 import { unfitPriority } from '../palf/settings.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Timer } from '../platform/clock.ts';
 import { isNoRoom } from '../platform/disk.ts';
-import type { Logger } from '../platform/logger.ts';
+import type { ServicePorts } from '../platform/service-ports.ts';
 import type { NodeEndpoints } from '../replica/host.ts';
 import type { LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { LeaderCalls } from '../rpc/leader-calls.ts';
@@ -36,12 +36,10 @@ import { type TopologyCopy, tenantChanges, tenantEntry } from './topology-copy.t
 /** A server with a full disk still ranks before a stopped one. */
 const fullDiskPriority = unfitPriority;
 
-export interface ClusterNodeOptions {
+export interface ClusterNodeOptions extends ServicePorts {
   readonly self: NodeId;
   readonly calls: NodeCalls;
   readonly replicas: LocalReplicas;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Returns this server's current description. */
   readonly description: () => ServerDescription;
   readonly leaseMs: number;
@@ -61,7 +59,6 @@ export interface ClusterNodeOptions {
   ) => Promise<void>;
   /** Called after every heartbeat that the root service has answered. */
   readonly onTopology?: ((topology: Topology) => void) | undefined;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export class ClusterNode {

@@ -93,7 +93,6 @@ export const localityText = (locality: Locality): string =>
 export const countOf = (locality: Locality, type: ReplicaType): number =>
   locality.filter(item => item.type === type).reduce((sum, { count }) => sum + count, 0);
 
-/** Returns the locality with one replica fewer. */
 export const localityWithout = (locality: Locality, type: ReplicaType, zone: string): Locality =>
   locality
     .map(item => (item.type === type && item.zone === zone ? { ...item, count: item.count - 1 } : item))

@@ -86,7 +86,6 @@ const serverDescriptionSchema = clusterServerSchema.extend({
 });
 export type ServerDescription = Readonly<z.output<typeof serverDescriptionSchema>>;
 
-/** A replica as its server reports it. */
 const replicaReportSchema = z.object({
   tenantId: tenantShape,
   /** 0 for a replica that predates replica ids. */

@@ -4,7 +4,6 @@ import { crc32 } from 'node:zlib';
 /** CRC-32 of `bytes`, continuing from `previous`. */
 export const chain = (previous: number, bytes: Uint8Array): number => crc32(bytes, previous);
 
-/** CRC-32 of `bytes`. */
 export const checksum = (bytes: Uint8Array): number => crc32(bytes);
 
 /** Up to this many bytes, calling zlib costs more than the sum. */

@@ -24,7 +24,6 @@ export class EntryBody {
     return this.#left;
   }
 
-  /** Copies the next `count` bytes to `target` at `offset`. */
   copyTo(target: Uint8Array, offset: number, count: number): void {
     assert(count <= this.#left, 'a body has the bytes that are taken from it');
     let at = offset;

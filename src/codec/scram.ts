@@ -32,7 +32,7 @@ export interface ScramKeys {
 const hmac = (key: Uint8Array, message: Uint8Array | string): Buffer =>
   createHmac('sha256', createSecretKey(key)).update(message).digest();
 
-const xor = (a: Uint8Array, b: Uint8Array): Buffer => {
+export const xor = (a: Uint8Array, b: Uint8Array): Buffer => {
   const result = Buffer.alloc(a.length);
   for (let i = 0; i < a.length; i += 1) result[i] = (a[i] ?? 0) ^ (b[i] ?? 0);
   return result;

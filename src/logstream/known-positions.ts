@@ -20,7 +20,6 @@ export class KnownPositions {
   /** In ascending order. */
   #landmarks: LogPosition[] = [];
 
-  /** A read ended here. */
   onRead(end: LogPosition): void {
     this.#readEnds = [...this.#readEnds.filter(known => known.lsn !== end.lsn), end].slice(-readPositionsMax);
   }

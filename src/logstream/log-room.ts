@@ -1,8 +1,9 @@
 /**
- * Manages the disk quota of one stream's log. Rejects writes that would exceed it. Recycles the oldest blocks below the base
- * and all holds when the quota is nearly used, the disk is full, or the server reports low disk space.
+ * Manages the disk quota of one stream's log. Rejects writes that would exceed it. Recycles the oldest blocks
+ * below the base and all holds when the quota is nearly used, the disk is full, or the server reports low
+ * disk space.
  *
- * Must never remove log that is not yet in the database, log under a hold, or the block in which the log ends (L7).
+ * Must never remove log that is not yet in the database, log under a hold, or the log's last block (L7).
  */
 import { ObError } from '../base/errors.ts';
 import { recycleAtShare, refuseAtShare } from '../base/limits.ts';

@@ -38,24 +38,11 @@ export interface ReplicaProgress {
   readonly flushedLsn: Lsn;
   /** The version of the configuration that it has accepted. */
   readonly version: ConfigVersion;
-  /** Null if it has not responded in this term. */
-  readonly answeredMsAgo: number | null;
   readonly isImpaired: boolean;
 }
 
-/** @param grantedAt `StreamRest.grantedAt`: a parked follower answers through its server */
-export const progressOf = (
-  { peers }: PalfView,
-  now: MonoMs,
-  grantedAt: (node: NodeId) => MonoMs | undefined,
-): readonly ReplicaProgress[] =>
-  peers.map(({ node, flushed, version, answeredAt, isImpaired }) => ({
-    node,
-    flushedLsn: flushed,
-    version,
-    answeredMsAgo: answeredAt === 0 ? null : now - Math.max(answeredAt, grantedAt(node) ?? 0),
-    isImpaired,
-  }));
+export const progressOf = ({ peers }: PalfView): readonly ReplicaProgress[] =>
+  peers.map(({ node, flushed, version, isImpaired }) => ({ node, flushedLsn: flushed, version, isImpaired }));
 
 /** For a log that is opened some time after its process started, so that it can take part in an election at once. */
 export interface LateOpen {

@@ -243,7 +243,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
 
   /** How far the other replicas are, as this leader knows; empty on others. */
   replicas(): readonly ReplicaProgress[] {
-    return progressOf(this.#now, this.#options.clock.now(), node => this.#driver.rest?.grantedAt(node));
+    return progressOf(this.#now);
   }
 
   holdsLease(): boolean {

@@ -1,6 +1,6 @@
 /** Maps rejections from the core and disk failures to catalogued errors. */
 import { unreachable } from '../base/assert.ts';
-import { isObError, ObError } from '../base/errors.ts';
+import { isObError, messageOf, ObError } from '../base/errors.ts';
 import { configLearnersMax, configMembersMax, entryBodyBytesMax } from '../base/limits.ts';
 import type { ConfigVersion } from '../base/log-access.ts';
 import type { LogStreamId, Lsn, Scn } from '../base/scalars.ts';
@@ -125,8 +125,4 @@ export const isNoRoom = (error: unknown): boolean => isObError(error) && isDiskF
 export const diskError = (stream: LogStreamId, what: string, cause: unknown): ObError =>
   cause instanceof ObError
     ? cause
-    : new ObError(
-        'OBS_LOG_DISK_FAILED',
-        { stream, what, why: cause instanceof Error ? cause.message : String(cause) },
-        cause,
-      );
+    : new ObError('OBS_LOG_DISK_FAILED', { stream, what, why: messageOf(cause) }, cause);

@@ -7,7 +7,7 @@
  * Must never: call the core re-entrantly, send anything after a failed write, or block on a disk.
  */
 import { AssertionError, must, unreachable } from '../base/assert.ts';
-import { isObError, ObError } from '../base/errors.ts';
+import { isObError, messageOf, ObError } from '../base/errors.ts';
 import type { LogPosition } from '../base/log-access.ts';
 import {
   type LogStreamId,
@@ -200,7 +200,7 @@ export class StreamDriver {
       this.#carryOutAll(effects);
       this.turn?.review(this.#steppedAt);
     } catch (error) {
-      const what = error instanceof Error ? error.message : String(error);
+      const what = messageOf(error);
       this.fail(new ObError('OBS_BUG', { what }, error));
     }
   }

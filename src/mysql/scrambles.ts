@@ -3,18 +3,13 @@
  * caching_sha2_password. The server never receives or stores the password. Pure; comparisons take constant time.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { xor } from '../codec/scram.ts';
 import type { AuthenticationPlugin } from './handshake.ts';
 
 const digest = (algorithm: 'sha1' | 'sha256', ...parts: readonly Uint8Array[]): Buffer => {
   const hash = createHash(algorithm);
   for (const part of parts) hash.update(part);
   return hash.digest();
-};
-
-const xor = (left: Uint8Array, right: Uint8Array): Buffer => {
-  const result = Buffer.alloc(left.length);
-  for (let index = 0; index < left.length; index++) result[index] = (left[index] ?? 0) ^ (right[index] ?? 0);
-  return result;
 };
 
 const algorithmOf = (plugin: AuthenticationPlugin): 'sha1' | 'sha256' =>

@@ -19,17 +19,16 @@ import type { NodeId } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import { expiryOf, hasExpired, withExpiry, withoutExpiry } from '../base/token-expiry.ts';
 import { parseJson } from '../codec/json-bytes.ts';
-import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
-import type { Logger } from '../platform/logger.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
+import type { ServicePorts } from '../platform/service-ports.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import type { SysStore } from '../sys/sys-store.ts';
 import type { StoredToken } from '../sys/token-table.ts';
 import { tokenPollMs } from './limits.ts';
 
-export interface ApiTokensOptions {
+export interface ApiTokensOptions extends ServicePorts {
   readonly clusterId: string;
   /** The file that holds this server's copy. */
   readonly path: string;
@@ -37,11 +36,8 @@ export interface ApiTokensOptions {
   readonly calls: NodeCalls;
   /** All servers of the cluster, including this one. */
   readonly servers: () => Promise<readonly { readonly nodeId: NodeId; readonly address: string }[]>;
-  readonly clock: Clock;
   readonly disk: Disk;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 const fileSchema = z.object({

@@ -21,7 +21,7 @@ import { isOperationName, operations, runOperation, type ServerOperations } from
 import { pairedSitesPath, pairedSitesRequestSchema } from '../api/proxy/proxy-access.ts';
 import { AssertionError } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
-import { ObError } from '../base/errors.ts';
+import { messageOf, ObError } from '../base/errors.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
@@ -256,7 +256,7 @@ export class HttpApi {
     if (error instanceof ObError) return error.toJSON();
     if (error instanceof AssertionError) this.#options.onFatal(error);
     this.#options.logger.error({ error: String(error) }, 'an operation failed without a catalogued error');
-    return new ObError('OBS_BUG', { what: error instanceof Error ? error.message : String(error) }).toJSON();
+    return new ObError('OBS_BUG', { what: messageOf(error) }).toJSON();
   }
 }
 

@@ -20,7 +20,6 @@ export interface ProbeBackend {
   /** WAITING: not part of a cluster yet. STARTING: in a cluster, and opening its replicas. */
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
   readonly operations: Pick<ServerOperations, 'cluster'>;
-  /** The number of tenants that failed to open on this server. */
   readonly tenantsNotOpen: () => number;
   /** Returns null if the tenant is not served here. Absent until the server is serving. */
   readonly servingRole?: (tenant: string) => ServingRole | null;

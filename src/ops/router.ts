@@ -62,7 +62,6 @@ import { LargeResults, resultOf } from './large-results.ts';
 import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
 import type { ServerConditions } from './server-conditions.ts';
 
-/** The tenant operations of this server. */
 export interface LocalOperations extends LeaderOperations, LocalTenants {
   /** Resolves once this server is no longer in the middle of taking over as the tenant's leader. */
   settled(name: string): Promise<void>;

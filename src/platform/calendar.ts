@@ -1,7 +1,7 @@
 /** Parses schedules and computes occurrences, in milliseconds since the Unix epoch. Never reads the clock. */
 import { Cron } from 'croner';
 import { parseDuration } from '../base/duration.ts';
-import { ObError } from '../base/errors.ts';
+import { messageOf, ObError } from '../base/errors.ts';
 
 const intervalMsMin = 1_000;
 const intervalMsMax = 366 * 86_400_000;
@@ -67,7 +67,7 @@ function parseCron(expression: string, timeZone: string): Cron {
   try {
     return new Cron(expression, { timezone: timeZone });
   } catch (error) {
-    throw invalid(`'${expression}': ${error instanceof Error ? error.message : String(error)}`);
+    throw invalid(`'${expression}': ${messageOf(error)}`);
   }
 }
 

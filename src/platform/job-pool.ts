@@ -3,6 +3,7 @@
  * runs one job at a time, and is killed to cancel it. Jobs have an owner, such as a tenant, and owners take
  * turns. The caller bounds the queue with `count`.
  */
+import { messageOf } from '../base/errors.ts';
 import type { Clock, Timer } from './clock.ts';
 
 export interface Runner<Order> {
@@ -108,7 +109,7 @@ export class JobPool<Order, Reply> {
         slot.runner.send(job.order);
         job.onStart?.();
       } catch (error) {
-        job.reject(lost(error instanceof Error ? error.message : String(error)));
+        job.reject(lost(messageOf(error)));
         if (slot !== undefined) kill(slot);
       }
     }

@@ -113,7 +113,6 @@ export interface ColdReports {
 
 /** The dependencies of any replica, including the sys tenant's. */
 export interface ReplicaHost {
-  /** This node's id. */
   readonly self: NodeId;
   readonly dataDirectory: string;
   readonly clock: Clock;

@@ -90,7 +90,6 @@ export async function dialNode<T>(
   });
 }
 
-/** The dialer's side of the handshake. */
 class DialerHandshake {
   readonly hello: NodeHello;
   helloPayload: Uint8Array = new Uint8Array();

@@ -14,7 +14,6 @@ import type { NodeChallenge, NodeHello } from '../codec/node-message.ts';
 export const nodeVersionMin = 1;
 export const nodeVersionMax = 1;
 
-/** Which end of a connection. */
 export type NodeEnd = 'dialer' | 'acceptor';
 
 /** Keys of the frames after a handshake, one a direction. */

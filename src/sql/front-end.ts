@@ -21,6 +21,7 @@ import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
 import type { Random } from '../platform/random.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
+import type { ServicePorts } from '../platform/service-ports.ts';
 import { Connection, type ConnectionHost } from './connection.ts';
 import type { DirectoryOwner, LoginOptions } from './connection-login.ts';
 import type { TenantAccess, TenantDirectory } from './directory.ts';
@@ -28,7 +29,7 @@ import { type FrontEndLimits, frontEndLimits } from './front-end-limits.ts';
 import type { SessionRow, StatementServices } from './plan.ts';
 import type { SqlObserver } from './session-host.ts';
 
-export interface MysqlFrontEndOptions {
+export interface MysqlFrontEndOptions extends ServicePorts {
   /** Port 0 selects a free one, which `start` returns. */
   readonly address: { readonly host: string; readonly port: number };
   /** The server does not request client certificates. */
@@ -41,8 +42,6 @@ export interface MysqlFrontEndOptions {
   readonly operationsFor?: (caller: Caller) => ServerOperations;
   readonly services: StatementServices;
   readonly limits?: Partial<FrontEndLimits>;
-  readonly logger: Logger;
-  readonly clock: Clock;
   readonly random: Random;
   readonly budget?: ResourceBudget | undefined;
   readonly observer?: SqlObserver;
@@ -55,7 +54,6 @@ export interface MysqlFrontEndOptions {
   /** The project's version, shown after MySQL's. */
   readonly version: string;
   readonly defaultPlugin?: AuthenticationPlugin;
-  readonly onFatal: (error: unknown) => void;
 }
 
 const idleSweepMs = 1_000;

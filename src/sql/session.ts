@@ -10,6 +10,7 @@ import { must, unreachable } from '../base/assert.ts';
 import type { Cell, Column } from '../base/cell.ts';
 import { withoutWeights } from '../base/collations.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
+import { backquoted } from '../base/sqlite-script.ts';
 import { status } from '../mysql/wire-constants.ts';
 import type { DoneResult, EngineSession, StatementResult } from '../tenant/engine.ts';
 import { applyClause, runProcedure } from './client-statements.ts';
@@ -387,12 +388,12 @@ export class Session {
 
   /** COM_INIT_DB. */
   async useSchema(name: string): Promise<void> {
-    await this.run({ text: `USE ${quoted(name)}`, textIsBytes: false }, []);
+    await this.run({ text: `USE ${backquoted(name)}`, textIsBytes: false }, []);
   }
 
   /** Columns of a table, for COM_FIELD_LIST. */
   async columnsOf(table: string): Promise<readonly Column[]> {
-    const text = `SELECT * FROM ${quoted(table)}`;
+    const text = `SELECT * FROM ${backquoted(table)}`;
     return this.describe(await this.translator.translate({ text, textIsBytes: false }));
   }
 
@@ -782,8 +783,6 @@ export class Session {
   };
 }
 
-const quoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
-
 /** The engine knows the database of a violated foreign key only as `main`. */
 function withDatabaseName(error: unknown, name: string): unknown {
   if (!isObError(error, 'OBS_SQL_FOREIGN_KEY') && !isObError(error, 'OBS_SQL_FOREIGN_KEY_PARENT'))
@@ -791,6 +790,6 @@ function withDatabaseName(error: unknown, name: string): unknown {
   const { code, details } = error as ObError;
   return new ObError(code, {
     ...details,
-    constraint: String(details['constraint']).replace(/^ \(`main`/, () => ` (${quoted(name)}`),
+    constraint: String(details['constraint']).replace(/^ \(`main`/, () => ` (${backquoted(name)}`),
   });
 }

@@ -22,7 +22,7 @@ export interface CopiedCheckpoint extends LogPosition {
 }
 
 /** Where an empty log begins. */
-interface InitialLog {
+export interface InitialLog {
   readonly position: LogPosition;
   /** The copied file holds changes up to this LSN. The log accepts no local entries before reaching it. */
   readonly checkpointLsn: Lsn;

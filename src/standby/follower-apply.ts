@@ -6,8 +6,7 @@
 import { isFatal, isObError } from '../base/errors.ts';
 import type { LogReader, LogTailReader } from '../base/log-access.ts';
 import { type Lsn, lsn, scn, type WallMicros } from '../base/scalars.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/logger.ts';
+import type { ServicePorts } from '../platform/service-ports.ts';
 import { type AppliedPosition, type ApplyChunk, ApplyLoop } from './apply-loop.ts';
 import { GroupLimit, type GroupLimitOptions } from './group-limit.ts';
 
@@ -25,7 +24,7 @@ export interface LocalApply {
   onApplied(listener: () => void): () => void;
 }
 
-export interface FollowerApplyOptions {
+export interface FollowerApplyOptions extends ServicePorts {
   readonly log: LogReader & LogTailReader;
   readonly apply: ApplyChunk;
   /** Returns the engine's position, a group boundary. Throws OBS_TENANT_NOT_OPEN while the engine reopens. */
@@ -34,11 +33,8 @@ export interface FollowerApplyOptions {
   readonly delayMs?: number;
   /** Without this, a member of a group gets no further than the SCN of its rule. */
   readonly completeScn?: GroupLimitOptions['completeScn'];
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Called when a non-fatal error stops applying. */
   readonly onFailed?: (error: unknown) => void;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export class FollowerApply implements LocalApply {

@@ -42,7 +42,6 @@ export interface ArchivedLog {
   readonly epoch: RoleEpoch;
 }
 
-/** A source that is an archive. */
 export interface ArchiveSource {
   readonly name: string;
   /**

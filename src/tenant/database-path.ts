@@ -5,5 +5,4 @@ import { join } from 'node:path';
 
 export const databasePath = (directory: string): string => join(directory, 'db', 'tenant.db');
 
-/** The page checksums of that database. */
 export const checksumsPath = (directory: string): string => join(directory, 'db', 'checksums');

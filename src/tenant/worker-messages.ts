@@ -42,7 +42,6 @@ export interface Statement {
   readonly plannedFor?: PlannedSchema | undefined;
 }
 
-/** The state from which recovery starts. */
 export interface RecoveryStart {
   /** Undefined if there is no database yet. */
   readonly checkpoint: LogPosition | undefined;

@@ -27,7 +27,6 @@ export interface ProtectionOrder {
 }
 
 export interface ProtectionInfo extends Pick<ProtectionSetting, 'pending' | 'origin' | 'provisionalReads'> {
-  /** The requested mode. */
   readonly mode: ProtectionMode;
   /** The level currently in effect. */
   readonly level: ProtectionLevel;

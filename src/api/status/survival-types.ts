@@ -31,7 +31,6 @@ export type Survival = Readonly<Record<Question, Answer>>;
 
 /** The verdict and each figure are those of the worst tenant. */
 export interface SiteAnswer extends Omit<Answer, 'reason' | 'fix'> {
-  /** tenants by verdict */
   readonly counts: Readonly<Record<Verdict, number>>;
   /** The worst reasons, each with its number of tenants and the first of them, to which `fix` applies. */
   readonly reasons: readonly (Pick<Answer, 'verdict' | 'reason' | 'fix'> & {

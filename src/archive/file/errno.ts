@@ -1,5 +1,5 @@
 /** Maps operating system errors on archive storage to catalogued errors. None is fatal to the process. */
-import { ObError } from '../../base/errors.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
 
 /** For `catch`: a path that does not exist gives undefined. */
@@ -10,7 +10,7 @@ export const absent = (error: unknown): undefined => {
 
 export function fileStoreError(dest: string, error: unknown): ObError {
   if (error instanceof ObError) return error;
-  const why = error instanceof Error ? error.message : String(error);
+  const why = messageOf(error);
   switch (codeOf(error)) {
     case 'ENOSPC':
     case 'EDQUOT':

@@ -9,7 +9,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { ObError, reviveError } from '../../base/errors.ts';
+import { messageOf, ObError, reviveError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import { moduleBeside } from '../../platform/thread.ts';
 import { mediaBytesMax, mediaCallsMax, mediaIdleMs, mediaProcessesMax } from '../limits.ts';
@@ -115,7 +115,7 @@ export class Media {
         this.#process ??= this.#start();
       } catch (error) {
         // No room for another process at this moment.
-        const why = error instanceof Error ? error.message : String(error);
+        const why = messageOf(error);
         this.#refuseAll(({ dest }) => new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest, why }, error));
         return;
       }

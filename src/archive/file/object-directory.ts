@@ -23,7 +23,7 @@ import {
   unlink,
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { ObError } from '../../base/errors.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { listedKeysMaxDefault, storeObjectBytesMax } from '../limits.ts';
@@ -264,7 +264,7 @@ export class ObjectDirectory {
       return await work;
     } catch (error) {
       if (error instanceof ObError) throw error;
-      const why = error instanceof Error ? error.message : String(error);
+      const why = messageOf(error);
       throw new ObError('OBS_ARCHIVE_PREFLIGHT_FAILED', { dest: this.name, call, path, why }, error);
     }
   }

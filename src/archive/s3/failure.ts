@@ -1,5 +1,6 @@
 /** Classifies an S3 error response, or the lack of a response. */
 import { z } from 'zod';
+import { messageOf } from '../../base/errors.ts';
 
 export interface S3Failure {
   /**
@@ -31,7 +32,7 @@ const errorSchema = z.object({
 
 export function s3Failure(error: unknown): S3Failure {
   const name = error instanceof Error ? error.name : 'Error';
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   const { $metadata, $response, Region } = errorSchema.safeParse(error).data ?? {};
   const status = $metadata?.httpStatusCode ?? 0;
   // It becomes a part of AWS's host name.

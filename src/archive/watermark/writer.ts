@@ -13,10 +13,10 @@
 import { isSurvivable } from '../../base/errors.ts';
 import { areOutliers } from '../../base/outliers.ts';
 import { type MonoMs, type Scn, scn } from '../../base/scalars.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import type { Timer } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import { WriterLayout } from '../layout.ts';
 import {
   archiverInterruptedMs,
@@ -54,13 +54,10 @@ export interface WatermarkMember {
   settle(lastScn: Scn): Promise<void>;
 }
 
-export interface WatermarkWriterOptions {
+export interface WatermarkWriterOptions extends ServicePorts {
   readonly store: ObjectStore;
   /** An id that has never been used before. */
   readonly id: string;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export class WatermarkWriter {

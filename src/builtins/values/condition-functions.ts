@@ -24,7 +24,6 @@ export function numeralRanges(value: string): readonly (readonly [string, string
   ];
 }
 
-/** The most ranges that `numeralRanges` returns. */
 export const numeralRangesMax = 21;
 
 /** A statement asks for all bounds of one value in a row. */

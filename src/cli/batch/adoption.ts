@@ -24,7 +24,6 @@ export interface AdoptionRules {
   readonly plan?: boolean | undefined;
 }
 
-/** The settings of the new tenants. */
 export function tenantSettings(
   { output }: CommandContext,
   options: AdoptOptions,

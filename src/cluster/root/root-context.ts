@@ -1,8 +1,8 @@
 /** State shared by the components of the root service: its rows, server liveness, calls to servers, and its lifetime. */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
-import { type Clock, sleep } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import { sleep } from '../../platform/clock.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { StoredTenant, SysStore } from '../../sys/sys-store.ts';
@@ -15,7 +15,7 @@ import type { NewServer, RootStore } from './root-store.ts';
 import { RootTasks } from './root-tasks.ts';
 import { ServerWatch } from './server-watch.ts';
 
-export interface RootServiceOptions {
+export interface RootServiceOptions extends ServicePorts {
   readonly clusterId: string;
   readonly self: NodeId;
   /** The proposal under which this server leads the sys tenant. */
@@ -26,8 +26,6 @@ export interface RootServiceOptions {
   readonly sys: StoredTenant;
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** The bootstrap servers and the sys tenant's replicas among them, used while there are no rows. */
   readonly first: { readonly servers: readonly NewServer[]; readonly sysReplicas: readonly Assignment[] };
   /** A joining server must match these three values. */
@@ -42,7 +40,6 @@ export interface RootServiceOptions {
   readonly blockBytes: number;
   /** Called after a step has durably begun. Tests stop the process here. */
   readonly reached: (point: string) => void;
-  readonly onFatal: (error: unknown) => void;
 }
 
 /** The polling interval of `until`. */

@@ -19,20 +19,14 @@ import {
 } from '@duckdb/node-api';
 import type { UnavailableTable } from '../../api/columnstore-types.ts';
 import { ObError } from '../../base/errors.ts';
+import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { isSqliteError } from '../../tenant/sqlite-errors.ts';
 import { changedRowsMax, chunkBytesMax, chunkRowsMax, loaderTurnMs } from '../limits.ts';
 import type { Batch, BatchOutcome } from '../messages.ts';
 import type { RowHashes } from './btree-page.ts';
 import type { ColumnType } from './column-types.ts';
 import type { Snapshot } from './snapshot.ts';
-import {
-  quoted,
-  type SourceTable,
-  type StoredRow,
-  sourceTables,
-  TableReader,
-  UnfitTable,
-} from './source-table.ts';
+import { type SourceTable, type StoredRow, sourceTables, TableReader, UnfitTable } from './source-table.ts';
 import { changedRows, digestOf, type RowChanges, TableTree } from './table-tree.ts';
 
 /** Raise this when hashes, types or conversions change. Every table is then loaded again. */
@@ -46,9 +40,9 @@ interface Table {
   copy: { readonly types: readonly ColumnType[] } | UnfitTable;
 }
 
-const rowsOf = (name: string): string => `__obs_rows.${quoted(name)}`;
+const rowsOf = (name: string): string => `__obs_rows.${doubleQuoted(name)}`;
 /** The catalog is named after the file. Without it, the name could mean one of DuckDB's own views. */
-const viewOf = (name: string): string => `columnstore.main.${quoted(name)}`;
+const viewOf = (name: string): string => `columnstore.main.${doubleQuoted(name)}`;
 
 const variableBytes = (value: DuckDBValue): number =>
   typeof value === 'string' ? value.length : value instanceof DuckDBBlobValue ? value.bytes.length : 0;
@@ -179,7 +173,7 @@ export class Loader {
     try {
       const reader = new TableReader(snapshot.connection, source, knownTypes);
       const stored = reader.conversions.map(({ type }, index) => `c${index} ${type.toString()}`);
-      const shown = reader.columns.map((column, index) => `c${index} AS ${quoted(column)}`);
+      const shown = reader.columns.map((column, index) => `c${index} AS ${doubleQuoted(column)}`);
       await this.#duckdb.run(`
         CREATE TABLE ${rowsOf(name)} (k BIGINT, h BIGINT, ${stored.join(', ')});
         CREATE VIEW ${viewOf(name)} AS SELECT ${shown.join(', ')} FROM ${rowsOf(name)}`);

@@ -5,7 +5,7 @@
 import { serialize } from 'node:v8';
 import { blobValue, DOUBLE, type DuckDBConnection, type DuckDBInstance } from '@duckdb/node-api';
 import type { UnavailableTable } from '../../api/columnstore-types.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, messageOf, ObError } from '../../base/errors.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import { growthFactor, interruptGraceMs, queryPollMs, runningQueriesMax } from '../limits.ts';
 import type { EncodedResult, Query } from '../messages.ts';
@@ -75,7 +75,7 @@ export class QueryRunner {
 
   #explained(error: unknown): ObError {
     if (isObError(error)) return error;
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     // DuckDB refuses all further work after such an error, and an idle loader would not notice.
     if (message.startsWith('FATAL Error: Failed: database has been invalidated')) exit();
     if (message.includes('Out of Memory Error')) return this.#outOfMemory();

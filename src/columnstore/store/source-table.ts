@@ -3,6 +3,7 @@ import type { DuckDBValue } from '@duckdb/node-api';
 import type Database from 'better-sqlite3';
 import { assert, must } from '../../base/assert.ts';
 import type { Cell } from '../../base/cell.ts';
+import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { storedTable } from '../../base/stored-schema.ts';
 import { type ColumnType, type Conversion, conversionOf, declaredColumnType } from './column-types.ts';
 import type { RowHashes } from './btree-page.ts';
@@ -28,8 +29,6 @@ export class UnfitTable extends Error {
     this.rowids = rowids;
   }
 }
-
-export const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 /** The tables of SQLite and of the server, which include the password hashes. */
 const hiddenName = /^(sqlite_|__obs_|obstandby\$)/i;
@@ -71,7 +70,7 @@ export class TableReader {
       .prepare<[string], { name: string; type: string; pk: number }>('SELECT * FROM pragma_table_xinfo(?)')
       .all(table.name);
     this.#connection = connection;
-    this.#table = quoted(table.name);
+    this.#table = doubleQuoted(table.name);
     this.columns = columns.map(({ name }) => name);
     if ([table.name, ...this.columns].includes('')) throw new UnfitTable('DuckDB allows no empty name', []);
     const isFree = (alias: string): boolean => this.columns.every(name => name.toLowerCase() !== alias);
@@ -80,8 +79,8 @@ export class TableReader {
     this.#rowid = rowid;
     this.#key = table.hasRowid
       ? [[rowid, 0]]
-      : columns.flatMap(({ name, pk }, index) => (pk > 0 ? [[quoted(name), index + 1] as const] : []));
-    this.#select = `SELECT ${rowid}, ${this.columns.map(quoted).join(', ')} FROM ${this.#table}`;
+      : columns.flatMap(({ name, pk }, index) => (pk > 0 ? [[doubleQuoted(name), index + 1] as const] : []));
+    this.#select = `SELECT ${rowid}, ${this.columns.map(doubleQuoted).join(', ')} FROM ${this.#table}`;
     const declared = types === undefined ? storedTable(table.name, table.sql).columns : {};
     this.types =
       types ??
@@ -120,7 +119,7 @@ export class TableReader {
    * `real`, which can hold both.
    */
   #typeOfValues(index: number, declared: string): ColumnType {
-    const column = quoted(this.columns[index] ?? '');
+    const column = doubleQuoted(this.columns[index] ?? '');
     const sql = `SELECT max(typeof(${column})), ${this.#rowid} FROM ${this.#table} WHERE ${column} IS NOT NULL`;
     const [kind, rowid] = this.#prepare(sql).get() ?? [];
     if (typeof rowid === 'bigint') this.#examples.set(index, rowid);
@@ -149,7 +148,7 @@ export class TableReader {
     let check = this.#textChecks.get(index);
     if (check === undefined) {
       const key = this.#key.map(([name]) => `${name} = ?`).join(' AND ');
-      const column = quoted(this.columns[index] ?? '');
+      const column = doubleQuoted(this.columns[index] ?? '');
       check = this.#prepare(`SELECT 1 FROM ${this.#table} WHERE ${key} AND ${column} = ? COLLATE BINARY`);
       this.#textChecks.set(index, check);
     }
@@ -157,7 +156,7 @@ export class TableReader {
   }
 
   #unfit([rowid]: readonly Cell[], index: number, what: string): UnfitTable {
-    const message = `column ${quoted(this.columns[index] ?? '')} has ${what}`;
+    const message = `column ${doubleQuoted(this.columns[index] ?? '')} has ${what}`;
     if (typeof rowid !== 'bigint') return new UnfitTable(message, null);
     return new UnfitTable(`${message} at rowid ${rowid}`, [rowid, this.#examples.get(index) ?? rowid]);
   }

@@ -20,10 +20,9 @@ import type { StreamMessage } from '../../codec/node-message.ts';
 import type { PalfMessage } from '../../codec/palf-message.ts';
 import { decodePalfMessage, encodePalfMessage } from '../../codec/palf-message-codec.ts';
 import { ArbiterCore, type ArbiterEffect } from '../../palf/arbiter.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
 import type { ClientTls, Net, ServerTls } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { StreamKey } from '../../rpc/member-net.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
 import { arbiterPageStreams } from '../limits.ts';
@@ -53,16 +52,14 @@ export interface ArbiterStream {
   readonly leader: NodeId | null;
 }
 
-export interface ArbiterClusterOptions {
+export interface ArbiterClusterOptions extends ServicePorts {
   readonly name: string;
   readonly secret: string;
   readonly self: NodeId;
   readonly version: string;
   readonly journal: ArbiterJournal;
   readonly net: Net;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   readonly tls: { readonly server: ServerTls; readonly client: ClientTls } | null;
   /** The address of the listener that all clusters share. */
   readonly listen: NetAddress;
@@ -70,7 +67,6 @@ export interface ArbiterClusterOptions {
   /** Reserves capacity for one stream. Returns false at the limit. */
   readonly takeRoom: () => boolean;
   readonly giveRoom: (streams: number) => void;
-  readonly onFatal: (error: unknown) => void;
 }
 
 interface Stream {
@@ -129,7 +125,6 @@ export class ArbiterCluster {
     return { messages: this.#messages, refused: this.#refused };
   }
 
-  /** The servers that are connected. */
   get connected(): readonly NodeId[] {
     return this.links.status().nodes.flatMap(({ id, connected }) => (connected ? [id] : []));
   }

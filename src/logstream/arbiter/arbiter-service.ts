@@ -7,11 +7,10 @@ import { ObError } from '../../base/errors.ts';
 import { arbiterStreamsMax } from '../../base/limits.ts';
 import { type NodeId, nodeId } from '../../base/scalars.ts';
 import type { NodeHello } from '../../codec/node-message.ts';
-import type { Clock } from '../../platform/clock.ts';
 import type { Disk } from '../../platform/disk.ts';
-import type { Logger } from '../../platform/logger.ts';
 import type { ClientTls, Net, ServerTls } from '../../platform/net.ts';
 import type { Random } from '../../platform/random.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import { ChannelWatch } from '../../rpc/channel-watch.ts';
 import type { ListenerHost } from '../../rpc/node-accept.ts';
 import { clusterNet } from '../../rpc/cluster-tls.ts';
@@ -24,18 +23,15 @@ import { ArbiterJournal, type ArbiterJournalOptions, type ArbiterJournalStatus }
 const idPrefix = 'z-arbiter-';
 const journalName = 'promises.journal';
 
-export interface ArbiterServiceOptions {
+export interface ArbiterServiceOptions extends ServicePorts {
   readonly disk: Disk;
   readonly net: Net;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   readonly directory: string;
   readonly listen: NetAddress;
   readonly tls: { readonly server: ServerTls; readonly client: ClientTls } | null;
   readonly clusters: readonly { readonly name: string; readonly secret: string }[];
   readonly version: string;
-  readonly onFatal: (error: unknown) => void;
 }
 
 interface ArbiterClusterStatus {

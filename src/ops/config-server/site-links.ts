@@ -16,8 +16,8 @@ import {
 import type { SiteRecord, TenantRoute } from '../../api/proxy/route-types.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { type Clock, sleep } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import { sleep } from '../../platform/clock.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import {
   linkPeriodMs,
   pruneMs,
@@ -45,7 +45,7 @@ export interface LinkSource {
   exchange(message: object): Promise<unknown>;
 }
 
-export interface SiteLinksOptions {
+export interface SiteLinksOptions extends ServicePorts {
   readonly feed: RouteFeed;
   /** the same on every server of the cluster */
   readonly key: Uint8Array;
@@ -56,9 +56,6 @@ export interface SiteLinksOptions {
     open(identity: string, sealed: string): string | null;
   };
   readonly sourceOf: (tenant: string) => LinkSource | null;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 interface Registration {

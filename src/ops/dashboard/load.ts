@@ -12,7 +12,6 @@ import { busiestTenantsMax, loadCallMs, loadSampleMs, loadSamplesMax } from '../
 
 /** The work since the previous call. */
 export interface Work {
-  /** The number of statements, by tenant. */
   readonly statements: ReadonlyMap<string, number>;
   readonly commits: number;
   readonly commitSeconds: number;

@@ -7,9 +7,9 @@ import type { ClusterEvent, EventFilter, EventModule } from '../../api/cluster/e
 import { isFatal, isObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
-import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import { sleep, type Timer } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { HistoryEvent, HistoryQuery, StoredHistoryEvent } from '../../sys/history-table.ts';
 import type { SysStore } from '../../sys/sys-store.ts';
 import {
@@ -25,15 +25,12 @@ export interface NewEvent extends Pick<ClusterEvent, 'tenant' | 'event' | 'detai
   readonly module: EventModule;
 }
 
-export interface EventLogOptions {
+export interface EventLogOptions extends ServicePorts {
   /** this server's cluster address */
   readonly address: string;
   readonly store: Pick<SysStore, 'addHistory' | 'history' | 'degrades'>;
   readonly topology: () => Pick<Topology, 'servers' | 'tenants'> | null;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 const shortened = (text: string): string =>

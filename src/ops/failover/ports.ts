@@ -1,8 +1,7 @@
 /** What automatic failover needs from the rest of the server. */
 import type { ServerOperations } from '../../api/operations.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { SiteSightings } from '../../replica/sites/site-sightings.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { GroupControl } from '../group/group-control.ts';
@@ -18,7 +17,7 @@ export interface PeerLink {
   close(): void;
 }
 
-export interface FailoverPorts {
+export interface FailoverPorts extends ServicePorts {
   readonly site: { readonly id: string; readonly name: string };
   readonly store: FailoverStore;
   readonly operations: ServerOperations;
@@ -43,8 +42,5 @@ export interface FailoverPorts {
   /** Whether every server's release reports manual failovers, and no site except `peer` follows this one. */
   readonly canAssure: (peer: string) => Promise<boolean>;
   readonly record: (event: NewEvent) => void;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }

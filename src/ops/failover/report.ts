@@ -12,7 +12,6 @@ import { namesMax } from './limits.ts';
 export interface SiteView {
   readonly core: SiteCore;
   readonly name: string;
-  /** The observer's address. */
   readonly address: string;
   readonly heard: Readonly<Record<Grantor, Answer | ObError | null>>;
   readonly undone: SiteFinding | null;

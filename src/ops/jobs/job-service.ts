@@ -9,9 +9,8 @@ import { type JobRun, jobOutcomes } from '../../api/cluster/job-types.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { type NodeId, nodeId, sysTenantId } from '../../base/scalars.ts';
-import type { Clock } from '../../platform/clock.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
-import type { Logger } from '../../platform/logger.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
@@ -29,7 +28,7 @@ export interface JobSettings extends JobDefaults {
   readonly concurrency: number;
 }
 
-export interface JobServiceOptions {
+export interface JobServiceOptions extends ServicePorts {
   readonly settings: JobSettings;
   readonly self: NodeId;
   readonly address: () => string;
@@ -38,9 +37,6 @@ export interface JobServiceOptions {
   readonly leaders: LeaderCalls;
   readonly operations: JobOperations;
   readonly load?: LoadShedder | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 const ofRun = z.object({ runId: z.int() });

@@ -16,9 +16,9 @@ import {
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { type Clock, sleep } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { cachedCalendars } from '../../platform/calendar.ts';
 import type { JobStore } from './job-store.ts';
@@ -33,7 +33,7 @@ import {
   siteId,
 } from './schedule-core.ts';
 
-export interface SchedulerOptions {
+export interface SchedulerOptions extends ServicePorts {
   readonly store: JobStore;
   readonly queue: JobQueue;
   /** The tenants, ordered by id. The same array is returned until something changes. */
@@ -42,10 +42,7 @@ export interface SchedulerOptions {
   readonly holds: (node: string, runId: number) => Promise<boolean>;
   readonly concurrency: number;
   readonly defaults?: JobDefaults | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly onFinished: (run: JobRun) => void;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export class Scheduler {

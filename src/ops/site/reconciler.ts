@@ -5,8 +5,8 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import type { Timer } from '../../platform/clock.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import {
   ComparisonPace,
   hasDestination,
@@ -19,16 +19,13 @@ import {
 } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 
-export interface ReconcilerOptions {
+export interface ReconcilerOptions extends ServicePorts {
   readonly store: SiteStore;
   readonly operations: ServerOperations;
   readonly list: (pairing: Pairing) => Promise<readonly RemoteTenant[]>;
   /** The number of the catalogue's last change. */
   readonly changes: () => number;
   readonly onObserved?: (observation: Observation) => Promise<void>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 const ifMoved =

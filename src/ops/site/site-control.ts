@@ -21,10 +21,10 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { parseAddress } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
-import { type Clock, sleep } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import { sleep } from '../../platform/clock.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
@@ -72,16 +72,13 @@ export interface SitePorts extends InvitationPorts {
   };
 }
 
-export interface SiteControlOptions {
+export interface SiteControlOptions extends ServicePorts {
   readonly siteId: string;
   readonly store: SiteStore;
   readonly catalogue: SiteCatalogue;
   readonly ports: SitePorts;
   readonly operations: ServerOperations;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
-  readonly onFatal: (error: unknown) => void;
 }
 
 /** These texts become parts of a restore source, where a space would start another item. */

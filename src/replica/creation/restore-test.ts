@@ -3,7 +3,7 @@ import type { RestoreTestOutcome } from '../../api/cluster/job-types.ts';
 import { chooseBackup } from '../../archive/backup/base-backup.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { abortable } from '../../base/abortable.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { isSurvivable, messageOf, ObError } from '../../base/errors.ts';
 import { routedVerbMs } from '../../base/limits.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
@@ -24,9 +24,7 @@ export class RestoreTests {
     try {
       return await this.scratch.runTenant(scratch => restoreAndCheck(scratch, tenant, location));
     } catch (error) {
-      throw isSurvivable(error)
-        ? error
-        : unusable(tenant, error instanceof Error ? error.message : String(error));
+      throw isSurvivable(error) ? error : unusable(tenant, messageOf(error));
     }
   }
 }

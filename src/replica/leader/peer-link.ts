@@ -23,7 +23,6 @@ export interface PeerLogin {
 
 export interface PeerLinkOptions {
   readonly host: TenantHost;
-  /** The tenant's local name. */
   readonly localTenant: string;
   /** Null accepts any incarnation, for a standby that is being created. */
   readonly incarnation: string | null;

@@ -2,6 +2,7 @@
  * Lists the row changes between two SQLite files as MySQL statements. Each UPDATE and DELETE also names the old values, so it
  * does nothing to a row that the new primary has changed since. Schema changes are listed as comments.
  */
+import { backquoted } from '../../base/sqlite-script.ts';
 import Database from 'better-sqlite3';
 
 type Value = string | number | bigint | Buffer | null;
@@ -14,7 +15,6 @@ export interface ReportOrder {
   readonly isExact: boolean;
 }
 
-const quoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
 const comment = (text: string): string => text.replace(/^/gm, '-- ');
 const escapes: Readonly<Record<string, string>> = {
   "'": "''",
@@ -76,11 +76,11 @@ function* tableChanges(db: Database.Database, table: string): Generator<string> 
       .all(table, schema);
   const rows = (sql: string) => db.prepare<[], Row>(sql).raw().safeIntegers().iterate();
   const columns = columnsIn('main');
-  const oldNames = new Set(columnsIn('base').map(({ name }) => quoted(name)));
-  const names = columns.map(({ name }) => quoted(name));
-  const primaryKey = columns.filter(({ pk }) => pk > 0).map(({ name }) => quoted(name));
+  const oldNames = new Set(columnsIn('base').map(({ name }) => backquoted(name)));
+  const names = columns.map(({ name }) => backquoted(name));
+  const primaryKey = columns.filter(({ pk }) => pk > 0).map(({ name }) => backquoted(name));
   const shared = names.filter(name => oldNames.has(name));
-  const target = quoted(table);
+  const target = backquoted(table);
   const [oldTable, newTable] = [`base.${target} o`, `main.${target} n`];
   const list = (alias: string, of: readonly string[]): string =>
     of.map(name => `${alias}.${name}`).join(', ');

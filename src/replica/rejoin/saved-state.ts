@@ -27,7 +27,6 @@ import { fetchForkState } from './fork-state.ts';
 export interface SaveContext {
   readonly host: TenantHost;
   readonly tenant: UserTenant;
-  /** The route to the new primary. */
   readonly primary: PeerRoute;
   /** A directory for intermediate files, which the caller removes. */
   readonly scratch: string;

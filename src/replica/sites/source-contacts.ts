@@ -9,10 +9,9 @@ import { z } from 'zod';
 import { isObError } from '../../base/errors.ts';
 import { lsn, roleEpoch, scn, wallMicros } from '../../base/scalars.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
-import type { Clock } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Disk } from '../../platform/disk.ts';
-import type { Logger } from '../../platform/logger.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { SourceEnd } from '../../standby/sync-status.ts';
 import { contactsSaveMs, contactsSaveMsPerTenant } from '../limits.ts';
 
@@ -31,12 +30,9 @@ const contactsFile = z.array(
 /** Returns the contact, or null if the sys tenant has it. */
 type Unsaved = () => SourceEnd | null;
 
-interface ContactsHost {
-  readonly clock: Clock;
+interface ContactsHost extends ServicePorts {
   readonly disk: Disk;
-  readonly logger: Logger;
   readonly dataDirectory: string;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export class SourceContacts {

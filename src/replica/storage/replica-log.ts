@@ -1,8 +1,9 @@
 /** Opens a replica's log stream in the data directory, as a member of its cluster. */
-import type { ConfigVersion, LogPosition, ProposalEra } from '../../base/log-access.ts';
-import { type LogStreamId, type Lsn, logStreamId, type NodeId } from '../../base/scalars.ts';
+import type { ConfigVersion, LogPosition } from '../../base/log-access.ts';
+import { type LogStreamId, logStreamId, type NodeId } from '../../base/scalars.ts';
 import { LogStream } from '../../logstream/log-stream.ts';
 import type { LateOpen, RebuildNeed, RoleChange } from '../../logstream/log-stream-options.ts';
+import type { InitialLog } from '../../standby/create-standby.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { ReplicaHost } from '../host.ts';
 import { logReleaseMs } from '../limits.ts';
@@ -13,15 +14,6 @@ export const userLogStream: LogStreamId = logStreamId(1001);
 
 /** The tenant that a replica belongs to, which is enough to reopen it. */
 export type ReplicaIdentity = Pick<StoredTenant, 'id' | 'name' | 'incarnation' | 'pageBytes'>;
-
-/** Where the log of a copied tenant begins, and the history before that. */
-export interface InitialReplicaLog {
-  readonly position: LogPosition;
-  /** The copied file holds changes up to this LSN. */
-  readonly checkpointLsn: Lsn;
-  readonly proposalHistory: readonly ProposalEra[];
-  readonly blockBytes: number;
-}
 
 /** The settings with which a log is opened. Only a new one takes its membership and block size from here. */
 export interface ReplicaBirth {
@@ -42,7 +34,7 @@ export interface ReplicaBirth {
 
 export interface ReplicaLogOptions {
   /** Set for a new log that does not begin at LSN 0. */
-  readonly initial?: InitialReplicaLog;
+  readonly initial?: InitialLog;
   readonly birth?: ReplicaBirth;
   readonly onRole?: (change: RoleChange) => void;
   readonly onSuccessor?: (node: NodeId) => void;
@@ -104,6 +96,6 @@ export function openReplicaLog(
 export const openUserLog = (
   host: ReplicaHost,
   tenant: Pick<ReplicaIdentity, 'id' | 'incarnation' | 'name'>,
-  initial?: InitialReplicaLog,
+  initial?: InitialLog,
 ): Promise<LogStream> =>
   openReplicaLog(host, tenant, userLogStream, initial === undefined ? {} : { initial });

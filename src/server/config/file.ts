@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import type { z } from 'zod';
-import { ObError } from '../../base/errors.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import { configBytesMax } from '../../base/limits.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
 import { type ConfigKey, keysOf } from './keys.ts';
@@ -78,7 +78,7 @@ function yamlOf(source: string): unknown {
     return parse(source.replaceAll(/\r\n?/g, '\n'), { prettyErrors: true }) ?? {};
   } catch (error) {
     // The parser throws other errors too: an empty alias, as in `host: *`, is a ReferenceError.
-    const { message } = error instanceof Error ? error : new Error(String(error));
+    const message = messageOf(error);
     throw invalidConfig([`(file): ${message.split('\n')[0] ?? 'not YAML'}`], error);
   }
 }

@@ -3,7 +3,7 @@
  * An invalid file changes nothing. Environment variables keep overriding the file.
  */
 import { watch } from 'chokidar';
-import { isObError } from '../../base/errors.ts';
+import { isObError, messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { readConfig } from './server-config.ts';
 import { configKeys, type ServerConfig } from './schema.ts';
@@ -48,7 +48,7 @@ export function watchConfig(
     .on('add', reload)
     // Watching is a convenience, so running out of watches must not stop the server.
     .on('error', error => {
-      const { message } = error instanceof Error ? error : new Error(String(error));
+      const message = messageOf(error);
       logger.warn({ path, message }, 'cannot watch the configuration file; changes may require a restart');
     });
   const onHangUp = (): void => {

@@ -13,7 +13,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { openObjectStore } from '../../archive/store/open.ts';
 import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
-import { isObError } from '../../base/errors.ts';
+import { isObError, messageOf } from '../../base/errors.ts';
 import type { Resources } from '../../base/resource-plan.ts';
 import { readClusterSecret } from '../../cluster/cluster-secret.ts';
 import { nodeClock } from '../../platform/clock.ts';
@@ -128,7 +128,7 @@ function failureOf(error: unknown): Verdict {
   const fix = ['EACCES', 'EPERM'].includes(codeOf(error) ?? '')
     ? "Run obstandby doctor as the server's user, and give that user access to the path."
     : 'Check the path, its mount and the kernel log.';
-  return failed(error instanceof Error ? error.message : String(error), fix);
+  return failed(messageOf(error), fix);
 }
 
 /** Null if there is no such file. */

@@ -6,9 +6,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { MonoMs } from '../../base/scalars.ts';
 import { ArbiterJournal, type ArbiterJournalStatus } from '../../logstream/arbiter/arbiter-journal.ts';
-import type { Clock } from '../../platform/clock.ts';
 import type { Disk } from '../../platform/disk.ts';
-import type { Logger } from '../../platform/logger.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import { newObserverState, ObserverCore, type ObserverState } from '../../role/observer/observer-core.ts';
 import {
   type Answer,
@@ -29,12 +28,9 @@ export class Refusal extends Error {
   }
 }
 
-export interface ObserverOptions {
+export interface ObserverOptions extends ServicePorts {
   readonly disk: Disk;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly directory: string;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export interface PairStatus {

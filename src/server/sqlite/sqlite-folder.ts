@@ -8,7 +8,6 @@ import { codeOf } from '../../platform/disk.ts';
 import { headerOf } from './sqlite-source.ts';
 
 export interface FolderFile {
-  /** The tenant's name. */
   readonly name: string;
   readonly file: string;
   /** The path below the folder. */

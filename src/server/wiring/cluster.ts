@@ -6,15 +6,12 @@ import { z } from 'zod';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
-import type { ArbitrationSettings } from '../../cluster/arbitration.ts';
-import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../../cluster/cluster-node.ts';
 import { sealedJoinKey } from '../../cluster/join/join-service.ts';
 import { ArbitrationStore } from '../../cluster/root/arbitration-store.ts';
 import { RootService } from '../../cluster/root/root-service.ts';
 import { sysRow } from '../../cluster/root/root-state.ts';
 import { RootStore } from '../../cluster/root/root-store.ts';
-import type { ServerDescription } from '../../cluster/topology.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
 import type { EventLog } from '../../ops/events/event-log.ts';
 import type { FleetService } from '../../ops/fleet/fleet-service.ts';
@@ -24,12 +21,9 @@ import { RootHandlers } from '../../ops/root-handlers.ts';
 import { type LocalOperations, Router } from '../../ops/router.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import { ServerConditions } from '../../ops/server-conditions.ts';
-import type { Clock } from '../../platform/clock.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
-import type { Logger } from '../../platform/logger.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
-import type { LocalReplicas } from '../../replica/lifecycle/local-replicas.ts';
 import {
   copyOrderSchema,
   copyRequestSchema,
@@ -38,19 +32,15 @@ import {
 } from '../../replica/creation/provisioner.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody, tenantShape } from '../../rpc/node-body.ts';
-import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { SysStore } from '../../sys/sys-store.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { createFleetService } from './fleet.ts';
 
-export interface ClusterComponentsOptions {
-  readonly self: NodeId;
+export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly clusterId: string;
   readonly clusterName: string;
-  readonly calls: NodeCalls;
-  readonly replicas: LocalReplicas;
   readonly works: Provisioner;
   readonly local: LocalOperations;
   readonly jobs: JobSettings;
@@ -62,34 +52,22 @@ export interface ClusterComponentsOptions {
   readonly sysIncarnation: string;
   readonly budget?: ResourceBudget | undefined;
   readonly load?: LoadShedder | undefined;
-  readonly clock: Clock;
   readonly random: Random;
-  readonly logger: Logger;
   /** Uses the same key on every server of the cluster. */
   readonly box: SecretBox;
   readonly proxyKey: string;
   /** The cluster key for joining servers, protected by the cluster secret. Null if no server can join. */
   readonly joinKey: { readonly secret: string; readonly key: Uint8Array } | null;
-  readonly description: () => ServerDescription;
-  /** Returns the free bytes on the disk that holds the replicas. */
-  readonly freeBytes: () => Promise<number>;
-  readonly known: {
-    readonly servers: readonly ClusterServer[];
-    readonly sysNodes: readonly NodeId[];
+  readonly known: ClusterNodeOptions['known'] & {
     /** The sys tenant's nodes when the cluster was created. */
     readonly firstSysNodes: readonly NodeId[];
-    readonly arbitration: ArbitrationSettings | null;
   };
-  readonly onServers: ClusterNodeOptions['onServers'];
-  readonly onTopology?: ClusterNodeOptions['onTopology'];
   readonly version: string;
-  readonly leaseMs: number;
   /** The block size of new tenants. */
   readonly blockBytes: number;
   readonly pageBytes: number;
   readonly collation: string | undefined;
   readonly reached: (point: string) => void;
-  readonly onFatal: (error: unknown) => void;
 }
 
 const ofTenant = z.object({ tenantId: tenantShape });

@@ -7,7 +7,6 @@ type ValueOf<Item, Value> = (item: Item, input: ViewInput) => Value;
 /** By `NAME type`, in OceanBase's order: a constant, or a function of the row's item. Undefined is shown as NULL. */
 export type Columns<Item> = Readonly<Record<string, Cell | ValueOf<Item, Cell | undefined>>>;
 
-/** A view with one row for each item. */
 export const rowPer = <Item>(
   items: (input: ViewInput) => readonly Item[] | undefined,
   columns: Columns<NoInfer<Item>>,

@@ -64,7 +64,6 @@ export interface LogServerOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** The state of a login. */
 type Login =
   | { readonly kind: 'hello' }
   | { readonly kind: 'verifying' }

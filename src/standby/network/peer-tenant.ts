@@ -2,6 +2,7 @@
  * The interfaces through which a server exposes its tenants to remote sites, implemented by the composition
  * root, and the identity of an authenticated remote site.
  */
+import type { SnapshotSource as BackupSource } from '../../archive/backup/base-backup.ts';
 import type { ObError } from '../../base/errors.ts';
 import type { LogReader, LogTailReader } from '../../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
@@ -27,14 +28,8 @@ export interface PeerIdentity {
 }
 
 /** A hot copy of the database file; the tenant engine's snapshot has this shape. */
-export interface SnapshotSource {
-  readonly startLsn: Lsn;
-  readonly startScn: Scn;
-  readonly startChecksum: number;
+export interface SnapshotSource extends BackupSource {
   readonly startPages?: number;
-  readonly pageBytes: number;
-  next(): Promise<{ readonly position: number; readonly bytes: Uint8Array } | undefined>;
-  finish(): { readonly minimumLsn: Lsn; readonly fileBytes: number };
   close(): Promise<void>;
 }
 

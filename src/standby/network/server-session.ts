@@ -9,8 +9,8 @@ import type { LogReader, LogTailReader } from '../../base/log-access.ts';
 import { lsn } from '../../base/scalars.ts';
 import { isLeaderless } from '../../base/silence.ts';
 import type { PeerDescription, PeerMessage, PeerMessageOf } from '../../codec/peer-message.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/logger.ts';
+import type { Timer } from '../../platform/clock.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
 import { withClosed } from '../closed-scn.ts';
 import { assertContinues } from '../continuity.ts';
 import { peerIdleMs, peerRequestsMax, peerSilenceMs } from '../limits.ts';
@@ -23,18 +23,15 @@ import { KnownPages, pageHashesOp } from './snapshot-delta.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 import { Subscription } from './subscription.ts';
 
-export interface ServerSessionOptions {
+export interface ServerSessionOptions extends ServicePorts {
   readonly channel: SessionChannel;
   readonly findLink: (id: string) => ServedLink | undefined;
   readonly peer: PeerIdentity;
   readonly tenant: PeerTenant;
   readonly followers: FollowerRegistry;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly describe: () => PeerDescription;
   /** Reserves one of the server's snapshot slots, or throws OBS_PEER_BUSY. */
   readonly enterSnapshot: () => () => void;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export class ServerSession implements FollowerSession {

@@ -6,6 +6,7 @@
  * only removes the checks.
  */
 import { assert } from '../../base/assert.ts';
+import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
 import type { LoopCatalog } from './checked-statements.ts';
 import { withLoopChecks } from './loop-checks.ts';
@@ -18,8 +19,6 @@ interface Trigger {
 
 /** SQLite does not explain the plans of triggers. */
 const assumedLoops = { scans: 2, searches: 0 };
-
-const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 
 /** Most triggers only validate a row, or update that same row by its id. */
 function mayLoop({ sql }: Trigger): boolean {
@@ -90,11 +89,11 @@ export class CheckedTriggers {
   #writesTo(triggers: readonly Trigger[]): string[] {
     const columnsOf = this.#catalog.connection.prepare('SELECT name FROM pragma_table_info(?)').pluck(true);
     return [...new Set(triggers.map(({ table }) => table))].flatMap(table => {
-      const updates = (columnsOf.all(table) as string[]).map(column => `${quoted(column)} = NULL`);
+      const updates = (columnsOf.all(table) as string[]).map(column => `${doubleQuoted(column)} = NULL`);
       return [
-        `INSERT INTO ${quoted(table)} DEFAULT VALUES`,
-        `UPDATE ${quoted(table)} SET ${updates.join()}`,
-        `DELETE FROM ${quoted(table)}`,
+        `INSERT INTO ${doubleQuoted(table)} DEFAULT VALUES`,
+        `UPDATE ${doubleQuoted(table)} SET ${updates.join()}`,
+        `DELETE FROM ${doubleQuoted(table)}`,
       ];
     });
   }

@@ -6,7 +6,7 @@
  * Must never change what a statement returns or writes. It reads only as much grammar as it needs, so the caller must prepare
  * the result, and keep the original text if SQLite rejects it.
  */
-import { type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { doubleQuoted, type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import type { Loops } from '../query-plan.ts';
 import { checkFunction } from './interrupt-check.ts';
 import { expandedViewCharactersMax, expandedViewsMax, rowIdSampledLoopsMax, rowsPerCheck } from './limits.ts';
@@ -48,7 +48,6 @@ const outerJoins = wordSet('left right full');
 const afterTable = wordSet(', ) where join natural inner cross left right full on using indexed not set');
 const rowid = '_rowid_';
 
-const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
 const newQuery = (): Query => ({
   sources: [],
   hasOuterJoin: false,
@@ -226,7 +225,7 @@ class LoopChecks {
     // Every index has the row id, so naming it keeps a covering index covering.
     const kind = isQuery ? 'query' : probe(rowid) === undefined ? 'other' : 'table';
     const column = kind === 'table' ? rowid : probe('*');
-    if (column !== undefined) query.sources.push({ column: `${alias}.${quoted(column)}`, kind });
+    if (column !== undefined) query.sources.push({ column: `${alias}.${doubleQuoted(column)}`, kind });
     return aliasAt ?? end - 1;
   }
 

@@ -11,7 +11,7 @@
  */
 import fs, { readSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
-import { ObError } from '../../base/errors.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import { lacksDescriptor } from '../../platform/disk.ts';
 
 export class DatabaseFiles {
@@ -55,7 +55,6 @@ export class DatabaseFiles {
     }
   }
 
-  /** Bytes of one WAL frame. */
   get frameBytes(): number {
     return this.pageBytes + 24;
   }
@@ -156,8 +155,4 @@ export class DatabaseFiles {
 export const fileFailed = (operation: string, path: string, cause: unknown): ObError =>
   lacksDescriptor(cause)
     ? new ObError('OBS_SERVER_EXHAUSTED', { lack: 'file descriptors' }, cause)
-    : new ObError(
-        'OBS_TENANT_FILE_FAILED',
-        { operation, path, detail: cause instanceof Error ? cause.message : String(cause) },
-        cause,
-      );
+    : new ObError('OBS_TENANT_FILE_FAILED', { operation, path, detail: messageOf(cause) }, cause);

@@ -9,7 +9,7 @@
 import fs from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
-import { ObError } from '../../base/errors.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import { type DecodedRedo, decodeRedo } from '../../codec/redo.ts';
 import { codeOf, isNoRoom } from '../../platform/disk.ts';
 import type { Connection } from './connection.ts';
@@ -45,7 +45,7 @@ export function provePages(directory: string): void {
     // A full disk says nothing about the platform.
     if (isNoRoom(error) || codeOf(error) === 'SQLITE_FULL')
       throw fileFailed('the page self-test', directory, error);
-    const detail = error instanceof Error ? error.message : String(error);
+    const detail = messageOf(error);
     throw new ObError('OBS_TENANT_PLATFORM', { directory, detail }, error);
   }
 }

@@ -4,7 +4,7 @@
  * run is always rolled back.
  */
 import { ObError } from '../../base/errors.ts';
-import { type SqliteToken, sqliteTokens } from '../../base/sqlite-script.ts';
+import { backquoted, doubleQuoted, type SqliteToken, sqliteTokens } from '../../base/sqlite-script.ts';
 import { constraintNames, partsOf, storedTable, unquoted } from '../../base/stored-schema.ts';
 import type { Connection } from '../pages/connection.ts';
 import { isSqliteError } from '../sqlite-errors.ts';
@@ -18,9 +18,6 @@ interface Write {
   /** The tokens outside parentheses, starting at the command keyword. */
   readonly tokens: readonly SqliteToken[];
 }
-
-const quoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;
-const backquoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
 
 function parseWrite(sql: string): Write | undefined {
   let depth = 0;
@@ -143,8 +140,8 @@ function violatedKey(connection: Connection, about: string, target: string): Uni
 function valueProbes({ sql, tokens }: Write, columns: readonly string[]): readonly string[] {
   const set = tokens.findIndex(({ text }) => text === 'set');
   if (set < 0) {
-    const values = [...columns.map((name, at) => seeing(at, `excluded.${quoted(name)}`)), seeing(-1)];
-    const upsert = `ON CONFLICT DO UPDATE SET ${quoted(columns[0] ?? '')} = max(${values.join(', ')})`;
+    const values = [...columns.map((name, at) => seeing(at, `excluded.${doubleQuoted(name)}`)), seeing(-1)];
+    const upsert = `ON CONFLICT DO UPDATE SET ${doubleQuoted(columns[0] ?? '')} = max(${values.join(', ')})`;
     return [`${sql} ${upsert}`, `${sql} WHERE true ${upsert}`];
   }
   const end = tokens.findIndex(({ text }, at) => at > set && /^(from|where|order|limit)$/.test(text));
@@ -152,7 +149,7 @@ function valueProbes({ sql, tokens }: Write, columns: readonly string[]): readon
   const { parts } = partsOf(`(${list}\n)`);
   if (tokens[end]?.text === 'from' || parts.some(({ text }) => text.startsWith('('))) return [];
   // Of two assignments to a column, SQLite evaluates the last.
-  const unchanged = columns.map((name, at) => `${quoted(name)} = ${seeing(at, quoted(name))}`);
+  const unchanged = columns.map((name, at) => `${doubleQuoted(name)} = ${seeing(at, doubleQuoted(name))}`);
   const changed = parts.map(({ tokens: [name = ''], text }) => {
     const at = columns.findIndex(other => other.toLowerCase() === unquoted(name).toLowerCase());
     return at < 0 ? text : `${name} = ${seeing(at, text.slice(text.indexOf('=', name.length) + 1))}`;
@@ -230,10 +227,11 @@ function foreignKeyError(
   const { verb, table, sql } = write;
   const keys = connection.prepare(foreignKeysSql).all({ table }) as ForeignKey[];
   const isTarget = (name: string): boolean => name.toLowerCase() === table.toLowerCase();
-  const own = (names: string): string[] => namesIn(names).map(name => `${quoted(table)}.${quoted(name)}`);
+  const own = (names: string): string[] =>
+    namesIn(names).map(name => `${doubleQuoted(table)}.${doubleQuoted(name)}`);
   const exists = (other: string, its: string, ours: string): string =>
-    `EXISTS (SELECT 1 FROM ${quoted(other)} AS __obs_other WHERE (${namesIn(its)
-      .map(name => `__obs_other.${quoted(name)}`)
+    `EXISTS (SELECT 1 FROM ${doubleQuoted(other)} AS __obs_other WHERE (${namesIn(its)
+      .map(name => `__obs_other.${doubleQuoted(name)}`)
       .join()}) = (${own(ours).join()}))`;
   /** RETURNING sees each row before SQLite checks the foreign keys, at the end of the statement. */
   const first = (

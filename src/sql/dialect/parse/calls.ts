@@ -170,7 +170,6 @@ export function parseSortKey(parser: Parser): SortKey<Expression> {
   return { value, direction: `${order === undefined ? '' : ` ${order}`}${nulls}`.toUpperCase() };
 }
 
-/** An optional ORDER BY. */
 export const parseOrder = (parser: Parser): SortKey<Expression>[] =>
   parser.take('order', 'by') ? parser.list(parseSortKey) : [];
 
