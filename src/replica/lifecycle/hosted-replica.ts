@@ -46,6 +46,7 @@ type ReplicaState =
 export class HostedReplica {
   file: ReplicaFile;
   #state: ReplicaState = { kind: 'stored' };
+  #coldLog: ColdSnapshot['log'] | undefined;
 
   constructor(file: ReplicaFile) {
     this.file = file;
@@ -73,6 +74,11 @@ export class HostedReplica {
 
   get snapshot(): ColdSnapshot | undefined {
     return this.cold && (JSON.parse(this.cold.snapshot) as ColdSnapshot);
+  }
+
+  /** It is parsed once, because the loss of a server or a site has every cold replica reported again. */
+  get coldLog(): ColdSnapshot['log'] | undefined {
+    return this.cold && (this.#coldLog ??= this.snapshot?.log);
   }
 
   get failed(): ClosedTenant | undefined {
@@ -119,6 +125,7 @@ export class HostedReplica {
   #move(from: readonly ReplicaState['kind'][], to: ReplicaState): void {
     assert(from.includes(this.kind), `a replica that is ${this.kind} cannot become ${to.kind}`);
     this.#state = to;
+    this.#coldLog = undefined;
   }
 }
 

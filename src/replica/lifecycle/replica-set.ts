@@ -231,7 +231,7 @@ function localReplica(hosted: HostedReplica, host: ReplicaHost): LocalReplica {
     const speaker = host.cold?.().standing(id)?.speaker;
     if (speaker === undefined) return { ...closed, isDormant: true };
     const cold = { speaker, speaks: speaker === host.self };
-    return { ...closed, cold, state: () => hosted.snapshot?.log ?? closed.state() };
+    return { ...closed, cold, state: () => hosted.coldLog ?? closed.state() };
   }
   if (userTenant === undefined) return closedReplica(file, failure);
   const { replica } = userTenant;

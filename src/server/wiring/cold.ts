@@ -39,6 +39,7 @@ export interface ColdComponentsOptions {
 const sealedBody = z.object({ sealed: z.string() });
 const whole = z.int().min(0);
 const text = z.string().max(128);
+const changesBody = z.tuple([whole, z.string().nullable()]);
 const siteRequest = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('beat'), after: whole }),
   z.object({ kind: z.literal('routes'), name: text, message: z.unknown() }),
@@ -99,9 +100,10 @@ export class ColdComponents {
       new Periodic(clock, coldPollMs, () => this.#poll(), onFatal),
       new Periodic(clock, coolSweepMs, () => cooler.sweep(), onFatal),
     ];
+    // The records hold no secrets, and are too many to encrypt.
+    calls.onRequest('cold.changes', async body => table().changes(...parseBody(changesBody, body)));
     // Only a holder of the cluster's key can make these bodies, some of which carry proxy keys.
     const handlers: Record<string, (body: never) => Promise<unknown>> = {
-      'cold.changes': ([after, peer]: [number, string | null]) => table().changes(after, peer),
       'cold.propose': (intent: ColdIntent) => table().propose(intent),
       'cold.confirm': (entry: ColdEntry) => table().confirm([entry]),
       'cold.release': (entry: ColdEntry) => table().release([entry]),
@@ -205,13 +207,17 @@ export class ColdComponents {
   }
 
   #changes(after: number, peer: string | null = null): Promise<ColdPage> {
-    return this.#ask(sysTenantId, 'cold.changes', [after, peer]) as Promise<ColdPage>;
+    return this.#askPlain(sysTenantId, 'cold.changes', [after, peer]) as Promise<ColdPage>;
   }
 
   async #ask(id: TenantId, op: string, value: unknown): Promise<unknown> {
+    return this.#open(await this.#askPlain(id, op, this.#seal(value)));
+  }
+
+  #askPlain(id: TenantId, op: string, body: object): Promise<unknown> {
     const options = { findMs: coldPollMs, timeoutMs: coldCallMs, repeatable: true };
     const what = id === sysTenantId ? 'the root service' : `tenant ${id}`;
-    return this.#open(await this.#options.node.leaders.ask(id, what, op, this.#seal(value), options));
+    return this.#options.node.leaders.ask(id, what, op, body, options);
   }
 
   #seal(value: unknown): object {
