@@ -45,7 +45,7 @@ interface Page<Info> {
   readonly isLast: boolean;
 }
 
-export interface TenantLags extends Pick<TenantInfo, 'tenantId' | 'name'> {
+export interface TenantLags extends Pick<TenantInfo, 'tenantId' | 'name' | 'cold'> {
   readonly lags: Lags;
 }
 
@@ -89,17 +89,21 @@ export class ClusterStatus {
     );
   }
 
-  tenants(): Promise<readonly TenantInfo[]> {
-    return this.#infos();
+  tenants(except?: ReadonlySet<TenantId>): Promise<readonly TenantInfo[]> {
+    return this.#infos(undefined, except);
   }
 
-  /** The status of all tenants, or at least of the one with this id. */
-  async #infos(id?: TenantId): Promise<readonly TenantInfo[]> {
+  /** The status of all tenants but the exceptions, or at least of the one with this id. */
+  async #infos(id?: TenantId, except: ReadonlySet<TenantId> = new Set()): Promise<readonly TenantInfo[]> {
     const topology = await this.#options.node.freshTopology();
-    const entries = id === undefined ? (topology?.tenants ?? []) : [tenantEntry(topology, id) ?? []].flat();
+    const all = id === undefined ? (topology?.tenants ?? []) : [tenantEntry(topology, id) ?? []].flat();
+    const entries = all.filter(({ tenantId }) => !except.has(tenantId));
     const lost = new Set<NodeId>();
+    const wanted = except.size === 0 ? undefined : entries.map(({ tenantId }) => tenantId);
     const first =
-      id === undefined ? { withFollowers: topology === null } : { withFollowers: true, only: [id] };
+      id === undefined
+        ? { withFollowers: topology === null, only: wanted }
+        : { withFollowers: true, only: [id] };
     const best = await this.#bestReports(topology, first, lost);
     // The reports of followers matter only for a tenant that has no leader.
     const isLed = ({ tenantId }: TenantEntry): boolean => {
@@ -140,10 +144,10 @@ export class ClusterStatus {
     if (topology === null)
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why: problem ?? '' });
     const reports = await this.#gather<Omit<TenantLags, 'name'>>(topology, 'node.lags', {}, new Set());
-    const known = new Map(reports.map(({ info }) => [info.tenantId, info.lags]));
+    const known = new Map(reports.map(({ info }) => [info.tenantId, info]));
     return topology.tenants
       .filter(({ tenantId }) => tenantId !== sysTenant.id)
-      .map(({ tenantId, name }) => ({ tenantId, name, lags: known.get(tenantId) ?? unknownLags }));
+      .map(({ tenantId, name }) => ({ tenantId, name, lags: unknownLags, ...known.get(tenantId) }));
   }
 
   async tenant(name: string): Promise<TenantInfo> {
@@ -270,7 +274,9 @@ export class ClusterStatus {
     const { local } = this.#options;
     return pageOf(this.#idsFor(request), request, tenantId => {
       const info = local.tenantInfo(tenantId, false);
-      return info === undefined || rank(info) > 0 ? undefined : { tenantId, lags: lagsOf(info) };
+      return info === undefined || rank(info) > 0
+        ? undefined
+        : { tenantId, lags: lagsOf(info), ...(info.cold && { cold: true }) };
     });
   }
 

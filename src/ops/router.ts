@@ -40,6 +40,7 @@ import type {
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { routedFindMs, routedVerbMs, serverEventsMax, serverEventsReportMax } from '../base/limits.ts';
+import type { TenantId } from '../base/scalars.ts';
 import { tenantTokenText } from '../base/tenant-token.ts';
 import { expiryOf, withExpiry } from '../base/token-expiry.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
@@ -207,6 +208,10 @@ export class Router extends Forwarder implements ServerOperations {
 
   tenants(): Promise<readonly TenantInfo[]> {
     return this.#status.tenants();
+  }
+
+  tenantsExcept(ids: ReadonlySet<TenantId>): Promise<readonly TenantInfo[]> {
+    return this.#status.tenants(ids);
   }
 
   lags(): Promise<readonly TenantLags[]> {

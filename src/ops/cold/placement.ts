@@ -16,8 +16,19 @@ export function coldVoters(topology: Topology | null, id: TenantId): NodeId[] | 
   return entry.replicas.every(({ type }) => type === 'F') ? entry.replicas.map(({ node }) => node) : null;
 }
 
+/** By placement, which most tenants share. */
+const speakers = new WeakMap<Topology, Map<string, NodeId | null>>();
+
 /** The voter that would win an election among equal logs (`palf/standing.ts`), or null without a majority. */
 export function speakerOf(topology: Topology, id: TenantId): NodeId | null {
+  const { primaryZone = '', replicas = [] } = tenantEntry(topology, id) ?? {};
+  const placement = replicas.reduce((text, { node, type }) => `${text} ${type}${node}`, primaryZone);
+  const known = speakers.get(topology) ?? new Map<string, NodeId | null>();
+  if (!known.has(placement)) speakers.set(topology, known.set(placement, bestVoter(topology, id)));
+  return known.get(placement) ?? null;
+}
+
+function bestVoter(topology: Topology, id: TenantId): NodeId | null {
   const voters = tenantEntry(topology, id)?.replicas.filter(({ type }) => type === 'F') ?? [];
   const alive = topology.servers
     .filter(({ nodeId, status }) => status !== 'INACTIVE' && voters.some(({ node }) => node === nodeId))

@@ -24,6 +24,8 @@ const rings: Readonly<Record<HistoryRange, Ring>> = {
   '1h': { stepMs: 20_000, steps: 180, offset: 150 },
   '24h': { stepMs: 300_000, steps: 288, offset: 330 },
 };
+/** Data that was at risk for this long counts as an incident. */
+const incidentSeconds = 10;
 const allRings = Object.values(rings);
 const valuesPerTenant = (rings['24h'].offset + rings['24h'].steps) * lagSeries.length;
 
@@ -38,15 +40,19 @@ export class LagHistory {
   /** the time of the latest sample */
   #time = 0;
 
-  /** Adds one sample of all tenants. The history of a tenant that is not among them is dropped. */
-  record(time: number, samples: ReadonlyMap<string, Lags>): void {
+  /**
+   * Adds one sample of all tenants. The history of a tenant that is not among them is dropped, and so is that
+   * of a cold one, unless it shows an incident.
+   */
+  record(time: number, samples: ReadonlyMap<string, Lags>, cold?: ReadonlySet<string>): void {
     const before = this.#tenants;
-    this.#tenants = new Map();
-    const holdMs = 2 * sampleMsWithoutViewers(before.size);
+    const next = new Map<string, Float32Array>();
+    const holdMs = 2 * sampleMsWithoutViewers(Math.max(before.size, samples.size));
     for (const [tenant, lags] of samples) {
       const known = before.get(tenant);
+      if (cold?.has(tenant) === true && (known === undefined || !this.#showsIncident(tenant))) continue;
       const values = known ?? new Float32Array(valuesPerTenant).fill(Number.NaN);
-      this.#tenants.set(tenant, values);
+      next.set(tenant, values);
       // A sample stands for the time since the previous one, unless the server was down meanwhile or the clock jumped.
       const isContinuous = known !== undefined && time >= this.#time && time - this.#time <= holdMs;
       const seconds = lagSeries.map(series => lags[series]?.seconds ?? Number.NaN);
@@ -63,7 +69,12 @@ export class LagHistory {
         keepLargest(values, indexOf(ring, now), seconds);
       }
     }
+    this.#tenants = next;
     this.#time = time;
+  }
+
+  #showsIncident(tenant: string): boolean {
+    return this.#read(tenant, rings['24h'], 'atRisk', 1).some(seconds => (seconds ?? 0) >= incidentSeconds);
   }
 
   /** The range that ends with the latest sample. */

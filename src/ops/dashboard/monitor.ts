@@ -163,9 +163,7 @@ export class Monitor {
     // A stream gets the root service's findings with its next sample, but a single request has no next one.
     if (!isRootKnown() && this.#watchers.size === 0) await Promise.race([asked, delay(watchedSampleMs)]);
     const root = isRootKnown() ? this.#root : null;
-    const time = this.#record(
-      tenants.map(info => ({ tenantId: info.tenantId, name: info.name, lags: lagsOf(info) })),
-    );
+    const time = this.#record(tenants.map(info => ({ ...info, lags: lagsOf(info) })));
     const status = {
       time,
       jobs: root?.jobs ?? null,
@@ -202,7 +200,8 @@ export class Monitor {
   #record(tenants: readonly TenantLags[]): number {
     const { history, clock } = this.#options;
     const time = Math.floor(clock.wall() / 1_000);
-    history.record(time, new Map(tenants.map(each => [keyOf(each), each.lags])));
+    const cold = new Set(tenants.filter(each => each.cold).map(keyOf));
+    history.record(time, new Map(tenants.map(each => [keyOf(each), each.lags])), cold);
     this.#tenantCount = tenants.length;
     return time;
   }

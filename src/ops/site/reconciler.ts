@@ -22,6 +22,7 @@ import type { Pairing, SiteStore } from './site-store.ts';
 export interface ReconcilerOptions extends ServicePorts {
   readonly store: SiteStore;
   readonly operations: ServerOperations;
+  readonly local: () => Promise<Observation['local']>;
   readonly list: (pairing: Pairing) => Promise<readonly RemoteTenant[]>;
   /** The number of the catalogue's last change. */
   readonly changes: () => number;
@@ -77,7 +78,7 @@ export class Reconciler {
   }
 
   async #reconcile(): Promise<void> {
-    const { store, operations, list, clock, logger } = this.#options;
+    const { store, list, clock, logger } = this.#options;
     const [revision, changes] = [this.#revision, this.#options.changes()];
     if (!this.#pace.isDue(changes, clock.now())) return this.#schedule(this.#pace.pollMs);
     const remote = new Map<string, readonly RemoteTenant[]>();
@@ -96,7 +97,7 @@ export class Reconciler {
         }),
       );
       const busy = new Set(this.#queue.pending);
-      const local = await operations.tenants();
+      const local = await this.#options.local();
       if (revision !== this.#revision) return;
       this.#pace.compared({ local, remote }, changes, clock.now());
       const { tasks, findings } = planOf({ state: store.state, local, remote });

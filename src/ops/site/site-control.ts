@@ -54,6 +54,8 @@ export interface SitePorts extends InvitationPorts {
   readonly requestListing: (from: string, secret: string, request: object) => Promise<unknown>;
   /** Throws OBS_SITE_KEY_NOT_ROTATED unless every server of this site has stored the keys. */
   readonly distributeKeys: (state: KeyState) => Promise<void>;
+  /** This site's tenants, with a status that is current as far as a comparison needs. */
+  readonly tenants: () => Promise<readonly TenantInfo[]>;
   readonly openArchive: OpenArchive;
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
   /** Throws unless an archive can be started there. */
@@ -141,6 +143,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#reconciler = new Reconciler({
       ...options,
       list: async pairing => this.catalogue.withoutEnded(await this.#observe(pairing)),
+      local: options.ports.tenants,
       changes: () => this.catalogue.changes,
       onObserved: async observation => {
         await this.catalogue.observe(observation);
@@ -380,7 +383,7 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   /** Answers a paired site, and records where it is, so that this site can follow it after a role change. */
   async serveListing(user: string, body: unknown): Promise<Listing> {
-    const { store, ports, operations } = this.#options;
+    const { store, ports } = this.#options;
     const request = listingRequest.safeParse(body);
     const pairing = this.#pairingOf(user);
     if (!request.success || pairing === undefined)
@@ -397,7 +400,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       this.#announced.set(pairing.site, from);
       if (isNewAddress(pairing, from)) this.#reconciler.restart();
     }
-    const all = (after === '' ? undefined : this.#listings.get(user)) ?? listed(await operations.tenants());
+    const all = (after === '' ? undefined : this.#listings.get(user)) ?? listed(await ports.tenants());
     const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
     if (tenants.length < listingPageMax) this.#listings.delete(user);
     else this.#listings.set(user, all);

@@ -71,6 +71,8 @@ export interface SiteComponentsOptions {
   readonly autoFailover: NonNullable<SitePorts['autoFailover']>;
   readonly changeGroup: SitePorts['changeGroup'];
   readonly coldRoles: SitePorts['coldRoles'];
+  /** Called once for each leadership. */
+  readonly newListing: () => SitePorts['tenants'];
   readonly serveCold: (request: unknown, peer: PeerIdentity) => Promise<unknown>;
 }
 
@@ -400,6 +402,7 @@ export class SiteComponents {
       autoFailover: this.#options.autoFailover,
       changeGroup: this.#options.changeGroup,
       coldRoles: this.#options.coldRoles,
+      tenants: this.#options.newListing(),
       promotions: this.#promotionQueue(),
       tokens: this.#options.tokens,
       describeForProxy: () => this.#describeForProxy(),

@@ -33,6 +33,7 @@ import { nodeRandom } from '../../platform/random.ts';
 import { ClosedEndRequests, closedEndsOp, serveClosedEnds } from '../../replica/follower/follower-scns.ts';
 import { SourceContacts } from '../../replica/sites/source-contacts.ts';
 import type { ClusterPorts, TenantHost, TenantSettings } from '../../replica/host.ts';
+import { comparedTenants } from '../../ops/cold/compared-tenants.ts';
 import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
 import { RetryQueue } from '../../replica/leader/retry-queue.ts';
 import { guideOp, serveGuide } from '../../replica/follower/leader-poll.ts';
@@ -242,6 +243,7 @@ export class TenantComponents {
       this.groups.control().change(request);
     this.site = new SiteComponents({
       settled: name => this.local.settled(name),
+      newListing: () => comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids)),
       serveCold: (request, peer) => this.cold.serveSite(request, peer),
       changeGroup,
       coldRoles: () => this.cold.roles,

@@ -23,6 +23,16 @@ function historyOf(...samples: [second: number, seconds: number | null][]) {
 const recent = (history: LagHistory, steps: number) => history.chart('shop', '5m').series.apply.slice(-steps);
 const known = (values: readonly (number | null)[]) => values.filter(value => value !== null);
 
+test.for([
+  [1, []],
+  [30, [30]],
+] as const)('a cold tenant keeps a history only of an incident: %i s', ([peak, kept]) => {
+  const history = historyOf([0, peak]);
+  const lags = { atRisk: null, apply: null, transport: null, flush: null, archive: null };
+  history.record(start + 2_000, new Map([['shop', lags]]), new Set(['shop']));
+  expect(known(recent(history, 2))).toEqual(kept);
+});
+
 test('a chart ends with the latest sample, and a sample covers the time since the previous one', () => {
   const history = historyOf([0, 1], [2, 0], [8, 3]);
   expect(recent(history, 6)).toEqual([null, 1, 0, 3, 3, 3]);

@@ -1,0 +1,44 @@
+/**
+ * Lists this site's tenants for the comparisons with its paired sites. The status of a healthy cold tenant is
+ * reused until its record or role row changes, so its lag, SCNs and contacts may be old.
+ */
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import type { TenantId } from '../../base/scalars.ts';
+import { owesStandbyCheck } from '../../replica/cold/report.ts';
+import type { ColdView } from '../../replica/cold/view.ts';
+import type { ColdEntry } from '../../sys/cold-record.ts';
+
+type List = (except: ReadonlySet<TenantId>) => Promise<readonly TenantInfo[]>;
+
+/** The server that reports a tenant may not have seen its latest entry yet. */
+const isSettled = (info: TenantInfo, entry: ColdEntry): boolean =>
+  info.cold === true &&
+  info.writesRefused === null &&
+  info.switchoverStatus === 'NORMAL' &&
+  info.role === entry.role &&
+  info.roleEpoch === entry.epoch &&
+  entry.isPending !== true;
+
+export function comparedTenants(
+  view: Pick<ColdView, 'entries' | 'head'>,
+  list: List,
+): () => Promise<readonly TenantInfo[]> {
+  const known = new WeakMap<ColdEntry, TenantInfo>();
+  return async () => {
+    const { head, entries } = view;
+    const reused = new Map<TenantId, TenantInfo>();
+    const unknown = new Map<TenantId, ColdEntry>();
+    for (const entry of entries.values()) {
+      if (head === null || owesStandbyCheck(entry, head)) continue;
+      const info = known.get(entry);
+      if (info === undefined) unknown.set(entry.id, entry);
+      else reused.set(entry.id, info);
+    }
+    const fresh = await list(new Set(reused.keys()));
+    for (const info of fresh) {
+      const entry = unknown.get(info.tenantId);
+      if (entry !== undefined && isSettled(info, entry)) known.set(entry, info);
+    }
+    return [...reused.values(), ...fresh];
+  };
+}
