@@ -1,5 +1,5 @@
 /** Formats cluster status as text: servers, leaders, replica lag and required actions. */
-import { addressOf, failureOf } from '../../api/cluster/cluster-lookup.ts';
+import { addressOf, failureOf, reportedReplicas } from '../../api/cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo, ServerInfo } from '../../api/cluster/cluster-types.ts';
 import { bytesText } from '../../base/quantities.ts';
 import type { TenantId } from '../../base/scalars.ts';
@@ -25,9 +25,8 @@ export function serversText(cluster: ClusterInfo): string {
 }
 
 export function clusterText(cluster: ClusterInfo): string {
-  const reported = Map.groupBy(cluster.replicas, ({ tenantId }) => tenantId);
   const tenants = cluster.tenants.map(tenant => {
-    const replicas = reported.get(tenant.tenantId) ?? [];
+    const replicas = reportedReplicas(cluster, tenant.tenantId);
     const leader = replicas.find(({ role }) => role === 'LEADER');
     return [
       tenant.name,
@@ -48,10 +47,8 @@ export function clusterText(cluster: ClusterInfo): string {
 
 /** One line for each columnstore of a tenant whose server responds. */
 export const columnstoreLines = (cluster: ClusterInfo, tenant: TenantId): string[] =>
-  cluster.replicas.flatMap(({ tenantId, nodeId, columnstore }) =>
-    tenantId === tenant && columnstore !== undefined
-      ? `${columnstoreText(columnstore)} on ${addressOf(cluster, nodeId)}`
-      : [],
+  reportedReplicas(cluster, tenant).flatMap(({ nodeId, columnstore }) =>
+    columnstore !== undefined ? `${columnstoreText(columnstore)} on ${addressOf(cluster, nodeId)}` : [],
   );
 
 const placesOn = ({ tenants }: ClusterInfo, { nodeId }: ServerInfo): number =>

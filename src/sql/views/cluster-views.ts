@@ -2,6 +2,7 @@
  * Views of the cluster: servers, zones, replicas, leaders and tasks. A server is identified by the address that
  * administration statements use for it.
  */
+import { reportedReplicas } from '../../api/cluster/cluster-lookup.ts';
 import type { ReplicaInfo, ServerInfo, TenantJob } from '../../api/cluster/cluster-types.ts';
 import type { Cell } from '../../base/cell.ts';
 import type { NodeId } from '../../base/scalars.ts';
@@ -29,14 +30,10 @@ export const configText = ({
   configVersion: { proposalId, sequence },
 }: Pick<ReplicaInfo, 'configVersion'>): string => `{proposal_id:${proposalId}, config_seq:${sequence}}`;
 
-const groupedReplicas = new WeakMap<readonly ReplicaInfo[], ReadonlyMap<number, ReplicaInfo[]>>();
-
 function isInSync(replica: ReplicaInfo, { cluster }: ViewInput): boolean {
   if (replica.role === 'LEADER') return true;
-  const all = cluster?.replicas ?? [];
-  const byTenant = groupedReplicas.get(all) ?? Map.groupBy(all, ({ tenantId }) => tenantId);
-  groupedReplicas.set(all, byTenant);
-  const leader = byTenant.get(replica.tenantId)?.find(({ role }) => role === 'LEADER');
+  const all = cluster ? reportedReplicas(cluster, replica.tenantId) : [];
+  const leader = all.find(({ role }) => role === 'LEADER');
   return leader !== undefined && !replica.isImpaired && leader.endScn - replica.endScn <= inSyncMicros;
 }
 
