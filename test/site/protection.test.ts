@@ -133,9 +133,13 @@ test("a policy's mode holds no commit before the standby follows, and is then ra
       .toMatchObject({ ...policy, level: policy.mode, origin: 'policy', pending: undefined });
 });
 
-test.for([false, true])(
-  'transactions wait for the standby at their end; provisional reads: %s',
-  async provisionalReads => {
+test.for([
+  [false, 'SELECT id FROM t'],
+  [false, 'DELETE FROM t'],
+  [true, 'SELECT id FROM t'],
+] as const)(
+  'only provisional reads show a transaction what the standby lacks: %s, %s',
+  async ([provisionalReads, statement]) => {
     const { here, there } = await startSites();
     await protect(here, { mode: 'maximum-protection', timeoutMs: 30_000, provisionalReads });
     const [primary, standby] = [await here.writable(), await there.led()];
@@ -150,17 +154,19 @@ test.for([false, true])(
       return session;
     };
     waits((await begin('INSERT INTO t VALUES (1)')).commit());
-    waits((await begin('SAVEPOINT s', 'INSERT INTO t VALUES (2)', 'RELEASE s')).commit());
-    waits((await begin('DELETE FROM t')).rollback());
+    if (provisionalReads) {
+      waits((await begin('SAVEPOINT s', 'INSERT INTO t VALUES (2)', 'RELEASE s')).commit());
+      waits((await begin('DELETE FROM t')).rollback());
+    }
     waits(rows(primary, 'SELECT id FROM t'));
-    const reading = begin('SELECT id FROM t');
+    const reading = begin(statement);
     waits(provisionalReads ? (await reading).commit() : reading);
     const { protection } = leaderOf(primary);
     const since = protection.waitedMs;
     await expect.poll(() => protection.waitedMs).toBeGreaterThan(since + 200);
     expect(answers).toBe(0);
     await standby.userTenant.pull.start();
-    expect((await Promise.all(waiting))[3]).toEqual([[1], [2]]);
+    expect((await Promise.all(waiting)).at(-2)).toEqual(provisionalReads ? [[1], [2]] : [[1]]);
     await (await reading).close();
   },
 );

@@ -122,7 +122,7 @@ export function addProtection(program: CliCommand): void {
     .option('--max-lag <duration>', 'bounded RPO: hold commits while the standby is further behind')
     .option('--standby-timeout <duration>', 'when maximum availability degrades (initially 10s)')
     .option('--standby <site>', 'the standby site to wait for, if several qualify')
-    .option('--provisional-reads', 'reads in a write transaction do not wait for the standby; its end does')
+    .option('--provisional-reads', 'results in a write transaction do not wait for the standby; its end does')
     .option('--no-provisional-reads', 'every strong read waits for the standby (the initial setting)')
     .option('--inherit', 'follow the policy that --all has set, instead of an own mode')
     .description('Show or set how far commits wait for a standby')

@@ -471,8 +471,7 @@ const savepointWords: ReadonlySet<string> = new Set(['SAVEPOINT', 'RELEASE', 'RO
 
 /**
  * A transaction that waited for the standby while holding the writer would have each round trip to itself.
- * Row counts therefore never wait for it, and rows and errors only if the tenant's protection setting says
- * so.
+ * With provisional reads, its row counts, rows and errors therefore do not wait. A savepoint shows no data.
  */
 function skipsStandby(
   open: Writing,
@@ -482,9 +481,7 @@ function skipsStandby(
 ): boolean {
   const isAnswer = settled.kind === 'answer';
   if (isAnswer && savepointWords.has(firstWord(sql))) return true;
-  const skips = isAnswer
-    ? allowsReads || (settled.value !== null && isProvisional(settled.value))
-    : allowsReads && !settled.transactionEnded;
+  const skips = allowsReads && (isAnswer || !settled.transactionEnded);
   open.isUnconfirmed ||= skips;
   return skips;
 }
