@@ -187,5 +187,7 @@ role:
   recoverMs: 5000
   # How long a failover tries to reach the primary. (50 … 60000; reloadable)
   probeMs: 2000
+  # Take over a paired site's job schedules with its tenants, and its API tokens with the last of them. (true | false)
+  inheritSettings: false
 # Minimum level of the log records written to standard error as JSON lines. (debug | info | warn | error | silent; reloadable)
 logLevel: "info"

@@ -51,7 +51,7 @@ const createTable = `CREATE TABLE IF NOT EXISTS __obs_user (
   locked INTEGER NOT NULL
 ) WITHOUT ROWID`;
 
-const selectUsers = `SELECT name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key, scram_server_key,
+export const selectUsers = `SELECT name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key, scram_server_key,
   privileges, locked FROM __obs_user`;
 
 const upsertUser = `INSERT INTO __obs_user (name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key,
@@ -103,20 +103,20 @@ export async function createInitialUsers(
 
 /** The user, or undefined. A tenant whose user table has not arrived yet (an empty standby) has no users. */
 export async function findUser(session: EngineSession, name: string): Promise<StoredUser | undefined> {
-  if (!(await hasUserTable(session))) return undefined;
+  if (!(await hasTable(session, '__obs_user'))) return undefined;
   const [row] = await rows(session, `${selectUsers} WHERE name = ?`, [name]);
   return row === undefined ? undefined : userOfRow(row);
 }
 
 export async function usersWithPrefix(session: EngineSession, prefix: string): Promise<StoredUser[]> {
-  if (!(await hasUserTable(session))) return [];
+  if (!(await hasTable(session, '__obs_user'))) return [];
   const sql = `${selectUsers} WHERE instr(name, ?) = 1 ORDER BY name`;
   return (await rows(session, sql, [prefix], usersMax)).map(userOfRow);
 }
 
-async function hasUserTable(session: EngineSession): Promise<boolean> {
+async function hasTable(session: EngineSession, table: string): Promise<boolean> {
   const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?";
-  return (await rows(session, sql, ['__obs_user'])).length > 0;
+  return (await rows(session, sql, [table])).length > 0;
 }
 
 export async function storeUser(session: EngineSession, user: StoredUser): Promise<void> {
@@ -146,6 +146,19 @@ export async function removeUser(session: EngineSession, name: string): Promise<
   await run(session, 'DELETE FROM __obs_user WHERE name = ?', [name]);
 }
 
+export const hasUsersOf = async (session: EngineSession, origin: string): Promise<boolean> =>
+  (await hasTable(session, '__obs_user_origin')) &&
+  (await rows(session, 'SELECT 1 FROM __obs_user_origin WHERE incarnation = ?', [origin])).length > 0;
+
+/** Replaces all users with the rows of `selectUsers` from the incarnation `origin`, at most once. */
+export async function replaceUsers(session: EngineSession, origin: string, users: Cell[][]): Promise<void> {
+  if (await hasUsersOf(session, origin)) return;
+  await run(session, 'CREATE TABLE IF NOT EXISTS __obs_user_origin (incarnation TEXT)', []);
+  await run(session, 'INSERT INTO __obs_user_origin VALUES (?)', [origin]);
+  await run(session, 'DELETE FROM __obs_user', []);
+  for (const user of users) await run(session, upsertUser, user);
+}
+
 /**
  * What a standby's login is checked against: undefined for an unknown or locked user, one without REPLICATION
  * SLAVE, and one without a password.
@@ -164,7 +177,7 @@ export async function rememberUsers(engine: TenantEngine): Promise<void> {
   const { appliedLsn: lsn } = engine.state();
   if (remembered.get(engine)?.lsn === lsn) return;
   const read = async (session: EngineSession): Promise<void> => {
-    if (!(await hasUserTable(session))) return;
+    if (!(await hasTable(session, '__obs_user'))) return;
     const count = rememberedUsersMax + 1;
     const all = await rows(session, `${selectUsers} LIMIT ${count}`, [], count);
     if (all.length < count) remembered.set(engine, { lsn, users: all.map(userOfRow) });

@@ -4,7 +4,7 @@
  */
 import { exec } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import Database from 'better-sqlite3';
@@ -14,6 +14,7 @@ import { must } from '../../src/base/assert.ts';
 import { TaskLimiter } from '../../src/base/task-limiter.ts';
 import { ApiClient } from '../../src/client/api-client.ts';
 import { createClient } from '@libsql/client';
+import { ArbitratedCluster } from '../../src/lab/arbitrated-cluster.ts';
 import { freePort } from '../../src/lab/free-port.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { program } from '../../src/lab/local-process.ts';
@@ -109,6 +110,49 @@ test('Most servers are gone', { tags: 'shard2' }, async () => {
   expect(blocks).toEqual([]);
   await survivor.kill();
   expect(await until(async () => sql(await cluster.leaderOf('orders'), 'orders'))).toEqual(['last', 'new']);
+});
+
+test('a stale survivor continues without its arbiter, and takes a new one', { tags: 'shard4' }, async () => {
+  const { directory } = follow('Most servers are gone');
+  await using both = await ArbitratedCluster.make('server', directory, '2F1A');
+  const { cluster, arbiter, locality } = both;
+  const [survivor, lost] = cluster.servers;
+  await both.start();
+  await both.createTenant('orders', rootPassword);
+  await both.upgraded('orders');
+  await until(async () => sql(await cluster.leaderOf('orders'), 'orders', create, insert('both')));
+  await survivor.kill();
+  // The other server and the arbiter are a majority, and degrade the survivor.
+  await until(() => sql(lost, 'orders', insert('lost')));
+  await until(() => cluster.call('tenant-create', { name: 'late', rootPassword, locality: 'F@zone2' }));
+  await sql(lost, 'late', create, insert('late'));
+  const { tenantId } = await cluster.call('tenant-show', { name: 'late' });
+  await lost.kill();
+  // The survivor gets a replica that its copy of the sys tenant does not list.
+  const [from, to] = [lost, survivor].map(({ dataDirectory }) => join(dataDirectory, `tenants/${tenantId}`));
+  cpSync(from, to, { recursive: true });
+  expect(await obstandby(survivor, 'cluster', 'recover', '--accept-loss')).toMatchObject({ exitCode: 4 });
+  await survivor.start();
+  expect(await until(() => sql(survivor, 'orders', insert('new')))).toEqual(['both', 'new']);
+  const saved = (pattern: string): string[] => globSync(join(survivor.dataDirectory, '**', pattern));
+  expect(saved('late.*.db').map(rowsIn)).toEqual([['late']]);
+  expect(await obstandby(survivor, 'tenant', 'erase', 'late', '--yes')).toMatchObject({ exitCode: 0 });
+  expect(saved('*late.*')).toEqual([]);
+
+  await Promise.allSettled([lost.start()]);
+  await until('the lost server stops', () => !lost.isRunning);
+  const addArbiter = () => cluster.call('cluster-arbiter-add', { server: arbiter.address });
+  await expect(addArbiter()).rejects.toMatchObject({ code: 'OBS_CLUSTER_SERVER_NOT_EMPTY' });
+  await arbiter.kill();
+  for (const each of [lost, arbiter]) each.wipe();
+  await Promise.all([cluster.start(), arbiter.start()]);
+  expect((await obstandby(survivor, 'cluster', 'add-server', cluster.addressOf(lost))).exitCode).toBe(0);
+  await addArbiter();
+  for (const name of ['sys', 'orders'])
+    for (const change of [{ locality }, { arbitration: true }])
+      await cluster.call('tenant-alter', { name, ...change });
+  await survivor.kill();
+  expect(await until(() => sql(lost, 'orders', insert('then')))).toEqual(['both', 'new', 'then']);
 });
 
 const count = Number(process.env['OBS_RESTORE_TENANTS'] ?? 5);

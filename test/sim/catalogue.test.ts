@@ -1,5 +1,5 @@
 /** The site's catalogue, drop, undrop and erase, on two whole sites under virtual time. */
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { JobList } from '../../src/api/cluster/job-types.ts';
@@ -13,6 +13,7 @@ import { SiteExchange } from '../../src/ops/catalogue/site-exchange.ts';
 import { openHostStore } from '../../src/replica/sites/host-store.ts';
 import { type CommandResult, runCommand } from './clusters/cli.ts';
 import { executeAt } from './clusters/clients.ts';
+import { SimObserver } from './clusters/observer.ts';
 import type { Site } from './clusters/server.ts';
 import { SiteRoles } from './clusters/site-roles.ts';
 
@@ -29,6 +30,10 @@ async function succeed(site: Site, line: string): Promise<string> {
   const { exitCode, output } = await run(site, line);
   expect(exitCode, output).toBe(0);
   return output;
+}
+
+function inheritAt(site: Site): void {
+  for (const { config } of site.servers) Object.assign(config.role, { inheritSettings: true });
 }
 
 const show = (world: SiteRoles, site: Site, name: string) =>
@@ -53,6 +58,7 @@ test('a dropped tenant leaves both sites, and comes back with its last commit an
   play(
     async world => {
       const { a, b } = world;
+      inheritAt(b);
       await succeed(a, 'jobs schedule backup t0 --every 3h');
       await succeed(a, 'protection t0 maximum-availability');
       await world.mustWrite(a, 't0');
@@ -237,6 +243,7 @@ test('cold tenants are dropped and erased like any other', () =>
 test('tokens move with the whole site, and a revocation reaches both', () =>
   play(async world => {
     const { a, b } = world;
+    inheritAt(b);
     const tokensAt = async (site: Site) => {
       await world.scheduler.sleep(4_000);
       return (await world.call<{ name: string }[]>(site, 'token-list')).map(({ name }) => name);
@@ -251,6 +258,51 @@ test('tokens move with the whole site, and a revocation reaches both', () =>
     await world.start(a);
     await world.call(a, 'token-revoke', { name: 'leaked' });
     expect(await tokensAt(b)).toEqual(['kept']);
+  }));
+
+test('by default each site keeps its own tokens and schedules', () =>
+  play(async world => {
+    const { a, b, scheduler } = world;
+    await succeed(a, 'token create admin');
+    for (const job of ['backup t0', 'verify']) await succeed(a, `jobs schedule ${job} --every 3h`);
+    await scheduler.sleep(4_000);
+    await succeed(b, 'switchover --all');
+    await scheduler.sleep(4_000);
+    const { jobs } = await world.call<JobList>(b, 'jobs', { tenant: 't0' });
+    expect(jobs.map(({ schedule }) => schedule.when)).not.toContain('3h');
+    expect(await world.call(b, 'token-list')).toEqual([]);
+  }));
+
+test('after an automatic failover, status leads to a tenant that only the archive has', () =>
+  play(async world => {
+    const { a, b, scheduler, network } = world;
+    const observer = new SimObserver(scheduler);
+    const terms = { observer: 'observer:2889', secret: 'secret'.repeat(8), others: 'promote' };
+    await world.call(a, 'auto-failover-enable', { ...terms, thresholdMs: 5_000 });
+    await scheduler.sleep(5_000);
+    network.partition(a.hosts, b.hosts);
+    await scheduler.sleep(30_000);
+    await succeed(a, 'tenant create new');
+    await scheduler.sleep(30_000);
+    observer.cutOff.add(a.name);
+    world.kill(a);
+    await world.mustWrite(b, 't0');
+    await scheduler.sleep(5_000);
+    const finding = (await findings(world, b)).find(({ subject }) => subject === 'new');
+    expect(finding?.nextStep).toContain('failover --all');
+    expect(await succeed(b, 'failover --all')).toMatch(/new +done/);
+  }));
+
+test('an erase removes only its own tenant from the replicas that a recovery has set aside', () =>
+  play(async world => {
+    const { a } = world;
+    const folder = join(a.servers[0].config.dataDirectory, 'tenants');
+    for (const name of world.names) {
+      const { tenantId } = await show(world, a, name);
+      cpSync(join(folder, String(tenantId)), join(folder, `unlisted.${name}`), { recursive: true });
+    }
+    for (const line of ['t0 --yes', 't1 --plan']) await succeed(a, `tenant erase ${line}`);
+    expect(readdirSync(folder).filter(name => name.startsWith('unlisted'))).toEqual(['unlisted.t1']);
   }));
 
 test('the catalogue costs no request while nothing changes, and is written again if it is lost', () =>

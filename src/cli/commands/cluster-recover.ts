@@ -52,18 +52,22 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
   const all = await survivor.tenants();
   const isExport = options.export !== undefined;
   if (!isExport) await survivor.mustBeLast(all);
-  const folder = options.export ?? join(config.dataDirectory, 'recovered');
-  const take = async ({ name, replica, isListed }: SurvivingTenant): Promise<ActionResult> => {
+  const take = async (tenant: SurvivingTenant): Promise<ActionResult> => {
+    const { name, replica, isListed } = tenant;
     if (isObError(replica)) throw replica;
     const reach = `its log ends at ${momentText(replica.endScn)}`;
     if (isListed && !isExport) return { state: options.plan ? 'planned' : 'done', detail: reach };
+    // The file of an unlisted tenant moves with its replica, so that an erase finds both.
+    const [current, aside] = survivor.foldersOf(tenant);
+    const folder = options.export ?? current;
     const file = join(folder, `${name}.db`);
     if (!options.plan && (isExport || !existsSync(file))) {
       makeFolder(folder);
       await writeExport(file, path => replica.copyTo(path));
     }
     if (isExport) return { state: 'done', detail: `${file}; ${reach}` };
-    return { state: 'incomplete', detail: `${reach}; sys does not list it, so it is only saved as ${file}` };
+    const saved = join(aside, `${name}.db`);
+    return { state: 'incomplete', detail: `${reach}; sys does not list it, so it is only saved as ${saved}` };
   };
   const tenants = all.filter(({ name }) => !isExport || name !== 'sys');
   const outcomes = await runWithProgress(output, tenants, 1, take);

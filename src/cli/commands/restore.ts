@@ -38,10 +38,7 @@ export function addRestore(program: CliCommand): void {
     .option('--parallel <count>', 'with --all: tenants to work on at a time')
     .option('--take-over', 'with --all: fence the old site, open the tenants, and continue the archive')
     .option('--primary-down', 'with --take-over: go on even if the old site still writes to the archive')
-    .option(
-      '--include-uncertain',
-      'with --take-over: also open the tenants that may have been dropped or moved',
-    )
+    .option('--include-uncertain', 'with --all: accept tenants that may have been dropped or moved')
     .description(
       'Restore a tenant or a whole site from an archive, read-only until a failover or --take-over',
     )
@@ -51,11 +48,10 @@ export function addRestore(program: CliCommand): void {
     )
     .runOnServer((context, given: string | undefined, options: RestoreOptions) => {
       const selection = selectionOf(given, options);
-      if (!options.takeOver && (options.primaryDown || options.includeUncertain))
-        throw usageError('--primary-down and --include-uncertain require --take-over');
+      if (!options.takeOver && options.primaryDown) throw usageError('--primary-down requires --take-over');
       if (selection.kind === 'many') return restoreSite(context, selection, options);
-      if (options.takeOver || options.except)
-        throw usageError('--take-over and --except require --all or a pattern');
+      if (options.takeOver || options.except || options.includeUncertain)
+        throw usageError('--take-over, --except and --include-uncertain require --all or a pattern');
       return restoreTenant(context, selection.name, options);
     });
 }

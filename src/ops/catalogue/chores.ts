@@ -125,18 +125,18 @@ export class Chores {
   }
 
   /**
-   * A tenant brings its schedules along in a role change. With the last tenant of a wholly paired site come
-   * that site's schedules and tokens, and the retention of its dropped tenants.
+   * With the last tenant of a wholly paired site comes the retention of its dropped tenants. If configured,
+   * so do that site's schedules and tokens, and every tenant brings its own schedules along.
    */
   async #inherit(): Promise<void> {
-    const { store, site, logger } = this.#ports;
+    const { store, site, inheritsSettings, logger } = this.#ports;
     const heirs = store.entries.flatMap(({ record, inherits }) =>
       inherits ? { ...inherits, key: keyOf(record) } : [],
     );
     const notes: string[] = [];
     for (const { key, jobs } of heirs)
       for (const copy of store.copiesOf(key))
-        if (copy.isPrimary) notes.push(...(await applyJobs(this.#ports, copy, jobs)));
+        if (copy.isPrimary && inheritsSettings()) notes.push(...(await applyJobs(this.#ports, copy, jobs)));
     for (const [id, origin] of new Map(heirs.map(heir => [heir.site, heir.origin]))) {
       const theirs = (): Entry[] => store.entries.filter(entry => entry.origin === origin);
       const isWhole = site().pairings.some(each => each.site === origin && each.pattern === '*');
@@ -144,7 +144,7 @@ export class Chores {
         tenantOf(entry)?.drop === null && store.copiesOf(keyOf(entry.record)).length > 0;
       if (!isWhole || theirs().some(isStandby)) continue;
       const tokens = theirs().flatMap(({ record }) => (record.kind === 'token' ? record : []));
-      notes.push(...(await applyToSite(this.#ports, store.site(id), tokens)));
+      if (inheritsSettings()) notes.push(...(await applyToSite(this.#ports, store.site(id), tokens)));
       await store.update(() =>
         theirs().flatMap(entry => (tenantOf(entry)?.drop ? { ...entry, origin: null } : [])),
       );

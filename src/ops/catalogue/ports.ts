@@ -30,6 +30,8 @@ export interface FilesOrder {
 export interface FilesReport {
   readonly savedFiles: number;
   readonly hasReplica: boolean;
+  /** The incarnations that `cluster recover` has set aside under one of the names. */
+  readonly unlisted: readonly string[];
 }
 
 export interface CataloguePorts {
@@ -43,6 +45,8 @@ export interface CataloguePorts {
   readonly followers: SysStore['followers'];
   /** `jobs.retentionMs` of the configuration. */
   readonly retentionMs: () => number;
+  /** `role.inheritSettings` of the configuration. */
+  readonly inheritsSettings: () => boolean;
   /** Changes with every commit of the sys tenant. */
   readonly sysEnd: () => number;
   readonly withArchive: <Value>(
@@ -51,6 +55,8 @@ export interface CataloguePorts {
   ) => Promise<Value>;
   readonly askSite: (from: string, secret: string, message: object) => Promise<unknown>;
   readonly askLeader: (tenant: Copy, order: LeaderOrder) => Promise<boolean>;
+  /** Gives a restored primary the last users of the archived `origin`. A standby only prepares that. */
+  readonly restoreUsers: (copy: Pick<Copy, 'id' | 'name'>, from: string, origin: string) => Promise<unknown>;
   readonly askServer: (server: NodeId, order: FilesOrder) => Promise<FilesReport>;
   readonly clock: Clock;
   readonly random: Random;

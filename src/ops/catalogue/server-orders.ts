@@ -4,6 +4,7 @@ import { ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
+import { eraseReplicaAt, unlistedReplicas } from '../../replica/storage/replica-file.ts';
 import type { UserTenant } from '../../replica/user-tenant.ts';
 import { within } from './attempts.ts';
 import { dropDrainMs, dropFlushMs, dropHoldMs } from './limits.ts';
@@ -65,7 +66,7 @@ async function archiveLastCommits({ clock }: TenantHost, tenant: UserTenant): Pr
   return archive.fault === null;
 }
 
-/** Deletes the files that `reinstate` has saved. Their names end with an SCN, which is a time. */
+/** Deletes what `cluster recover` and `reinstate` have saved. The SCN in a file's name is a time. */
 export async function serveFilesOrder(
   { disk, dataDirectory }: TenantHost,
   registry: TenantRegistry,
@@ -80,6 +81,10 @@ export async function serveFilesOrder(
     );
   });
   if (!planOnly) for (const file of files) await disk.remove(join(directory, file));
+  const aside = await unlistedReplicas(disk, dataDirectory);
+  const folders = aside.filter(each => each.incarnation === incarnation);
+  if (!planOnly) for (const folder of folders) await eraseReplicaAt(disk, folder.directory);
+  const unlisted = aside.flatMap(each => (names.includes(each.name) ? each.incarnation : []));
   const hasReplica = registry.replicas.some(({ file }) => file.tenant.incarnation === incarnation);
-  return { savedFiles: files.length, hasReplica };
+  return { savedFiles: files.length + folders.length, hasReplica, unlisted };
 }

@@ -155,6 +155,8 @@ export class SiteCatalogue {
     await this.#publish(store.entry(incarnation)?.dest?.location);
   }
 
+  readonly restoreUsers: CataloguePorts['restoreUsers'] = (...call) => this.#ports.restoreUsers(...call);
+
   /** Remembers a backup outside the tenant's archive, so that an erase finds it. */
   async noteBackup(incarnation: string, location: string): Promise<void> {
     await this.#ports.store.amend(incarnation, ({ backups = [] }) => ({

@@ -22,6 +22,7 @@ import { type Clock, sleep } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
+import { failureOf } from '../catalogue/attempts.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import { fenceHistory, mustBeAbandoned } from './archive-takeover.ts';
 import { standbyPollMs } from './limits.ts';
@@ -88,7 +89,8 @@ export class SiteRestore {
       );
       const restored = await this.#forEach(tenants, each => takeTenant(each, () => this.#restore(each)));
       const warnings = [...inventory.warnings];
-      if (untilScn !== null) warnings.push('Passwords and tenant tokens are as they were at that time.');
+      if (untilScn !== null && !takeOver)
+        warnings.push('Until the takeover, passwords and tenant tokens are as they were at that time.');
       if (!takeOver) return { tenants: restored, warnings };
       if (!primaryDown) await mustBeAbandoned({ ...this.#options, store }, this.#heads, readAt);
       const outcomes = await this.#withArchive('write', async writable => {
@@ -182,9 +184,9 @@ export class SiteRestore {
     return tenants;
   }
 
-  async #restore({ name, incarnation, until }: PlannedTenant): Promise<ActionResult> {
+  async #restore({ name, incarnation, until, state }: PlannedTenant): Promise<ActionResult> {
     const { operations } = this.#options;
-    const { locality, primaryZone } = this.#request;
+    const { locality, primaryZone, takeOver, includeUncertain } = this.#request;
     const tenant = { name, ...(locality && { locality }), ...(primaryZone && { primaryZone }) };
     const from = `${this.#location}${this.#location.includes('?') ? '&' : '?'}tenant=${incarnation}`;
     const [source, origin] = [`LOCATION=${from}`, originOf(incarnation, until)];
@@ -203,7 +205,10 @@ export class SiteRestore {
       throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
     }
     if (until === null) notes.push(...(await this.#untilComplete(name, incarnation)));
-    return { state: 'done', detail: notes.join('; ') };
+    // A rehearsal must not pass where the takeover would leave the tenant closed.
+    const isDoubted = state === 'uncertain' && !includeUncertain && !takeOver;
+    if (isDoubted) notes.push('a takeover needs --include-uncertain');
+    return { state: isDoubted ? 'incomplete' : 'done', detail: notes.join('; ') };
   }
 
   /** A standby exists even if it cannot read the log after its base backup. Returns how far it reaches. */
@@ -235,7 +240,8 @@ export class SiteRestore {
     tenants: readonly PlannedTenant[],
     restored: readonly TenantOutcome[],
   ): Promise<{ tenants: TenantOutcome[]; settled: PlannedTenant[] }> {
-    const { operations } = this.#options;
+    const { operations, catalogue } = this.#options;
+    const { untilScn, includeUncertain } = this.#request;
     const before = new Map(tenants.map((tenant, index) => [tenant, restored[index]]));
     const failed = tenants.filter(tenant => before.get(tenant)?.state === 'failed');
     const failedGroups = new Set(failed.flatMap(({ record }) => record?.group ?? []));
@@ -251,7 +257,7 @@ export class SiteRestore {
       settled.push(tenant);
     }
     const outcomes = await this.#forEach(tenants, async tenant => {
-      const { name, state, until, record } = tenant;
+      const { name, incarnation, state, until, record } = tenant;
       const outcome = must(before.get(tenant), 'the outcome of a restore');
       if (outcome.state !== 'done') return outcome;
       const result = (state: ActionResult['state'], text: string): ActionResult => ({
@@ -260,17 +266,27 @@ export class SiteRestore {
       });
       const { role, switchoverStatus, ...info } = await awakeStatus(operations, name);
       const isOpen = role === 'PRIMARY' && switchoverStatus === 'NORMAL';
-      if (!isOpen && state === 'uncertain' && !this.#request.includeUncertain)
+      if (!isOpen && state === 'uncertain' && !includeUncertain)
         return result('incomplete', 'not opened without --include-uncertain');
       if (failedGroups.has(record?.group ?? '')) return result('incomplete', 'not opened without its group');
       if (until !== null) await fence(tenant);
+      const restoreUsers = async (): Promise<string | null> => {
+        if (untilScn === null || info.incarnation === incarnation) return null;
+        const copy = { id: info.tenantId, name };
+        const error = await failureOf(catalogue.restoreUsers(copy, this.#location, incarnation));
+        return error && `its passwords and tokens are those of that time: ${error.message}`;
+      };
+      const unread = isOpen ? null : await restoreUsers();
+      if (unread !== null && !includeUncertain)
+        return result('incomplete', `not opened without --include-uncertain, because ${unread}`);
       // The guard of the whole archive has replaced the probe of each primary.
       const options = { maxLagMs: null, force: false, overrides: ['primary'], verify: false } as const;
       const { steps, damage } = isOpen
         ? { steps: [], damage: info.damage }
         : await operations.activateStandby(name, options);
       settled.unshift(tenant);
-      const problem = damage?.message ?? steps.find(step => step.state === 'failed')?.detail;
+      const outdated = unread ?? (await restoreUsers());
+      const problem = damage?.message ?? outdated ?? steps.find(step => step.state === 'failed')?.detail;
       return problem === undefined ? result('done', 'primary here') : result('incomplete', problem);
     });
     return { tenants: outcomes, settled };

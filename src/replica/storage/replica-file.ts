@@ -85,10 +85,31 @@ export async function hideLog(disk: Disk, dataDirectory: string, id: TenantId): 
   if ((await disk.list(log)).length > 0) await disk.rename(log, `${log}.dropped`);
 }
 
+/** Begins the name of a folder in `tenants` that `cluster recover` has set aside. */
+export const unlistedPrefix = 'unlisted.';
+
+/** Lists the replicas that were set aside, apart from those whose tenant cannot be identified. */
+export async function unlistedReplicas(
+  disk: Disk,
+  dataDirectory: string,
+): Promise<(ReplicaSpec['tenant'] & { directory: string })[]> {
+  const tenants = join(dataDirectory, 'tenants');
+  const found = [];
+  for (const entry of (await disk.list(tenants)).filter(name => name.startsWith(unlistedPrefix))) {
+    const directory = join(tenants, entry);
+    const bytes = await readable(directory, disk.readFile(join(directory, 'replica.json')));
+    const { data } = schema.safeParse(bytes && parseJson(bytes));
+    if (data !== undefined) found.push({ ...data.tenant, directory });
+  }
+  return found;
+}
+
+export const eraseReplica = (disk: Disk, dataDirectory: string, id: TenantId): Promise<void> =>
+  eraseReplicaAt(disk, tenantPaths(dataDirectory, id).directory);
+
 /** Removes a replica's files. `replica.json` goes last, so it shows an unfinished removal after a crash. */
-export async function eraseReplica(disk: Disk, dataDirectory: string, id: TenantId): Promise<void> {
-  const { directory } = tenantPaths(dataDirectory, id);
-  const file = pathOf(dataDirectory, id);
+export async function eraseReplicaAt(disk: Disk, directory: string): Promise<void> {
+  const file = join(directory, 'replica.json');
   const isThere = (await disk.list(dirname(directory))).includes(basename(directory));
   if (!isThere) return;
   for (const entry of await disk.list(directory)) {

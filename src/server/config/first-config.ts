@@ -68,6 +68,9 @@ jobs:
   retentionMs: ${scalar(keep)}
   # Once a week, restore each tenant into a scratch copy and check it.
   restoreTests: true
+role:
+  # When this site takes over from a paired one, it also takes its job schedules and accepts its API tokens.
+  inheritSettings: true
 
 tenant:
   # Tenants that are created empty compare text as MySQL does. Adopted SQLite files keep their own rules.

@@ -355,6 +355,10 @@ export const configSchema = z.strictObject({
           'or rolls back by itself. A promotion that failed after its decision is retried as often. 0 turns both off.',
       ),
       probeMs: whole(50, 60_000, 2000, 'How long a failover tries to reach the primary.', true),
+      inheritSettings: z.boolean().default(false).register(notes, {
+        description:
+          "Take over a paired site's job schedules with its tenants, and its API tokens with the last of them.",
+      }),
     },
     'Role changes.',
   ),

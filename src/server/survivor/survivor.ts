@@ -20,6 +20,7 @@ import { nodeDisk } from '../../platform/disk.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import { type Net, nodeNet } from '../../platform/net.ts';
 import { nodeRandom, type Random } from '../../platform/random.ts';
+import { unlistedPrefix } from '../../replica/storage/replica-file.ts';
 import { type StoppedHost, StoppedReplica } from '../../replica/storage/stopped-replica.ts';
 import { clusterNet } from '../../rpc/cluster-tls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -175,21 +176,17 @@ export class Survivor implements Disposable {
   /** The call can be repeated after a crash. */
   continueAlone(tenants: readonly SurvivingTenant[]): Promise<void> {
     return this.#directory.becomeSoleNode(async self => {
-      for (const { id, name, replica, isListed } of tenants) {
-        if (!isListed) await this.#setAside(id, name);
-        else if (!isObError(replica)) await replica.makeSoleMember(self);
+      for (const tenant of tenants) {
+        if (!tenant.isListed) await this.#host.disk.rename(...this.foldersOf(tenant));
+        else if (!isObError(tenant.replica)) await tenant.replica.makeSoleMember(self);
       }
     });
   }
 
-  /** The root service would erase the replica, or give its id to a new tenant. */
-  #setAside(id: TenantId, name: string): Promise<void> {
-    const { disk, dataDirectory } = this.#host;
-    const tenants = join(dataDirectory, 'tenants');
-    return disk.rename(
-      join(tenants, String(id)),
-      join(tenants, `unlisted.${name}.${this.#directory.nodeId}`),
-    );
+  /** Where an unlisted replica is, and where it goes. The root service would erase it, or reuse its id. */
+  foldersOf({ id, name }: SurvivingTenant): [from: string, to: string] {
+    const tenants = join(this.#host.dataDirectory, 'tenants');
+    return [join(tenants, String(id)), join(tenants, `${unlistedPrefix}${name}.${this.#directory.nodeId}`)];
   }
 }
 

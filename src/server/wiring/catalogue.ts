@@ -6,6 +6,7 @@ import {
   rootCallMs,
   rootOrderMs,
   routedFindMs,
+  routedVerbMs,
   storePreflightMs,
   storePreflightRequestMs,
 } from '../../base/limits.ts';
@@ -24,6 +25,7 @@ import { parseBody } from '../../rpc/node-body.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
+import { userRestorer } from '../restored-users.ts';
 import type { SiteComponentsOptions } from './site.ts';
 
 /** A paired site's request, and the same on its way to the root service. */
@@ -47,7 +49,7 @@ const filesOrder = z.object({
   spared: z.array(tenantRecord.shape.periods.element),
   planOnly: z.boolean(),
 });
-const filesReport = z.object({ savedFiles: z.int(), hasReplica: z.boolean() });
+const filesReport = z.object({ savedFiles: z.int(), hasReplica: z.boolean(), unlisted: z.array(z.string()) });
 
 const seal = (box: SecretBox, location: string): object => ({ sealed: encryptJson(box, context, location) });
 const open = (box: SecretBox, body: unknown): string =>
@@ -97,6 +99,13 @@ export function serveCatalogue(
     await settled(name);
     return serveLeaderOrder(host, registry.get(name), order);
   });
+  const restoreUsers = userRestorer(host);
+  calls.onRequest('catalogue.users', async body => {
+    const { name, incarnation } = parseBody(sealedBody.extend({ name: z.string() }), body);
+    await settled(name);
+    const tenant = registry.get(name);
+    await restoreUsers(tenant, open(box, body), incarnation).finally(tenant.beginOperation());
+  });
 }
 
 export function leadCatalogue(
@@ -115,6 +124,7 @@ export function leadCatalogue(
     tokens,
     followers: id => host.store.followers(id),
     retentionMs: () => config.jobs.retentionMs,
+    inheritsSettings: () => config.role.inheritSettings,
     sysEnd: () => engine.state().appliedLsn,
     askSite,
     // The catalogue needs no conditional writes, so it does without the probes of an archiver.
@@ -131,6 +141,11 @@ export function leadCatalogue(
       return (
         (await node.leaders.ask(id, `tenant '${name}'`, 'catalogue.order', { name, order }, call)) === true
       );
+    },
+    restoreUsers: ({ id, name }, location, incarnation) => {
+      const call = { findMs: routedFindMs, timeoutMs: routedVerbMs, repeatable: true };
+      const body = { name, incarnation, ...seal(box, location) };
+      return node.leaders.ask(id, `tenant '${name}'`, 'catalogue.users', body, call);
     },
     askServer: async (server, order) =>
       parseBody(

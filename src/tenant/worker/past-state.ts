@@ -13,6 +13,7 @@ import type { PageUse, PastPages } from '../worker-messages.ts';
 /** Credentials, settings and the outcomes of clients' requests do not go back in time. */
 const keptTables = [
   '__obs_user',
+  '__obs_user_origin',
   '__obs_request',
   '__obs_size_limit',
   '__obs_dialect',

@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { readHeads } from '../../../src/archive/catalogue/inventory.ts';
+import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
 import { mustBeAbandoned } from '../../../src/ops/site/archive-takeover.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { StandbyArchiveSource } from '../../../src/standby/archive-source.ts';
@@ -115,16 +117,29 @@ test(
   () =>
     play(async world => {
       const { a, b, scheduler } = world;
+      scheduler.waitsForFiles = true;
+      await run(a, 'token create leaked --tenant t0');
+      await scheduler.sleep(1_000);
       const untilScn = Math.floor(must(a.servers[0].serving, 'a server').process.clock.wall());
       await scheduler.sleep(2_000);
       await world.mustWrite(a, 't0');
+      for (const line of ['revoke leaked', 'create first', 'create second'])
+        await run(a, `token ${line} --tenant t0`);
       for (const line of ['drop t1 --force', 'drop t2 --force', 'create t2', 'create later'])
         await run(a, `tenant ${line}`);
       await lose(world);
       await restore(world, `--until-scn ${untilScn}`);
       expect(await restore(world, '--take-over', 3)).toContain(`to SCN ${untilScn}`);
-      for (let repeats = 0; repeats < 2; repeats += 1) {
+      const unreadable = vi.spyOn(ArchiveReader.prototype, 'currentHead');
+      onTestFinished(() => unreadable.mockRestore());
+      unreadable.mockRejectedValue(new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: 'it', why: 'it is down' }));
+      expect(await restore(world, `--until-scn ${untilScn} --take-over`, 4)).toContain('its passwords');
+      expect(await world.write(b, 't0')).toBe(false);
+      unreadable.mockRestore();
+      for (const tokens of [['first', 'second'], ['second']]) {
         await restore(world, `--until-scn ${untilScn} --take-over`);
+        expect((await run(b, 'token list --tenant t0')).match(/leaked|first|second/g)).toEqual(tokens);
+        await run(b, `token revoke ${tokens[0]} --tenant t0`);
         await world.mustWrite(b, 't1');
         await scheduler.sleep(25_000);
       }
@@ -170,6 +185,8 @@ test(
       await lose(world);
       await world.scheduler.sleep(1);
       rmSync(join(archivePath(world), 'catalogue'), { recursive: true });
+      expect(await restore(world, '', 4)).toContain('needs --include-uncertain');
+      await restore(world, '--include-uncertain');
       expect(await restore(world, '--take-over', 4)).toMatch(/presumably replaced[^]*no catalogue/);
       await restore(world, '--take-over --include-uncertain --except t1');
       expect(await rolesOf(world)).toEqual(['t0 PRIMARY', 't1 STANDBY', 't2 PRIMARY']);
