@@ -9,7 +9,6 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { wroteHistory } from '../fencing/fence.ts';
 import { leaderAwaitedMs } from '../limits.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
-import { unconfirmed } from '../fencing/restart-check.ts';
 import { holdsWrites, type RoleRow } from '../row.ts';
 import { pauseForElection } from '../protocol/site-request.ts';
 import { change, load, rowChanged } from '../transition.ts';
@@ -43,7 +42,7 @@ export function* reviewGroup(context: RoleContext): Procedure<RoleRow> {
 
 /**
  * After a restart, only another member's restart check may find the failover, so this member waits for it as
- * for its own. A member that does not respond may be unable to start, and is given a bounded time.
+ * for its own. A member that does not respond has confirmed nothing, so only an operator ends that wait.
  */
 export function* awaitRestartChecks(
   context: RoleContext,
@@ -53,17 +52,17 @@ export function* awaitRestartChecks(
   const mustWait = (row: RoleRow): boolean =>
     holdsWrites(row) && isSameGroup(row.group, group) && !isLeftOut(row) && !context.openAnyway();
   let waitedMs = 0;
-  let respondedAtMs = 0;
   for (const member of group?.members.filter(({ name }) => name !== tenant) ?? [])
     while (mustWait(context.row())) {
-      const isChecking = yield* call('members', 'isChecking', member);
-      if (isChecking === true) respondedAtMs = waitedMs;
-      else if (isChecking === false || waitedMs - respondedAtMs >= leaderAwaitedMs) break;
+      if ((yield* call('members', 'isChecking', member)) === false) break;
       if (waitedMs < leaderAwaitedMs) waitedMs += yield* pauseForElection(context, waitedMs);
       else {
-        waiting(unconfirmed(tenant, [`the restart check of member ${member.name} of its group`]));
+        const check = `the restart check of member ${member.name} of its group`;
+        const nextStep =
+          `Find out why that member has not opened: obstandby status ${member.name}. ` +
+          `If you are sure that the group has not failed over, run: obstandby tenant open ${tenant}`;
+        waiting(new ObError('OBS_ROLE_FENCE_PENDING', { tenant, waiting: check, nextStep }));
         yield* call('timer', 'sleep', context.settings.fenceRetryMs);
-        waitedMs += context.settings.fenceRetryMs;
       }
     }
 }

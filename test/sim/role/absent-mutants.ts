@@ -3,6 +3,7 @@ import { RoleCore } from '../../../src/role/core.ts';
 import { SiblingNotices } from '../../../src/role/fencing/sibling-notice.ts';
 import type { Mutant } from '../mutation.ts';
 import { skip, wrap } from '../patch.ts';
+import { GroupWorld } from '../tenant-groups/world.ts';
 import { ModelChain } from './chain.ts';
 import { World } from './world.ts';
 
@@ -30,6 +31,22 @@ export const absentMutants: readonly Mutant[] = [
     ],
     caughtBy: /^Y5: /,
     seed: 4,
+  },
+  {
+    mistake: 'a restarted member opens without a member that does not start',
+    patches: [
+      wrap(
+        GroupWorld.prototype,
+        it => it.start,
+        function (real, site) {
+          real(site);
+          if (this.copiesAt(site).every(copy => copy.up)) return;
+          for (const copy of this.copiesAt(site)) if (copy.up) copy.step({ kind: 'open-anyway' }, this.now);
+        },
+      ),
+    ],
+    caughtBy: /^Y5: /,
+    seed: 0,
   },
   {
     mistake: 'standbys are not told of each other',

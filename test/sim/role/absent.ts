@@ -72,6 +72,13 @@ function leaveOut(random: () => number): Counts {
   world.order('B', 'failover', { force: true });
   world.settle(60);
   for (const member of world.members) member.cut.clear();
+  if (hasCrashed && random() < 0.5) {
+    // The members that can find the failover start much later.
+    for (const member of kept) world.lost.add(member.site('A'));
+    world.start('A');
+    run(mustBeClosed);
+    for (const member of kept) world.lost.delete(member.site('A'));
+  }
   world.start('A');
   run(hasCrashed ? mustBeClosed : undefined);
   mustBeClosed();

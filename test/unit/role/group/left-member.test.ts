@@ -45,12 +45,17 @@ test('an operator can open it without that wait', () => {
   expect(member.writable).toBe(true);
 });
 
-test.for([true, false])('it opens without a member that cannot start (failed over: %s)', hasFailedOver => {
+test.for([true, false])('it waits for a member that cannot start (failed over: %s)', hasFailedOver => {
   const { world, other, run, member } = stoppedGroup();
   if (hasFailedOver) world.order('B', 'failover', { force: true });
   world.settle(60);
   expect(other.site('B').writable).toBe(hasFailedOver);
   world.lost.add(other.site('A'));
   run();
-  expect(member.writable).toBe(true);
+  expect(member.writable).toBe(false);
+  expect(member.core?.view().writesRefused?.hint).toContain('obstandby tenant open m0');
+  world.lost.clear();
+  other.cut.clear();
+  run();
+  expect(member.writable).toBe(!hasFailedOver);
 });
