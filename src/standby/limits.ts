@@ -40,6 +40,8 @@ export const peerCreditBytes = 8_388_608;
 export const peerHeartbeatMs = 500;
 /** Heartbeats whose travel times differ by no more than this do not count as delayed. */
 export const heartbeatJitterMs = 100;
+/** A shorter delay on the way cannot be measured, because a closed SCN trails its clock unevenly. */
+export const transitIgnoredMs = 500;
 /** A connection is closed after receiving nothing for this long. */
 export const peerSilenceMs = 5_000;
 /** How long log is retained for a new standby between the end of its snapshot and its first pull. */

@@ -95,8 +95,10 @@ export class PeerConnection {
   /** Throws OBS_PEER_ADDRESS_LOCAL as a login does. */
   async describe(timeoutMs = peerRequestTimeoutMs): Promise<PeerDescription> {
     const id = this.#waiting.nextId();
+    const askedAt = this.#clock.now();
     const answer = await this.#ask({ kind: 'describe', id }, 'describe', timeoutMs);
     if (answer.kind !== 'described') throw this.#unexpected(answer);
+    this.#stream?.transit.answered(askedAt);
     const unreachable = addressRefusal(answer.peer, this.channel);
     if (unreachable !== undefined) throw unreachable;
     return answer.peer;
@@ -139,7 +141,7 @@ export class PeerConnection {
       this.#canQuiesce = answer.canQuiesce === true && this.#stream === stream;
       if (this.#canQuiesce && this.#keepsAwake) this.channel.send({ kind: 'keep-awake', isOn: true });
       if (this.#canQuiesce && this.#links !== null) stream.useLinks(this.#links, answer.end);
-      return answer;
+      return stream.dated(answer.end, answer.staleMicros, false);
     } catch (error) {
       this.#stream = null;
       throw error;

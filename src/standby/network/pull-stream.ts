@@ -14,10 +14,11 @@ import type { Clock } from '../../platform/clock.ts';
 import { type ClosedEnd, laterScn } from '../closed-scn.ts';
 import { moveRetryMs, sharedLinkBytesMax } from '../limits.ts';
 import { isIdle, statementFor } from '../quiet-rule.ts';
+import { TransitMeter } from '../transit-meter.ts';
 import type { SessionChannel } from './session-channel.ts';
 import type { HeardBeat, SourceLink } from './source-link.ts';
 
-/** A source's log end, and how long the primary may have continued without the source's knowledge. */
+/** A source's log end, and how long the primary may have continued beyond it when the report arrives. */
 export interface SourceDatum {
   /** The SCN of this position is the closed SCN. */
   readonly end: LogPosition;
@@ -61,6 +62,7 @@ export class PullStream {
   readonly id: number;
   /** The closed SCN that the source last reported. */
   sourceScn: Scn;
+  readonly transit = new TransitMeter();
   readonly #events: SubscriptionEvents;
   readonly #channel: SessionChannel;
   readonly #clock: Clock;
@@ -102,11 +104,19 @@ export class PullStream {
     else this.#shareIfIdle(sourceEnd);
   }
 
+  /** Adds its time on the way to the age of a report that has just arrived. */
+  dated(end: LogPosition, staleMicros: number, hasLog: boolean): Omit<SourceDatum, 'epoch'> {
+    const now = this.#clock.now();
+    const beat = this.#shared?.beat ?? null;
+    if (beat !== null) this.transit.answered(now - Math.abs(this.#clock.wall() - beat.wall) / 1_000);
+    return { end, staleMicros: staleMicros + this.transit.delayMicros(end.scn + staleMicros, now, hasLog) };
+  }
+
   chunk({ chunk, sourceEnd, staleMicros }: PeerMessageOf<'chunk'>): void {
     this.#wake();
     this.#received = chunk.end;
     this.sourceScn = sourceEnd.scn;
-    this.#events.onChunk(chunk, { end: sourceEnd, staleMicros, epoch: null });
+    this.#events.onChunk(chunk, { ...this.dated(sourceEnd, staleMicros, true), epoch: null });
     if (this.#shared === null) return;
     this.#sharedBytes += chunk.bytes.length;
     if (this.#sharedBytes > sharedLinkBytesMax && this.#links?.isCrowded === false) this.#move(false);
@@ -115,7 +125,7 @@ export class PullStream {
   heartbeat({ sourceEnd, staleMicros, epoch }: Omit<PeerMessageOf<'heartbeat'>, 'kind'>): void {
     this.#wake();
     this.sourceScn = sourceEnd.scn;
-    this.#events.onHeartbeat({ end: sourceEnd, staleMicros, epoch });
+    this.#events.onHeartbeat({ ...this.dated(sourceEnd, staleMicros, false), epoch });
     this.#shareIfIdle(sourceEnd);
   }
 
