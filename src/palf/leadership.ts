@@ -25,6 +25,7 @@ import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
 import { type Lsn, lsn, type MonoMs, monoMs, type NodeId, type ProposalId } from '../base/scalars.ts';
 import { type ConfigRecord, compareVersions, replicasOf } from '../codec/config-record.ts';
 import type { PalfMessageOf } from '../codec/palf-message.ts';
+import { takesFlashback } from './access-mode.ts';
 import type { PalfOutcome } from './effects.ts';
 import { lastCutVersion, overrunCut } from './flashback-cuts.ts';
 import type { LogReadResult, Token } from './inputs.ts';
@@ -110,6 +111,7 @@ export class Leadership {
   #nextTickAt: MonoMs;
   /** The committed end at the last tick, and at the one before. */
   #committedAtTicks: readonly [Lsn, Lsn];
+  #startedAt = monoMs(0);
   #isOver = false;
 
   constructor(replica: Replica, host: LeadershipHost, elected: ElectedLeader) {
@@ -181,6 +183,7 @@ export class Leadership {
   #startTerm(): void {
     const { log } = this.#replica;
     this.#stage = 'starting';
+    this.#startedAt = this.#replica.now;
     this.#start = log.tail;
     this.#committedAtTicks = [log.tail.lsn, log.tail.lsn];
     for (const peer of this.#peers.values()) {
@@ -565,8 +568,19 @@ export class Leadership {
     const record = this.#recordFor(peer.node);
     if (record === undefined || !this.#isDurable(record)) return;
     if (compareVersions(peer.version, record.version) >= 0) return;
+    if (peer.node === record.arbiter && this.#awaitsMember(record)) return;
     peer.recordSentAt = this.#replica.now;
     this.#replica.out.send(peer.node, this.#configMessage(record));
+  }
+
+  /**
+   * An arbiter cannot pass on a flashback, and votes for no member that lacks it. So another member gets one
+   * lease to accept it first, and can be elected if this leader dies. A dead member must not block its degrade.
+   */
+  #awaitsMember({ accessMode, members }: ConfigRecord): boolean {
+    const { now, settings } = this.#replica;
+    if (!takesFlashback(accessMode) || members.length === 1) return false;
+    return now < this.#startedAt + settings.leaseMs && !this.peers.some(peer => peer.hasAccepted);
   }
 
   /** Resends the record, with a rate limit. */
