@@ -45,6 +45,8 @@ export interface Heir {
   readonly site: string;
   readonly address: string;
   readonly sealEpoch: RoleEpoch;
+  /** The switchover, if its notice may be withdrawn. Releases before 0.4.0 refuse this field in a request. */
+  readonly operationId?: string;
 }
 
 /** The arbiter of which site opens after a seal: the sealing site, by one grant, or the archive chain. */

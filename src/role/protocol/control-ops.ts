@@ -27,7 +27,13 @@ export type ControlRequest =
    */
   | { readonly op: 'vouch'; readonly epoch: RoleEpoch; readonly asked: readonly { readonly site: string }[] }
   /** Announces the target of an imminent switchover. `told` lists the sites that another site notifies. */
-  | { readonly op: 'heir-notice'; readonly heir: Heir; readonly told: readonly { readonly site: string }[] }
+  | {
+      readonly op: 'heir-notice';
+      readonly heir: Heir;
+      readonly told: readonly { readonly site: string }[];
+      /** The id of a switchover that ended before its seal. The request then withdraws its notice. */
+      readonly withdraws?: string;
+    }
   /** Names the other standbys of the recipient's primary. Releases before 0.4.0 refuse it. */
   | { readonly op: 'sibling-notice'; readonly siblings: readonly Pick<SilentSite, 'site' | 'address'>[] }
   /** Runs the first half of a switchover at the primary, with the caller as its target. */
@@ -216,7 +222,9 @@ function readRequest(op: ControlOp, fields: JsonFields): ControlRequest {
         heir: fields.object('heir', each => ({
           ...readReachable(each),
           sealEpoch: roleEpoch(each.whole('sealEpoch')),
+          ...(each.has('operationId') && { operationId: each.text('operationId') }),
         })),
+        ...(fields.has('withdraws') && { withdraws: fields.text('withdraws') }),
         told: fields.list('told', roleSitesMax, each => ({ site: each.text('site') })),
       };
     case 'sibling-notice':

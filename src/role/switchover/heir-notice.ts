@@ -1,9 +1,10 @@
 /**
- * Tells the standbys that are not part of a switchover which site is its target (the heir). They know only their source,
- * which is often shut down right after the switchover, so a later failover would find no site to probe. When a switchover
- * starts, the target therefore notifies its source, which forwards the notice to all cascaded standbys.
+ * Tells the standbys that are not part of a switchover which site is its target. They know only their source,
+ * which is often shut down right after the switchover, so a later failover would find no site to probe. When
+ * a switchover starts, the target therefore notifies its source, which forwards the notice to all cascaded
+ * standbys. A notice also stops automatic failover, so it is withdrawn if the primary was never sealed.
  *
- * Must never grant or revoke a right: a notice only adds a site for a failover to probe. An unreachable standby does not
+ * Must never let a withdrawal remove the notice of another switchover (W17). An unreachable standby does not
  * stop the switchover; it is listed in the journal.
  */
 import { isObError, ObError } from '../../base/errors.ts';
@@ -26,6 +27,7 @@ export function* announceHeir(
   context: RoleContext,
   source: SiteAddress | null,
   sealEpoch: RoleEpoch,
+  { operationId, withdraws }: { readonly operationId?: string; readonly withdraws?: string } = {},
 ): Procedure<string> {
   const { address } = context.settings;
   if (address === null || source === null || source.address === null) return '';
@@ -33,7 +35,7 @@ export function* announceHeir(
   const untold = yield* tell(
     context,
     { site: source.site, address: source.address },
-    { op: 'heir-notice', heir: { site, address, sealEpoch }, told: [{ site }, { site: source.site }] },
+    { op: 'heir-notice', heir: { site, address, sealEpoch, ...(operationId && { operationId }) }, told: [{ site }, { site: source.site }], ...(withdraws && { withdraws }) },
   );
   const named = untold.map(each => `site ${each.site} at ${each.address}`);
   return named.length === 0 ? '' : `not notified: ${named.join(', ')}, and any downstream standbys`;
@@ -52,7 +54,7 @@ export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<C
     yield* change(
       context,
       () => {},
-      row => ({ ...row, heirs: withHeir(row, notice.heir) }),
+      row => ({ ...row, heirs: targetsAfter(row, notice) }),
     );
   }
   const followers = (yield* call('peers', 'followers'))
@@ -70,13 +72,17 @@ export const possibleHeirs = ({ heirs = [], primary, opening }: RoleRow): readon
   heirs.filter(({ sealEpoch }) => sealEpoch >= Math.max(primary?.epoch ?? 0, opening?.epoch ?? 0));
 
 /** Several sites may compete for one seal, so a notice never replaces another. */
-function withHeir(row: RoleRow, heir: Heir): readonly Heir[] {
+function targetsAfter(row: RoleRow, { heir: target, withdraws }: HeirNotice): readonly Heir[] {
   const known = possibleHeirs(row);
-  const isKnown = known.some(
-    ({ address, sealEpoch }) => address === heir.address && sealEpoch >= heir.sealEpoch,
-  );
-  return isKnown ? known : [...known, heir].slice(-roleProbesMax);
+  if (withdraws !== undefined)
+    return known.filter(each => each.operationId !== withdraws || each.sealEpoch !== target.sealEpoch);
+  const same = known.find(each => each.address === target.address && each.sealEpoch >= target.sealEpoch);
+  if (same === undefined) return [...known, target].slice(-roleProbesMax);
+  // An entry that stands for two switchovers must outlast the withdrawal of either.
+  return same.operationId === target.operationId ? known : known.with(known.indexOf(same), permanent(same));
 }
+
+const permanent = ({ site, address, sealEpoch }: Heir): Heir => ({ site, address, sealEpoch });
 
 /** Returns the sites that did not accept the notice: this one, or some of its downstream standbys. */
 function* tell(context: RoleContext, site: Follower, notice: HeirNotice): Procedure<readonly Follower[]> {
@@ -86,6 +92,8 @@ function* tell(context: RoleContext, site: Follower, notice: HeirNotice): Proced
     return reply.untold;
   } catch (error) {
     if (!isObError(error)) throw error;
-    return [site];
+    if (error.code !== 'OBS_ROLE_REQUEST_INVALID' || notice.heir.operationId === undefined) return [site];
+    // The site runs a release that cannot withdraw a notice.
+    return yield* tell(context, site, { ...notice, heir: permanent(notice.heir) });
   }
 }

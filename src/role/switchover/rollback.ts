@@ -26,6 +26,7 @@ import {
   withCancelled,
 } from '../row.ts';
 import { describePeer, primaryToldBy, unexpected } from './seal-search.ts';
+import { announceHeir } from './heir-notice.ts';
 import { askLeader } from '../protocol/site-request.ts';
 import { roleSteps } from '../steps.ts';
 import {
@@ -411,7 +412,12 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
     if (yield* isSealed(context, address)) return yield* leave(error.message);
     return yield* advance(context, row, 'U4', each => each, error.message);
   }
-  return yield* advance(context, row, 'U4', each => each, `primary in epoch ${epoch}`);
+  // A primary that was sealed has reopened in a new epoch, which ends the notice by itself.
+  const untold =
+    operation.seal === null && epoch === row.epoch
+      ? yield* announceHeir(context, operation.peer, epoch, { withdraws: operation.id })
+      : '';
+  return yield* advance(context, row, 'U4', each => each, `primary in epoch ${epoch}${untold && `; ${untold}`}`);
 }
 
 export const stillSealed = (site: string): string =>

@@ -177,7 +177,7 @@ export function* beginSwitchover(context: RoleContext, operationId: string): Pro
   if (plan.seal !== null) return yield* beginOnSeal(context, plan.seal, plan.peer, 'switchover');
   yield* catchUpBefore(context, plan);
   // Notify while the primary still serves, so that an unresponsive standby does not lengthen the write outage.
-  const untold = yield* announceHeir(context, plan.peer, context.row().epoch);
+  const untold = yield* announceHeir(context, plan.peer, context.row().epoch, { operationId });
   return yield* begin(context, {
     operation: { ...newOperation(operationId, 'switchover', context.now()), peer: plan.peer },
     checked: [

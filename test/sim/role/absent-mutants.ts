@@ -49,6 +49,22 @@ export const absentMutants: readonly Mutant[] = [
     seed: 0,
   },
   {
+    mistake: 'a withdrawal removes the notice of any switchover',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        function (real, input, now) {
+          if (input.kind !== 'control' || !('withdraws' in input.request)) return real(input, now);
+          const withdraws = this.view().row.heirs?.[0]?.operationId ?? input.request.withdraws;
+          return real({ ...input, request: { ...input.request, withdraws } }, now);
+        },
+      ),
+    ],
+    caughtBy: /^W17: /,
+    seed: 0,
+  },
+  {
     mistake: 'standbys are not told of each other',
     patches: [skip(SiblingNotices.prototype, it => it.standbySeen)],
     caughtBy: /^W15: /,

@@ -1,6 +1,6 @@
 /**
  * Role changes from which one party was absent: a member that a forced failover of its group left out (Y5), a
- * standby that missed a switchover (W15), and a primary that was dropped (W16).
+ * standby that missed a switchover (W15) or its rollback (W17), and a primary that was dropped (W16).
  */
 import { withoutGroup } from '../../../src/role/group/membership.ts';
 import { eligibilityOf } from '../../../src/role/observer/eligibility.ts';
@@ -8,13 +8,40 @@ import type { Counts } from '../simulators.ts';
 import { GroupWorld } from '../tenant-groups/world.ts';
 import { checkAll, InvariantBroken } from './invariants/all.ts';
 import { integers } from './random-run.ts';
-import { command, freshCommand, primaries, restart } from './scenario.ts';
+import { command, freshCommand, primaries, restart, runUntil } from './scenario.ts';
 import { type Transport, World } from './world.ts';
 
 export const runAbsent = (seed: number): Counts => ({
   ...(seed % 2 === 0 ? leaveOut : missSwitchover)(integers(seed)),
   ...dropPrimary(integers(seed)),
+  ...withdrawNotice(integers(seed)),
 });
+
+/** B rolls a switchover back before its seal, and begins another. The first withdrawal may reach C only then. */
+function withdrawNotice(random: () => number): Counts {
+  const world = new World({ sites: 3, transport: 'network', random, check: checkAll });
+  const [, b, c] = world.sites;
+  const switchUntil = (step: string): void => {
+    world.command('B', freshCommand(world, 'switchover'));
+    runUntil(world, () => b.row.step === step);
+    world.crash('A');
+    world.settle();
+  };
+  switchUntil('T1');
+  const [{ operationId: withdraws, ...target }] = c.row.heirs;
+  restart(world, 'A');
+  const isMissed = random() < 0.5;
+  if (isMissed) world.crash('C');
+  command(world, 'B', 'rollback');
+  if (isMissed) restart(world, 'C');
+  else if (c.row.heirs.length > 0) throw new InvariantBroken('W17: a notice outlasts its withdrawal');
+  switchUntil('O6');
+  const request = { op: 'heir-notice', heir: target, told: [], withdraws } as const;
+  c.step({ kind: 'control', token: 0, request }, world.now);
+  world.settle();
+  if (c.row.heirs.length === 0) throw new InvariantBroken('W17: a late withdrawal hides a new primary');
+  return {};
+}
 
 /** The root service marks the standby's row at any moment before its failover is recorded. */
 function dropPrimary(random: () => number): Counts {

@@ -43,9 +43,10 @@ const request: fc.Arbitrary<ControlRequest> = fc.oneof(
   }),
   fc.record({
     op: fc.constant('heir-notice' as const),
-    heir: fc.record({ site: text, address: text, sealEpoch: epoch }),
+    heir: fc.record({ site: text, address: text, sealEpoch: epoch, operationId: text }, { requiredKeys: ['site', 'address', 'sealEpoch'] }),
     told: fc.array(fc.record({ site: text }), { maxLength: 5 }),
-  }),
+    withdraws: text,
+  }, { requiredKeys: ['op', 'heir', 'told'] }),
   fc.record({ op: fc.constant('confirm' as const), operationId: text }),
   fc.record({ op: fc.constant('grant' as const), operationId: text, target: site }),
   fc.record({ op: fc.constant('cancel' as const), operationId: text, epoch }),
