@@ -546,3 +546,14 @@ test('closing a leader finishes what it ordered, and lets others lead at once', 
   expect(rig.now - closed).toBeLessThan(1_000);
   expect(next.view.committed.lsn).toBeGreaterThanOrEqual(lsn(leader.end.lsn));
 });
+
+test('a leader with a slow disk hands over without waiting for transactions', () => {
+  const rig = new PalfRig(1, ['a', 'b', 'c'], [], { settings: { drainsBeforeTransfer: true } }).bootAll();
+  const leader = rig.elect();
+  rig.run(6_000);
+  leader.isDiskStuck = true;
+  rig.propose(leader);
+  const stuckAt = rig.now;
+  rig.elect(leader);
+  expect(rig.now - stuckAt).toBeLessThan(rig.settings.leaseMs);
+});

@@ -61,6 +61,8 @@ test("a fenced site's loss count goes to the site that fenced it, and a failure 
   };
   await report({ heir: { site: 'c' } });
   await report({ by: { site: 'c', epoch: 2 } });
+  // A site that has not learned its fork point has no count to deliver.
+  await report({ suffix: null });
   await report({});
   expect(control.mock.calls).toEqual([['report-suffix', { epoch: 2, ownEpoch: 1, site: 'a', suffix }]]);
   control.mockRejectedValue(new ObError('OBS_PEER_CLOSED'));
