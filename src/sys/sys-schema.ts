@@ -93,7 +93,8 @@ export const sysAdditions: readonly string[] = [
   // Pairings, the default archive and an unfinished role change of many tenants, in one encrypted row.
   'CREATE TABLE IF NOT EXISTS __obs_site (id INTEGER PRIMARY KEY, sealed TEXT NOT NULL)',
   // The tenants of that role change.
-  'CREATE TABLE IF NOT EXISTS __obs_role_batch (name TEXT NOT NULL, incarnation TEXT NOT NULL, epoch INTEGER NOT NULL)',
+  `CREATE TABLE IF NOT EXISTS __obs_role_batch (
+    name TEXT NOT NULL, incarnation TEXT NOT NULL, epoch INTEGER NOT NULL, was_dormant INTEGER)`,
   // Automatic failover: the site's state in one encrypted row, and the other site's waivers.
   'CREATE TABLE IF NOT EXISTS __obs_auto_failover (id INTEGER PRIMARY KEY, sealed TEXT NOT NULL)',
   `CREATE TABLE IF NOT EXISTS __obs_waiver (

@@ -60,8 +60,11 @@ export class RoleBatch {
     const { kind } = journal.request;
     if (kind !== 'switchover') return { kind, tenants: journal.tenants.length };
     const [all, stored] = await Promise.all([operations.tenants(), store.roles()]);
-    const epochs = new Map(all.map(info => [info.name, (stored.get(info.tenantId) ?? info).roleEpoch]));
-    const left = journal.tenants.filter(({ name, epoch }) => epoch === 0 || epochs.get(name) === epoch);
+    const roles = new Map(all.map(info => [info.name, stored.get(info.tenantId) ?? info]));
+    const left = journal.tenants.filter(({ name, epoch, wasDormant }) => {
+      const now = roles.get(name);
+      return epoch === 0 || now?.roleEpoch === epoch || (wasDormant === true && now?.role === 'STANDBY');
+    });
     if (left.length > 0) return { kind, tenants: left.length };
     await store.update(state => (state.journal?.startTime === journal.startTime ? { journal: null } : {}));
     return null;
@@ -95,10 +98,12 @@ export class RoleBatch {
     const groupOf = ({ tenantId }: TenantInfo): string | null => stored.get(tenantId)?.groupName ?? null;
     this.#roles = withGroups(operations, this.#options.changeGroup, Map.groupBy(all, groupOf), tenants);
     if (!planOnly && (kind === 'switchover' || kind === 'failover')) {
-      const entries = tenants
-        .map(info => (info.roleEpoch === 0 ? { ...info, ...stored.get(info.tenantId) } : info))
-        .filter(info => whyNotPromoted(info) === null)
-        .map(({ name, incarnation, roleEpoch: epoch }) => ({ name, incarnation, epoch }));
+      const entries = tenants.flatMap((listed): JournalEntry[] => {
+        const wasDormant = listed.roleEpoch === 0;
+        const info = wasDormant ? { ...listed, ...stored.get(listed.tenantId) } : listed;
+        const { name, incarnation, roleEpoch: epoch } = info;
+        return whyNotPromoted(info) === null ? [{ name, incarnation, epoch, ...(wasDormant && { wasDormant }) }] : [];
+      });
       const begun = { request, startTime: request.decidedAt, tenants: entries };
       if (entries.length > 0) await store.update(() => ({ journal: begun }));
     }
@@ -187,14 +192,14 @@ export class RoleBatch {
     if (kind === 'rollback') return this.#rollBack(info, owed !== null);
     const steps = isColdAtRest(info) ? [] : await this.#roles.resume(info.name);
     if (steps.length > 0) return resultFor(info, steps, 'role change completed');
+    // The tenant may have had no leader when the site was listed.
+    const now = owed === null ? info : await operations.tenant(info.name);
+    if (owed !== null && entry?.epoch !== 0 && now.roleEpoch === entry?.epoch) return this.#promote(now, owed);
     // Without the epoch that the operator saw, it is unknown whether the command still applies.
-    if (journal !== null && entry?.epoch === 0 && whyNotPromoted(info) === null) {
+    if (journal !== null && (entry?.epoch === 0 || entry?.wasDormant === true) && whyNotPromoted(now) === null) {
       const detail = `it had no leader when the command began; run obstandby ${journal.request.kind} ${info.name}`;
       return { state: 'incomplete', detail };
     }
-    // The tenant may have had no leader when the site was listed.
-    const now = owed === null ? info : await operations.tenant(info.name);
-    if (owed !== null && now.roleEpoch === entry?.epoch) return this.#promote(now, owed);
     const isOvertaken = entry !== undefined && now.role === 'STANDBY';
     return skipped(
       isOvertaken ? 'still a standby: its primary has reopened or changed since' : 'nothing to do',

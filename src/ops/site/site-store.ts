@@ -96,6 +96,8 @@ export interface BatchJournal {
     readonly name: string;
     readonly incarnation: string;
     readonly epoch: number;
+    /** It had no leader, so its primary may already have been in a later epoch. */
+    readonly wasDormant?: boolean;
   }[];
 }
 
@@ -178,6 +180,7 @@ export class SiteStore {
       name: String(each['name']),
       incarnation: String(each['incarnation']),
       epoch: Number(each['epoch']),
+      ...(Number(each['was_dormant']) === 1 && { wasDormant: true }),
     }));
     this.#state = { ...this.#state, journal: { ...journal, tenants } };
   }
@@ -245,7 +248,8 @@ export class SiteStore {
       await statements.run('DELETE FROM __obs_role_batch');
       await statements.run(
         `INSERT INTO __obs_role_batch
-         SELECT value ->> 'name', value ->> 'incarnation', value ->> 'epoch' FROM json_each(?)`,
+         SELECT value ->> 'name', value ->> 'incarnation', value ->> 'epoch', value ->> 'wasDormant'
+         FROM json_each(?)`,
         JSON.stringify(state.journal?.tenants ?? []),
       );
       await this.#write(statements, { ...state, journal });

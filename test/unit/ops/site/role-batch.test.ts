@@ -195,6 +195,6 @@ test('resume promotes a standby that was dormant, unless it was primary then or 
   expect(await run('failover')).toEqual(['failed', 'failed', 'failed']);
   awake.set('b', { ...awake.get('b'), roleEpoch: 3 });
   operations.lossCertificate = async name => void tenants.set(name, awake.get(name));
-  expect(await run('resume')).toEqual(['done', 'skipped', 'skipped']);
+  expect(await run('resume')).toEqual(['done', 'incomplete', 'skipped']);
   expect(promote.mock.calls.map(([name]) => name)).toEqual(['a']);
 });
