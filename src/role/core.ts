@@ -15,7 +15,7 @@ import { handleControl, needsLane } from './protocol/control-handlers.ts';
 import type { ControlReply, ControlRequest } from './protocol/control-ops.ts';
 import { finishDeferred, isOwed, meetOtherSite, openTakenLog } from './deferred-steps.ts';
 import { completeFence, heedEpoch, mustStop, staleEpoch, wroteHistory } from './fencing/fence.ts';
-import { asksHeirFirst, type Notice, notifyOldPrimary, owesNotice } from './fencing/fence-notice.ts';
+import { asksTargetFirst, type Notice, notifyOldPrimary, owesNotice } from './fencing/fence-notice.ts';
 import {
   awaitGroup,
   awaitRestartChecks,
@@ -339,7 +339,7 @@ export class RoleCore {
   }
 
   #stopFor(notice: Notice): void {
-    if (asksHeirFirst(this.#row, notice)) return;
+    if (asksTargetFirst(this.#row, notice)) return;
     const { epoch, site, address, openings } = notice;
     this.#stopAtOnce({ epoch, site, address, openings, certainty: 'opened' });
   }

@@ -7,7 +7,7 @@
  */
 import type { LogPosition } from '../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, scnUnlimited, type WallMicros } from '../base/scalars.ts';
-import { possibleHeirs } from './switchover/heir-notice.ts';
+import { possibleTargets } from './switchover/target-notice.ts';
 import { unwrittenEpochsMax } from './limits.ts';
 import type { AutomaticOrder } from './observer/eligibility.ts';
 import { judgeAutomatic } from './observer/promotion.ts';
@@ -58,7 +58,7 @@ const isPlain = (row: RoleRow): boolean =>
     undefined &&
   !isDropped(row) &&
   row.recoveryUntilScn === scnUnlimited &&
-  (row.siblings ?? []).length + possibleHeirs(row).length === 0;
+  (row.siblings ?? []).length + possibleTargets(row).length === 0;
 
 /**
  * The request to the primary at `site` from a standby whose log ends at `cut`. Null if the standby must be

@@ -41,7 +41,7 @@ export interface KnownPrimary extends SiteAddress {
 }
 
 /** A site that announced a switchover from the primary of `sealEpoch` to itself. */
-export interface Heir {
+export interface AnnouncedTarget {
   readonly site: string;
   readonly address: string;
   readonly sealEpoch: RoleEpoch;
@@ -104,8 +104,8 @@ export function ownOpenings(row: RoleRow): readonly EpochStart[] {
 
 /** Returns the site that was granted the right to continue this log, unless that is `asking`. */
 export function handedTo({ sealed, fenced }: RoleRow, asking: string): SiteAddress | null {
-  const heir = fenced === null ? (sealed?.target ?? null) : fenced.heir;
-  return heir?.site === asking ? null : heir;
+  const target = fenced === null ? (sealed?.target ?? null) : fenced.heir;
+  return target?.site === asking ? null : target;
 }
 
 /** A switchover target that a failover bypassed. It may have opened, so the failover needs its response. */
@@ -305,7 +305,7 @@ export interface RoleRow {
   /** Older rows lack this field. */
   readonly passedOver?: PassedOver | null;
   /** The latest announced switchover targets. Absent until the first notice. */
-  readonly heirs?: readonly Heir[];
+  readonly heirs?: readonly AnnouncedTarget[];
   /** The other standbys that the source last named. Absent until the first notice. */
   readonly siblings?: readonly { readonly site: string; readonly address: string }[];
   /** Absent until a protection mode is set. */

@@ -103,7 +103,7 @@ test('after a switchover the third site follows the new primary, and is not prom
   });
 });
 
-test('a third site is not promoted beside the heir of a primary that died in the switchover', {
+test('a third site is not promoted beside the successor of a primary that died in the switchover', {
   tags: 'shard3',
 }, async () => {
   await withThreeSites(async ({ a, b, c }) => {

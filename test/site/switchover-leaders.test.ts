@@ -22,29 +22,29 @@ afterEach(async () => {
 
 interface Pair {
   readonly old: TenantNodes;
-  readonly heir: TenantNodes;
+  readonly target: TenantNodes;
 }
 
 async function startPair(options: NodesOptions = {}): Promise<Pair> {
   const old = await TenantNodes.start({ ...options, site: 'old' });
   clusters.push(old);
   await run(await old.writable(), 'CREATE TABLE t (id INTEGER PRIMARY KEY)');
-  const heir = await TenantNodes.start({ ...options, site: 'heir', standbyOf: old });
-  clusters.push(heir);
+  const target = await TenantNodes.start({ ...options, site: 'target', standbyOf: old });
+  clusters.push(target);
   await run(await old.writable(), 'INSERT INTO t VALUES (1)');
-  await heir.settled(old);
-  return { old, heir };
+  await target.settled(old);
+  return { old, target };
 }
 
 const switchTo = (node: TenantNode): Promise<CommandResult> =>
   node.userTenant.role.command({ kind: 'switchover', operationId: nodeRandom.uuid(), planOnly: false });
 
 /** No step is left, and the old primary gets what the new one writes. */
-async function expectSwitched({ old, heir }: Pair, { row, steps }: CommandResult): Promise<void> {
+async function expectSwitched({ old, target }: Pair, { row, steps }: CommandResult): Promise<void> {
   expect(steps.filter(({ state }) => state !== 'done')).toEqual([]);
   expect(row).toMatchObject({ role: 'PRIMARY', epoch: 2, operation: null });
-  await run(await heir.writable(), 'INSERT INTO t VALUES (2)');
-  await old.settled(heir);
+  await run(await target.writable(), 'INSERT INTO t VALUES (2)');
+  await old.settled(target);
   const leader = await old.led();
   expect(leader.userTenant.role.view().row).toMatchObject({ role: 'STANDBY', sealed: null, operation: null });
   expect(await rows(leader, 'SELECT id FROM t ORDER BY id')).toEqual([[1], [2]]);
@@ -66,12 +66,12 @@ test.for(
   const pair = await startPair();
   const leader = await pair.old.led();
   const lost = Promise.withResolvers<void>();
-  for (const site of [pair.old, pair.heir]) {
+  for (const site of [pair.old, pair.target]) {
     site.reached = point => {
       if (point === `role:${step}`) lost.resolve(lose(pair.old, leader));
     };
   }
-  const [result] = await Promise.all([switchTo(await pair.heir.led()), lost.promise]);
+  const [result] = await Promise.all([switchTo(await pair.target.led()), lost.promise]);
   await expectSwitched(pair, result);
 });
 
@@ -81,14 +81,14 @@ test('a leadership returns to its primary zone after a switchover, not in it', a
   const session = (await pair.old.writable()).userTenant.engine.openSession({});
   await session.begin('write');
   await session.execute({ sql: 'INSERT INTO t VALUES (3)', parameters: [], rowsMax: 0 });
-  const leader = await pair.heir.led();
-  const fitter = must(pair.heir.followersOf(leader)[0], 'a follower');
-  pair.heir.reached = point => {
+  const leader = await pair.target.led();
+  const fitter = must(pair.target.followersOf(leader)[0], 'a follower');
+  pair.target.reached = point => {
     if (point !== 'role:T1') return;
-    for (const node of pair.heir.running) node.userTenant.log.setPriority(node === fitter ? 0 : 1);
+    for (const node of pair.target.running) node.userTenant.log.setPriority(node === fitter ? 0 : 1);
   };
   const result = await switchTo(leader);
   await session.close();
-  await pair.heir.until('the leadership of the fitter replica', () => fitter.isWritable);
+  await pair.target.until('the leadership of the fitter replica', () => fitter.isWritable);
   await expectSwitched(pair, result);
 });

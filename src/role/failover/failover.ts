@@ -297,7 +297,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
       sealed: null,
       fenced: null,
       // The switchover target may have opened under the next epoch, and must not win a tie when it returns.
-      ceded: mayHaveHeir(row) ? roleEpoch(Math.max(row.ceded, row.epoch + 1)) : row.ceded,
+      ceded: mayHaveSuccessor(row) ? roleEpoch(Math.max(row.ceded, row.epoch + 1)) : row.ceded,
       // The failover cancels a stuck switchover and this site's own seal. A rollback restores the seal.
       cancelled: cancelledBy(row),
     }),
@@ -351,7 +351,7 @@ export function* forceActivate(
   );
 }
 
-const mayHaveHeir = ({ sealed, fenced }: RoleRow): boolean =>
+const mayHaveSuccessor = ({ sealed, fenced }: RoleRow): boolean =>
   (fenced !== null && fenced.heir !== null) ||
   (sealed !== null && (sealed.target !== null || sealed.arbiter === 'archive'));
 

@@ -9,7 +9,7 @@ import type { RoleEpoch } from '../../base/scalars.ts';
 import { isLeaderless, isSilence } from '../../base/silence.ts';
 import type { InspectedArchive } from './archived-log.ts';
 import type { SiteDescription } from '../protocol/control-ops.ts';
-import { possibleHeirs } from '../switchover/heir-notice.ts';
+import { possibleTargets } from '../switchover/target-notice.ts';
 import { leaderAwaitedMs } from '../limits.ts';
 import type { ChainHead } from '../ports.ts';
 import { describePrimary, knownPrimary } from '../fencing/primary-search.ts';
@@ -34,9 +34,9 @@ export function* refuseAlive(context: RoleContext): Procedure<Probe> {
   yield* refuseServing(context, source.found);
   const primary = yield* listen(context, () => describePrimary(context, source.addresses));
   yield* refuseServing(context, primary.found);
-  for (const { address } of possibleHeirs(context.row())) {
+  for (const { address } of possibleTargets(context.row())) {
     const { found } = yield* listen(context, () => describeSite(context, address));
-    if (found !== null) refuseInheriting(context, found);
+    if (found !== null) refuseSuccessor(context, found);
   }
   // A moved primary reported its new address in its restart check. An old one may now be another site's.
   if (announced !== null && ![...source.addresses, knownPrimary(context.row())?.address].includes(announced))
@@ -66,9 +66,9 @@ export function* refuseReturned(context: RoleContext): Procedure<void> {
     if (address === undefined || address === null || sources.includes(address)) continue;
     yield* refuseServing(context, yield* findDescribed(context, () => describeSite(context, address)));
   }
-  for (const { address } of possibleHeirs(row)) {
+  for (const { address } of possibleTargets(row)) {
     const found = yield* findDescribed(context, () => describeSite(context, address));
-    if (found !== null) refuseInheriting(context, found);
+    if (found !== null) refuseSuccessor(context, found);
   }
 }
 
@@ -110,7 +110,7 @@ export function* refuseUnknownPrimary(
   if (head !== undefined) {
     // The claim in the primary's own archive fences that primary, and loses to its successor.
     if (head.site === row.site || !isOnlyClaimed(head)) return;
-    if (![knownPrimary(row), ...possibleHeirs(row)].some(probed => probed?.site === head.site)) {
+    if (![knownPrimary(row), ...possibleTargets(row)].some(probed => probed?.site === head.site)) {
       const why = `site ${head.site} took over in epoch ${head.epoch} and has written no log to ${configured}, so that archive would not fence it`;
       throw new ObError('OBS_ROLE_PRIMARY_UNKNOWN', { tenant, why });
     }
@@ -119,14 +119,14 @@ export function* refuseUnknownPrimary(
   if (head !== undefined) return;
   // A restored copy follows no primary, wherever its log ends.
   if (primary === null && (yield* call('peers', 'sourceAddresses')).length === 0) return;
-  const heirs = possibleHeirs(row);
+  const targets = possibleTargets(row);
   const seal = yield* call('local', 'finalSeal');
   // A seal with neither a target nor an archive needs a later grant, which the log does not show.
   if (seal !== null && seal.epoch >= epoch && (seal.target !== undefined || seal.arbiter === 'archive')) {
     const { operationId, target } = seal;
     const isOwn =
       target === row.site || row.operation?.id === operationId || row.cancelled.includes(operationId);
-    const wasProbed = heirs.some(
+    const wasProbed = targets.some(
       ({ site, sealEpoch }) => sealEpoch === seal.epoch && site === (target ?? site),
     );
     if (isOwn || wasProbed || (seal.arbiter === 'archive' && current.length > 0)) return;
@@ -135,7 +135,7 @@ export function* refuseUnknownPrimary(
   }
   if (primary === null || primary.epoch >= epoch) return;
   const opener = row.openings.find(each => each.epoch === epoch)?.site;
-  if (opener === row.site || opener === primary.site || heirs.some(({ site }) => site === (opener ?? site)))
+  if (opener === row.site || opener === primary.site || targets.some(({ site }) => site === (opener ?? site)))
     return;
   const address = (yield* call('peers', 'followers')).find(({ site }) => site === opener)?.address;
   if (address === undefined) {
@@ -157,10 +157,10 @@ function isOnlyClaimed({ epoch, openings, log }: ChainHead): boolean {
 /** Probes the primary's other standbys. A missing description is no evidence of a switchover (W15). */
 function* refuseSiblings(context: RoleContext): Procedure<void> {
   const row = context.row();
-  const probed = [knownPrimary(row), ...possibleHeirs(row)].map(each => each?.site);
+  const probed = [knownPrimary(row), ...possibleTargets(row)].map(each => each?.site);
   for (const { address } of row.siblings?.filter(({ site }) => !probed.includes(site)) ?? []) {
     const found = yield* findDescribed(context, () => describeSibling(address));
-    if (found !== null) refuseInheriting(context, found);
+    if (found !== null) refuseSuccessor(context, found);
   }
 }
 
@@ -181,7 +181,7 @@ function* describeSibling(address: string): Procedure<Search> {
  * A target that cancelled its switchover is an ordinary standby, unless it has since been primary or knows of
  * a newer primary.
  */
-function refuseInheriting(context: RoleContext, { address, description }: FoundSource): void {
+function refuseSuccessor(context: RoleContext, { address, description }: FoundSource): void {
   const { site, role, switchoverStatus: status, epoch, opened, fencedBy, undoing, primary } = description;
   const row = context.row();
   if (fencedBy !== null || epoch < row.epoch) return;

@@ -99,7 +99,7 @@ function* tell(
 }
 
 /** True if the notice must first be forwarded to the site that was granted this site's seal. */
-export const asksHeirFirst = (row: RoleRow, notice: Pick<Notice, 'site'>): boolean =>
+export const asksTargetFirst = (row: RoleRow, notice: Pick<Notice, 'site'>): boolean =>
   row.fenced === null && !holdsWrites(row) && handedTo(row, notice.site) !== null;
 
 /**
@@ -112,8 +112,8 @@ export function* answerNotice(context: RoleContext, notice: Notice): Procedure<C
   if (notice.site === row.site && notice.epoch === row.epoch) return { kind: 'noted' };
   if (notice.passed.some(({ site }) => site === row.site)) return { kind: 'noted' };
   // A sealed primary waits for its switchover target's reply. If that site opened and prevails, this one follows it.
-  const heirFirst = asksHeirFirst(row, notice);
-  if (!heirFirst) row = yield* heedNotice(context, notice);
+  const targetFirst = asksTargetFirst(row, notice);
+  if (!targetFirst) row = yield* heedNotice(context, notice);
   if (holdsWrites(row)) return superseded(context, row);
   let next: string | null = null;
   let answer: ControlReply | null = null;
@@ -124,7 +124,7 @@ export function* answerNotice(context: RoleContext, notice: Notice): Procedure<C
     if (!isObError(error) || row.epoch <= notice.epoch) throw error;
   }
   if (answer?.kind === 'superseded') return answer;
-  if (heirFirst) row = yield* heedNotice(context, notice);
+  if (targetFirst) row = yield* heedNotice(context, notice);
   if (holdsWrites(row) || row.epoch > notice.epoch) return superseded(context, row);
   if (row.epoch === notice.epoch && wroteHistory(row)) return answerTie(context, row, notice);
   return answer?.kind === 'fenced' ? answer : ownAnswer(row, notice, next);
@@ -161,8 +161,8 @@ const superseded = (context: RoleContext, { epoch, site, openings }: RoleRow): C
  * source, or the primary that it has yet to follow.
  */
 function* nextOf(context: RoleContext, row: RoleRow, notice: Notice): Procedure<string | null> {
-  const heir = handedTo(row, notice.site);
-  if (heir !== null || fenceOf(row) !== null) return heir?.address ?? null;
+  const target = handedTo(row, notice.site);
+  if (target !== null || fenceOf(row) !== null) return target?.address ?? null;
   const { passedOver = null } = row;
   if (passedOver !== null && passedOver.sealEpoch >= notice.oldEpoch && passedOver.site !== notice.site) {
     return passedOver.address;

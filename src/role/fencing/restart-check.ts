@@ -224,9 +224,9 @@ function* revokeLostGrant(
     if (site === asker) continue;
     try {
       const told = yield* describePeer(context, address);
-      const isHeir = told.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY' && told.undoing === null;
+      const isTarget = told.switchoverStatus === 'PREPARE SWITCHING TO PRIMARY' && told.undoing === null;
       // A site that has decided to open since it vouched refuses this.
-      if (!isHeir && told.epoch <= epoch) continue;
+      if (!isTarget && told.epoch <= epoch) continue;
       const reply = yield* call('peers', 'control', address, { op: 'cancel', operationId, epoch });
       if (reply.kind !== 'cancelled') throw unexpected(address, reply.kind, 'cancelled');
     } catch (error) {

@@ -6,7 +6,7 @@
  */
 import { scnUnlimited } from '../../base/scalars.ts';
 import { isMember, missingMembers } from '../group/membership.ts';
-import { possibleHeirs } from '../switchover/heir-notice.ts';
+import { possibleTargets } from '../switchover/target-notice.ts';
 import { protectionOf } from '../protection/record.ts';
 import { decidedOrder, holdsWrites, isDropped, type RoleRow } from '../row.ts';
 import type { Enrolment, Waiver } from './protocol.ts';
@@ -68,7 +68,7 @@ export function eligibilityOf(row: RoleRow, terms: FailoverTerms, waiver: Waiver
       ? { kind: 'promote', maxLossMs: maxLagMs ?? 0 }
       : stays('it is degraded, still catching up, or not the standby that commits wait for');
   if (enrolment.others !== 'promote') return stays('it is in maximum performance');
-  if (possibleHeirs(row).length > 0) return stays('its primary may have switched over to a third site');
+  if (possibleTargets(row).length > 0) return stays('its primary may have switched over to a third site');
   return { kind: 'promote', maxLossMs: null };
 }
 

@@ -13,7 +13,7 @@ import { describe } from './description.ts';
 import { heedEpoch, heedReport, releaseSeal, staleEpoch } from '../fencing/fence.ts';
 import { answerNotice } from '../fencing/fence-notice.ts';
 import { refuseAlone } from '../group/membership.ts';
-import { heedHeir } from '../switchover/heir-notice.ts';
+import { storeTargetNotice } from '../switchover/target-notice.ts';
 import { runOperation } from '../operation.ts';
 import { call, type EpochSign, type Procedure, type RoleContext } from '../procedure.ts';
 import { confirmSeal, vouch } from '../fencing/restart-check.ts';
@@ -45,7 +45,7 @@ export function* handleControl(
     case 'vouch':
       return yield* vouch(context, request);
     case 'heir-notice':
-      return yield* heedHeir(context, request);
+      return yield* storeTargetNotice(context, request);
     case 'seal':
       return yield* seal(context, request);
     case 'grant':

@@ -9,7 +9,7 @@ import { JsonFields } from './json-fields.ts';
 import { roleOpeningsMax, roleProbesMax, roleSitesMax } from '../limits.ts';
 import type {
   EpochStart,
-  Heir,
+  AnnouncedTarget,
   KnownPrimary,
   LogSuffix,
   SealRecord,
@@ -29,7 +29,7 @@ export type ControlRequest =
   /** Announces the target of an imminent switchover. `told` lists the sites that another site notifies. */
   | {
       readonly op: 'heir-notice';
-      readonly heir: Heir;
+      readonly heir: AnnouncedTarget;
       readonly told: readonly { readonly site: string }[];
       /** The id of a switchover that ended before its seal. The request then withdraws its notice. */
       readonly withdraws?: string;

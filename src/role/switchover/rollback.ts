@@ -26,7 +26,7 @@ import {
   withCancelled,
 } from '../row.ts';
 import { describePeer, primaryToldBy, unexpected } from './seal-search.ts';
-import { announceHeir } from './heir-notice.ts';
+import { announceTarget } from './target-notice.ts';
 import { askLeader } from '../protocol/site-request.ts';
 import { roleSteps } from '../steps.ts';
 import {
@@ -91,7 +91,7 @@ export function* beginReopen(context: RoleContext, targetCancelled: boolean): Pr
   // This check comes first, because consent cannot be reversed.
   const end = yield* refuseShorterLog(context, seal.position);
   if (published && context.owesRestartCheck()) {
-    if (!targetCancelled) yield* refuseSilentHeir(context, seal);
+    if (!targetCancelled) yield* refuseSilentTarget(context, seal);
     yield* confirmSeal(context, seal);
   }
   const consent = yield* askConsent(context, seal, published, targetCancelled);
@@ -127,7 +127,7 @@ export function* beginReopen(context: RoleContext, targetCancelled: boolean): Pr
 }
 
 /** An unreachable switchover target gets its own error, because forgetting that standby would not help. */
-function* refuseSilentHeir(context: RoleContext, seal: SealRecord): Procedure<void> {
+function* refuseSilentTarget(context: RoleContext, seal: SealRecord): Procedure<void> {
   const { target } = seal;
   if (target === null || target.address === null) return;
   try {
@@ -415,7 +415,7 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
   // A primary that was sealed has reopened in a new epoch, which ends the notice by itself.
   const untold =
     operation.seal === null && epoch === row.epoch
-      ? yield* announceHeir(context, operation.peer, epoch, { withdraws: operation.id })
+      ? yield* announceTarget(context, operation.peer, epoch, { withdraws: operation.id })
       : '';
   return yield* advance(context, row, 'U4', each => each, `primary in epoch ${epoch}${untold && `; ${untold}`}`);
 }

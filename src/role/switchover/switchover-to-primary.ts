@@ -11,7 +11,7 @@ import { ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { roleEpoch, scnUnlimited } from '../../base/scalars.ts';
 import { onBehalfOf } from '../group/membership.ts';
-import { announceHeir } from './heir-notice.ts';
+import { announceTarget } from './target-notice.ts';
 import { decide, refuseShorterLog } from '../opening.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { confirmSeal } from '../fencing/restart-check.ts';
@@ -94,7 +94,7 @@ function* beginOnSeal(
 export function* tellStandbys(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const seal = must(operation.seal, 'seal to open on');
-  const untold = yield* announceHeir(context, operation.peer, seal.epoch);
+  const untold = yield* announceTarget(context, operation.peer, seal.epoch);
   const found = `sealed at LSN ${seal.position.lsn} by ${seal.site}`;
   return yield* advance(context, row, 'O3', each => each, untold === '' ? found : `${found}; ${untold}`);
 }
@@ -177,7 +177,7 @@ export function* beginSwitchover(context: RoleContext, operationId: string): Pro
   if (plan.seal !== null) return yield* beginOnSeal(context, plan.seal, plan.peer, 'switchover');
   yield* catchUpBefore(context, plan);
   // Notify while the primary still serves, so that an unresponsive standby does not lengthen the write outage.
-  const untold = yield* announceHeir(context, plan.peer, context.row().epoch, { operationId });
+  const untold = yield* announceTarget(context, plan.peer, context.row().epoch, { operationId });
   return yield* begin(context, {
     operation: { ...newOperation(operationId, 'switchover', context.now()), peer: plan.peer },
     checked: [

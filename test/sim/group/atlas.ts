@@ -17,7 +17,7 @@ export function isGroupSafe(world: GroupWorld, without: GroupNode): boolean {
 export function areListsSafe(world: GroupWorld, without: NodeId): boolean {
   const lists = [...world.voterLists()];
   if (!lists.every(voters => hasMajority(world, voters, without))) return false;
-  if (!hasHeir(world, without)) return false;
+  if (!hasSuccessor(world, without)) return false;
   // With fewer than half of the F replicas nobody is degraded, and nobody leads.
   return [...world.arbitration.arbitratedLists()].every(replicas => {
     const lost = replicas.filter(id => id === without || world.isLost(id));
@@ -29,7 +29,7 @@ export function areListsSafe(world: GroupWorld, without: NodeId): boolean {
  * Whether somebody has, or can take, the record that the arbiter holds. Log that its maker began with, and that nobody else has,
  * may have been committed by fewer, as far as anybody else can know: then it must come back.
  */
-function hasHeir(world: GroupWorld, without: NodeId): boolean {
+function hasSuccessor(world: GroupWorld, without: NodeId): boolean {
   const { config, basis } = world.arbitration.present?.image ?? { config: null, basis: null };
   if (config === null || basis === null || config.arbiter === null) return true;
   const needed = Math.max(basis.start.lsn, basis.barrier);

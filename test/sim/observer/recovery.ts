@@ -92,8 +92,8 @@ function isPromotable(world: ObserverWorld, tenant: Tenant, lost: Site): boolean
   const record = protectionOf(primary.row);
   if (record.mode !== 'maximum-performance')
     return record.standby?.site === standby.name && !isDegraded(record);
-  const mayHaveHeir = (standby.row.heirs ?? []).length > 0;
-  return lost.stored?.state.enrolment.others === 'promote' && !mayHaveHeir;
+  const mayHaveSuccessor = (standby.row.heirs ?? []).length > 0;
+  return lost.stored?.state.enrolment.others === 'promote' && !mayHaveSuccessor;
 }
 
 /** The tenants that must fail over if `lost` is lost now, in a world that is at rest. */

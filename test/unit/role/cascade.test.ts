@@ -115,13 +115,13 @@ test('the random runs in which the third site was promoted beside the new primar
   for (const seed of [224, 232, 236, 912, 1408, 2348]) runRandom({ seed, failover: true });
 });
 
-test('a notice that is sent again still counts what the heir of the old primary wrote', () => {
+test('a notice that is sent again still counts what the successor of the old primary wrote', () => {
   const world = new World({ sites: 3, transport: 'network', check: checkAll });
   world.command('B', freshCommand(world, 'switchover'));
   runUntil(world, () => world.site('B').row.step === 'O4');
   world.crash('A');
   command(world, 'C', 'activate', true);
-  // Neither the answer to the first notice arrives, nor the report of the heir.
+  // Neither the answer to the first notice arrives, nor the report of the target.
   world.cut.add('A>C').add('B>C');
   restart(world, 'A');
   expect(world.site('A').row.sealed).toBeNull();
@@ -162,7 +162,7 @@ test.each([
   },
 );
 
-/** The heir B decides to open while the notice of a failover at C waits there for that effect. */
+/** The target B decides to open while the notice of a failover at C waits there for that effect. */
 function decidedOverNotice(waitsFor: string) {
   const world = new World({ sites: 3, transport: 'network', check: checkAll });
   const b = world.site('B');
@@ -177,7 +177,7 @@ function decidedOverNotice(waitsFor: string) {
   return { world, b, notice };
 }
 
-test('an heir that decides while it reads the notice of a failover does not open', () => {
+test('a target that decides while it reads the notice of a failover does not open', () => {
   const { world, b, notice } = decidedOverNotice('local.observe');
   expect(primaries(world)).toEqual(['C']);
   b.pending.push(...notice);
@@ -185,7 +185,7 @@ test('an heir that decides while it reads the notice of a failover does not open
   checkAtRest(world);
 });
 
-test('an heir whose decision overtook a notice stores its fence though no other notice comes', () => {
+test('a target whose decision overtook a notice stores its fence though no other notice comes', () => {
   const { world, b, notice } = decidedOverNotice('store.compareAndSet');
   world.crash('C');
   world.crash('A');

@@ -252,7 +252,7 @@ test('a failover under a role epoch that nobody can have reached fences nobody',
   await driver.close();
 });
 
-test('the notice of an heir is refused for an epoch so far ahead that it would never be forgotten', async () => {
+test('the notice of a target is refused for an epoch so far ahead that it would never be forgotten', async () => {
   const driver = await new SlowSite().start();
   const notice = { heir: { site: 'B', address: 'B:2882', sealEpoch: 1_000 }, told: [] };
   await expect(driver.control('heir-notice', notice)).rejects.toMatchObject({

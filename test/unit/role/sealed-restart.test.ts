@@ -105,9 +105,9 @@ test('a rollback that it had begun is given up when the archive has the epoch of
 });
 
 test.each(['O3', 'O4', 'O6', 'O7', 'O8'])(
-  'its heir, given up for dead at %s, does not open beside it on coming back',
+  'its target, given up for dead at %s, does not open beside it on coming back',
   step => {
-    const world = heirDeadAt(step);
+    const world = targetDeadAt(step);
     command(world, 'A', 'activate', true);
     world.cut.add('A>B').add('B>A');
     restart(world, 'B');
@@ -123,7 +123,7 @@ test.each(['O3', 'O4', 'O6', 'O7', 'O8'])(
 );
 
 /** A switchover to B, which dies at that step. */
-function heirDeadAt(step: string, sites = 2, transport: Transport = 'network'): World {
+function targetDeadAt(step: string, sites = 2, transport: Transport = 'network'): World {
   const world = new World({ sites, transport, check: checkAll });
   world.command('B', freshCommand(world, 'switchover'));
   runUntil(world, () => world.site('B').row.step === step);
@@ -143,8 +143,8 @@ test.each(['S5', 'S6'])('stopped at %s, it is asked also where the archive decid
   expect(world.chain.seal === null).toBe(step === 'S5');
 });
 
-test('an heir that has restarted asks the standbys that follow it', () => {
-  const world = heirDeadAt('O4', 3);
+test('a target that has restarted asks the standbys that follow it', () => {
+  const world = targetDeadAt('O4', 3);
   world.site('C').restoreSource = 'B:2882';
   world.site('B').followers.add('C:2882');
   world.cut.add('C>A').add('C>B');
@@ -154,8 +154,8 @@ test('an heir that has restarted asks the standbys that follow it', () => {
   expect(primaries(world)).toEqual(['C']);
 });
 
-test('an heir that has restarted, and finds the old primary gone, is sent to a failover', () => {
-  const world = heirDeadAt('O4');
+test('a target that has restarted, and finds the old primary gone, is sent to a failover', () => {
+  const world = targetDeadAt('O4');
   world.crash('A');
   restart(world, 'B');
   expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_GRANT_UNCONFIRMED');
@@ -163,8 +163,8 @@ test('an heir that has restarted, and finds the old primary gone, is sent to a f
   expect(primaries(world)).toEqual(['B']);
 });
 
-test('a forced failover goes above the epoch that an heir may have claimed in a silent archive', () => {
-  const world = heirDeadAt('O8', 2, 'both');
+test('a forced failover goes above the epoch that a target may have claimed in a silent archive', () => {
+  const world = targetDeadAt('O8', 2, 'both');
   world.chain.up = false;
   command(world, 'A', 'activate', true);
   world.chain.up = true;
@@ -173,7 +173,7 @@ test('a forced failover goes above the epoch that an heir may have claimed in a 
 });
 
 test('a forced failover that is rolled back leaves the seal as it was', () => {
-  const world = heirDeadAt('O4');
+  const world = targetDeadAt('O4');
   world.command('A', freshCommand(world, 'activate', true));
   runUntil(world, () => world.site('A').row.step === 'F3');
   world.crash('A');
@@ -184,8 +184,8 @@ test('a forced failover that is rolled back leaves the seal as it was', () => {
   checkAtRest(world);
 });
 
-test('a rollback that is refused for a silent site has not cancelled the heir', () => {
-  const world = heirDeadAt('O4', 3);
+test('a rollback that is refused for a silent site has not cancelled the target', () => {
+  const world = targetDeadAt('O4', 3);
   for (const name of ['A', 'C']) world.crash(name);
   restart(world, 'A', 'B');
   expect(refusalOf(world, command(world, 'A', 'rollback'))).toBe('OBS_ROLE_SEAL_UNCONFIRMED');
@@ -195,7 +195,7 @@ test('a rollback that is refused for a silent site has not cancelled the heir', 
 });
 
 test('a failover past a seal whose heir never opened certifies that nothing was lost', () => {
-  const world = heirDeadAt('O4', 3);
+  const world = targetDeadAt('O4', 3);
   world.crash('A');
   command(world, 'C', 'activate');
   restart(world, 'A', 'B');
@@ -326,13 +326,13 @@ test.each([
   },
 );
 
-const heirAt = (step: string) => (world: World) => {
+const targetAt = (step: string) => (world: World) => {
   sealA(world);
   runTo(world, 'B', 'switchover-to-primary', step);
 };
 
-test('an heir that is back with an older log decides only when it has caught up again', () => {
-  const world = backWithOlderLog('B', heirAt('O4'));
+test('a target that is back with an older log decides only when it has caught up again', () => {
+  const world = backWithOlderLog('B', targetAt('O4'));
   const b = world.site('B');
   world.cut.add('B>A');
   restart(world, 'B');
@@ -345,7 +345,7 @@ test('an heir that is back with an older log decides only when it has caught up 
 });
 
 test('one that had decided does not open, and the sealed site fails over', () => {
-  const world = backWithOlderLog('B', heirAt('O6'));
+  const world = backWithOlderLog('B', targetAt('O6'));
   restart(world, 'B');
   expect(refusalOf(world, command(world, 'B', 'resume'))).toBe('OBS_ROLE_LOG_SHORTER');
   command(world, 'A', 'activate', true);
@@ -388,7 +388,7 @@ test.each([
   checkAtRest(world);
 });
 
-test('an heir that opens on such a grant while it is being asked keeps the rollback from opening', () => {
+test('a target that opens on such a grant while it is being asked keeps the rollback from opening', () => {
   const world = sealed(2);
   const [a, b] = [world.site('A'), world.site('B')];
   const goOn = forgetGrant(world);

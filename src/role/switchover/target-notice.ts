@@ -13,17 +13,17 @@ import type { ControlReply, ControlRequest } from '../protocol/control-ops.ts';
 import { roleProbesMax, roleSitesMax } from '../limits.ts';
 import type { Follower } from '../ports.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
-import type { Heir, RoleRow, SiteAddress } from '../row.ts';
+import type { AnnouncedTarget, RoleRow, SiteAddress } from '../row.ts';
 import { unexpected } from './seal-search.ts';
 import { askLeader } from '../protocol/site-request.ts';
 import { change, load } from '../transition.ts';
 
-type HeirNotice = Extract<ControlRequest, { op: 'heir-notice' }>;
+type TargetNotice = Extract<ControlRequest, { op: 'heir-notice' }>;
 
 /**
  * Announces this site as successor to the primary of `sealEpoch`. Returns a journal line, empty if all were notified.
  */
-export function* announceHeir(
+export function* announceTarget(
   context: RoleContext,
   source: SiteAddress | null,
   sealEpoch: RoleEpoch,
@@ -42,7 +42,7 @@ export function* announceHeir(
 }
 
 /** Stores the switchover target in the row, then forwards the notice to the standbys that no other site notifies. */
-export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<ControlReply> {
+export function* storeTargetNotice(context: RoleContext, notice: TargetNotice): Procedure<ControlReply> {
   const { role, sealed, epoch } = yield* load(context);
   // This site may lag by one epoch. A target for an epoch further ahead would be probed indefinitely.
   if (notice.heir.sealEpoch > epoch + 1) {
@@ -68,12 +68,12 @@ export function* heedHeir(context: RoleContext, notice: HeirNotice): Procedure<C
 }
 
 /** Returns the announced switchover targets that may be primary: no newer primary is known since their notice. */
-export const possibleHeirs = ({ heirs = [], primary, opening }: RoleRow): readonly Heir[] =>
+export const possibleTargets = ({ heirs = [], primary, opening }: RoleRow): readonly AnnouncedTarget[] =>
   heirs.filter(({ sealEpoch }) => sealEpoch >= Math.max(primary?.epoch ?? 0, opening?.epoch ?? 0));
 
 /** Several sites may compete for one seal, so a notice never replaces another. */
-function targetsAfter(row: RoleRow, { heir: target, withdraws }: HeirNotice): readonly Heir[] {
-  const known = possibleHeirs(row);
+function targetsAfter(row: RoleRow, { heir: target, withdraws }: TargetNotice): readonly AnnouncedTarget[] {
+  const known = possibleTargets(row);
   if (withdraws !== undefined)
     return known.filter(each => each.operationId !== withdraws || each.sealEpoch !== target.sealEpoch);
   const same = known.find(each => each.address === target.address && each.sealEpoch >= target.sealEpoch);
@@ -82,10 +82,10 @@ function targetsAfter(row: RoleRow, { heir: target, withdraws }: HeirNotice): re
   return same.operationId === target.operationId ? known : known.with(known.indexOf(same), permanent(same));
 }
 
-const permanent = ({ site, address, sealEpoch }: Heir): Heir => ({ site, address, sealEpoch });
+const permanent = ({ site, address, sealEpoch }: AnnouncedTarget): AnnouncedTarget => ({ site, address, sealEpoch });
 
 /** Returns the sites that did not accept the notice: this one, or some of its downstream standbys. */
-function* tell(context: RoleContext, site: Follower, notice: HeirNotice): Procedure<readonly Follower[]> {
+function* tell(context: RoleContext, site: Follower, notice: TargetNotice): Procedure<readonly Follower[]> {
   try {
     const reply = yield* askLeader(context, site.address, notice);
     if (reply.kind !== 'told') throw unexpected(site.address, reply.kind, 'told');

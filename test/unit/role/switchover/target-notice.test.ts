@@ -1,4 +1,4 @@
-/** A primary that falls silent in a switchover has an heir: a standby that takes no part must not be promoted beside it. */
+/** A primary that falls silent in a switchover has a target: a standby that takes no part must not be promoted beside it. */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { checkAll, checkAtRest } from '../../../sim/role/invariants/all.ts';
@@ -72,20 +72,20 @@ test('a second site that tried for the seal does not make the first one forgotte
   expect(primaries(world)).toEqual(['B']);
 });
 
-test('an heir that never got its seal is the place to fail over', () => {
+test('a target that never got its seal is the place to fail over', () => {
   const world = primaryDeadAt('T1');
   expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_HEIR_ALIVE');
   command(world, 'B', 'activate');
   expect(primaries(world)).toEqual(['B']);
 });
 
-test('an heir that refuses the question is not taken for dead', () => {
+test('a target that refuses the question is not taken for dead', () => {
   const world = primaryDeadAt('O6');
   world.refusals.set('B', new ObError('OBS_ROLE_BUSY', { tenant: 'shop' }));
   expect(refusalOf(world, command(world, 'C', 'activate'))).toBe('OBS_ROLE_PRIMARY_UNCLEAR');
 });
 
-test('an heir that is dead too stands in the way of nobody', () => {
+test('a target that is dead too stands in the way of nobody', () => {
   const world = primaryDeadAt('O6');
   world.crash('B');
   command(world, 'C', 'activate');
@@ -110,7 +110,7 @@ test('a standby that can not be told stops no switchover, and the journal names 
   expect(world.site('B').journal.get('op-1/O1')?.detail).toContain('not notified: site C at C:2882');
 });
 
-test('of two heirs of a dead primary, one fails over when the other has begun to roll back', () => {
+test('of two switchover targets of a dead primary, one fails over when the other has begun to roll back', () => {
   const world = network();
   world.command('C', freshCommand(world, 'switchover'));
   runUntil(world, () => world.site('C').row.step === 'T1');
@@ -122,7 +122,7 @@ test('of two heirs of a dead primary, one fails over when the other has begun to
   expect(primaries(world)).toEqual(['C']);
 });
 
-test('an heir that follows a newer primary by now speaks for that one', () => {
+test('a target that follows a newer primary by now speaks for that one', () => {
   const world = network();
   world.command('B', freshCommand(world, 'switchover'));
   runUntil(world, () => world.site('B').row.step === 'O3');
@@ -143,7 +143,7 @@ function sealedInArchive(): World {
 }
 
 test.each(['switchover-to-primary', 'switchover'] as const)(
-  'an heir that waits for the answer to its notice is not taken for one that gave up: %s',
+  'a target that waits for the answer to its notice is not taken for one that gave up: %s',
   kind => {
     const world = sealedInArchive();
     const b = world.site('B');
@@ -158,7 +158,7 @@ test.each(['switchover-to-primary', 'switchover'] as const)(
   },
 );
 
-test('an heir that died before its notice went out gives it when it is resumed', () => {
+test('a target that died before its notice went out gives it when it is resumed', () => {
   const world = sealedInArchive();
   const b = world.site('B');
   world.command('B', freshCommand(world, 'switchover-to-primary'));
