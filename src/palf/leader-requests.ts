@@ -210,6 +210,8 @@ export class LeaderRequests {
     if (!takesFlashback(accessMode)) return out.refuse(token, { why: 'access-mode', accessMode });
     if (!this.#leadership.holdsLease) return out.refuse(token, { why: 'no-lease' });
     const base = this.#lowestCut;
+    // A member's checkpoint is unknown until it responds or is degraded.
+    if (base === Number.MAX_SAFE_INTEGER) return out.refuse(token, { why: 'busy' });
     if (cut.lsn < base) return out.refuse(token, { why: 'below-base', base });
     if (!this.#leadership.isDrained) return out.refuse(token, { why: 'busy' });
     if (cut.lsn >= log.committed.lsn) return out.reply(token, { kind: 'flashed-back', end: log.committed });

@@ -10,7 +10,8 @@
 
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { type RoleEpoch, roleEpoch, type WallMicros } from '../../base/scalars.ts';
+import type { LogPosition } from '../../base/log-access.ts';
+import { type RoleEpoch, roleEpoch, type Scn, type WallMicros } from '../../base/scalars.ts';
 import { isLeaderless } from '../../base/silence.ts';
 import { blocksFailover, isArchiveFailure } from '../archive-failure.ts';
 import { inspectArchive, isLaterClaim, surveyArchives, takeArchivedLog } from './archived-log.ts';
@@ -19,6 +20,8 @@ import { giveUpFailover } from './failover-rollback.ts';
 import { afterGroupCut, asIfApplied, type Reach, reachOf } from '../group/cut.ts';
 import { GroupWait, refuseAlone } from '../group/membership.ts';
 import { automaticNote } from '../history.ts';
+import { leaderAwaitedMs } from '../limits.ts';
+import { pauseForElection } from '../protocol/site-request.ts';
 import { type AutomaticOrder, revocationOf } from '../observer/eligibility.ts';
 import { awaitRevocation, checkRevocable } from '../observer/manual-failover.ts';
 import { judgeAutomatic, notEligible } from '../observer/promotion.ts';
@@ -421,7 +424,7 @@ export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> 
   if (before.accessMode !== 'FLASHBACK') {
     yield* call('local', 'changeMode', 'FLASHBACK', before.end.scn);
   }
-  const cut = yield* call('local', 'flashback', before.replayableScn);
+  const cut = yield* flashBack(context, before.replayableScn);
   return yield* advance(
     context,
     row,
@@ -429,6 +432,17 @@ export function* cutLog(context: RoleContext, row: RoleRow): Procedure<RoleRow> 
     each => ({ ...each, operation: { ...operation, ...afterGroupCut(row, before, cut.scn), cut } }),
     `truncated at LSN ${cut.lsn}, SCN ${cut.scn}`,
   );
+}
+
+/** With an arbiter, a new leader cannot truncate until the dead one has been degraded. */
+function* flashBack(context: RoleContext, to: Scn): Procedure<LogPosition> {
+  for (let waitedMs = 0; ; waitedMs += yield* pauseForElection(context, waitedMs)) {
+    try {
+      return yield* call('local', 'flashback', to);
+    } catch (error) {
+      if (!isObError(error, 'OBS_LOG_BUSY') || waitedMs >= leaderAwaitedMs) throw error;
+    }
+  }
 }
 
 /** F4 and F5: the epoch, then the decision with the draft of the loss certificate. */

@@ -379,7 +379,12 @@ test('a record of the flashback mode that comes late cuts nothing that its own l
 });
 
 /** With an arbiter, the leader begins a flashback whose record reaches no other member. */
-function unheardFlashback(members: string): { rig: PalfRig; leader: RigNode; cut: LogPosition; token: number } {
+function unheardFlashback(members: string): {
+  rig: PalfRig;
+  leader: RigNode;
+  cut: LogPosition;
+  token: number;
+} {
   const rig = new PalfRig(1, members.split(''), [], { arbiter: 'z' }).bootAll();
   rig.judge(({ core }) => (core === undefined ? 'dead' : 'alive'));
   const leader = rig.elect();
@@ -393,14 +398,21 @@ function unheardFlashback(members: string): { rig: PalfRig; leader: RigNode; cut
   return { rig, leader, cut, token };
 }
 
-test.for(['ab', 'abcd'])('of %s and an arbiter, another member finishes the flashback of a dead leader', members => {
-  const { rig, leader, cut } = unheardFlashback(members);
-  rig.crash(leader);
-  const next = rig.elect();
-  rig.committed.clear();
-  const token = rig.ask(next, given => ({ kind: 'flashback', cut, token: given }));
-  expect(answer(rig, next, token)).toEqual({ kind: 'flashed-back', end: cut });
-});
+test.for(['ab', 'abcd'])(
+  'of %s and an arbiter, another member finishes the flashback of a dead leader',
+  members => {
+    const { rig, leader, cut } = unheardFlashback(members);
+    rig.crash(leader);
+    const next = rig.elect();
+    rig.committed.clear();
+    const ask = (): number => rig.ask(next, token => ({ kind: 'flashback', cut, token }));
+    if (members === 'ab') {
+      expect(answer(rig, next, ask())).toEqual({ kind: 'refused', refusal: { why: 'busy' } });
+      rig.until(() => next.view.governing.degraded.length > 0, 'a degrade');
+    }
+    expect(answer(rig, next, ask())).toEqual({ kind: 'flashed-back', end: cut });
+  },
+);
 
 test('a flashback is finished without a dead member, which then cannot lead alone', () => {
   const { rig, leader, cut, token } = unheardFlashback('ab');
@@ -412,20 +424,26 @@ test('a flashback is finished without a dead member, which then cannot lead alon
   expect(rig.run(10_000).leader).toBeUndefined();
 });
 
-test.for([
-  ['RAW_WRITE'],
-  ['RAW_WRITE', 'APPEND'],
-] as const)('a live member takes from the arbiter the modes of a dead leader: %j', modes => {
-  const rig = new PalfRig(1, ['a', 'b'], [], { arbiter: 'z' }).bootAll();
-  rig.judge(({ core }) => (core === undefined ? 'dead' : 'alive'));
-  const leader = rig.elect();
-  rig.commit(leader);
-  rig.isCut = (from, to, { kind }) => from === leader.id && to !== 'z' && kind === 'config';
-  for (const to of modes) {
-    const expectedModeVersion = leader.view.modeVersion;
-    rig.ask(leader, token => ({ kind: 'changeMode', to, expectedModeVersion, referenceScn: scn(0), token }));
-    rig.until(() => rig.theArbiter.image.config?.accessMode === to, 'the mode at the arbiter').run(10);
-  }
-  rig.crash(leader);
-  expect(rig.elect().view).toMatchObject({ accessMode: modes.at(-1), modeVersion: 1 + modes.length });
-});
+test.for([['RAW_WRITE'], ['RAW_WRITE', 'APPEND']] as const)(
+  'a live member takes from the arbiter the modes of a dead leader: %j',
+  modes => {
+    const rig = new PalfRig(1, ['a', 'b'], [], { arbiter: 'z' }).bootAll();
+    rig.judge(({ core }) => (core === undefined ? 'dead' : 'alive'));
+    const leader = rig.elect();
+    rig.commit(leader);
+    rig.isCut = (from, to, { kind }) => from === leader.id && to !== 'z' && kind === 'config';
+    for (const to of modes) {
+      const expectedModeVersion = leader.view.modeVersion;
+      rig.ask(leader, token => ({
+        kind: 'changeMode',
+        to,
+        expectedModeVersion,
+        referenceScn: scn(0),
+        token,
+      }));
+      rig.until(() => rig.theArbiter.image.config?.accessMode === to, 'the mode at the arbiter').run(10);
+    }
+    rig.crash(leader);
+    expect(rig.elect().view).toMatchObject({ accessMode: modes.at(-1), modeVersion: 1 + modes.length });
+  },
+);

@@ -1,6 +1,7 @@
 /** A failover that stopped before its decision: forced after all, rolled back, or resumed when the primary is back. */
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { command, freshCommand } from '../../sim/role/scenario.ts';
 import { type Transport, World } from '../../sim/role/world.ts';
@@ -119,4 +120,18 @@ test('a failover that is resumed does not go past a primary that serves again, u
   expect(writable(world)).toEqual(['A']);
   expect(answer(world, 'activate', true)).toBe('ok');
   expect(writable(world)).toEqual(['B']);
+});
+
+test('a failover waits for a log that cannot be truncated yet', () => {
+  const outcome = { kind: 'failed', error: new ObError('OBS_LOG_BUSY', { stream: 1 }) } as const;
+  const refusals = [{ outcome }, { outcome }];
+  const world = new World({
+    sites: 2,
+    transport: 'network',
+    mutant: (_, { kind }) => (kind === 'local.flashback' ? refusals.pop() : undefined),
+  });
+  world.crash('A');
+  command(world, 'B', 'activate');
+  expect(refusals).toEqual([]);
+  expect(world.site('B').writable).toBe(true);
 });
