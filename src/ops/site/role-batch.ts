@@ -102,7 +102,9 @@ export class RoleBatch {
         const wasDormant = listed.roleEpoch === 0;
         const info = wasDormant ? { ...listed, ...stored.get(listed.tenantId) } : listed;
         const { name, incarnation, roleEpoch: epoch } = info;
-        return whyNotPromoted(info) === null ? [{ name, incarnation, epoch, ...(wasDormant && { wasDormant }) }] : [];
+        return whyNotPromoted(info) === null
+          ? [{ name, incarnation, epoch, ...(wasDormant && { wasDormant }) }]
+          : [];
       });
       const begun = { request, startTime: request.decidedAt, tenants: entries };
       if (entries.length > 0) await store.update(() => ({ journal: begun }));
@@ -194,9 +196,14 @@ export class RoleBatch {
     if (steps.length > 0) return resultFor(info, steps, 'role change completed');
     // The tenant may have had no leader when the site was listed.
     const now = owed === null ? info : await operations.tenant(info.name);
-    if (owed !== null && entry?.epoch !== 0 && now.roleEpoch === entry?.epoch) return this.#promote(now, owed);
+    if (owed !== null && entry?.epoch !== 0 && now.roleEpoch === entry?.epoch)
+      return this.#promote(now, owed);
     // Without the epoch that the operator saw, it is unknown whether the command still applies.
-    if (journal !== null && (entry?.epoch === 0 || entry?.wasDormant === true) && whyNotPromoted(now) === null) {
+    if (
+      journal !== null &&
+      (entry?.epoch === 0 || entry?.wasDormant === true) &&
+      whyNotPromoted(now) === null
+    ) {
       const detail = `it had no leader when the command began; run obstandby ${journal.request.kind} ${info.name}`;
       return { state: 'incomplete', detail };
     }

@@ -417,7 +417,13 @@ export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<Ro
     operation.seal === null && epoch === row.epoch
       ? yield* announceTarget(context, operation.peer, epoch, { withdraws: operation.id })
       : '';
-  return yield* advance(context, row, 'U4', each => each, `primary in epoch ${epoch}${untold && `; ${untold}`}`);
+  return yield* advance(
+    context,
+    row,
+    'U4',
+    each => each,
+    `primary in epoch ${epoch}${untold && `; ${untold}`}`,
+  );
 }
 
 export const stillSealed = (site: string): string =>

@@ -35,7 +35,12 @@ export function* announceTarget(
   const untold = yield* tell(
     context,
     { site: source.site, address: source.address },
-    { op: 'heir-notice', heir: { site, address, sealEpoch, ...(operationId && { operationId }) }, told: [{ site }, { site: source.site }], ...(withdraws && { withdraws }) },
+    {
+      op: 'heir-notice',
+      heir: { site, address, sealEpoch, ...(operationId && { operationId }) },
+      told: [{ site }, { site: source.site }],
+      ...(withdraws && { withdraws }),
+    },
   );
   const named = untold.map(each => `site ${each.site} at ${each.address}`);
   return named.length === 0 ? '' : `not notified: ${named.join(', ')}, and any downstream standbys`;
@@ -82,7 +87,11 @@ function targetsAfter(row: RoleRow, { heir: target, withdraws }: TargetNotice): 
   return same.operationId === target.operationId ? known : known.with(known.indexOf(same), permanent(same));
 }
 
-const permanent = ({ site, address, sealEpoch }: AnnouncedTarget): AnnouncedTarget => ({ site, address, sealEpoch });
+const permanent = ({ site, address, sealEpoch }: AnnouncedTarget): AnnouncedTarget => ({
+  site,
+  address,
+  sealEpoch,
+});
 
 /** Returns the sites that did not accept the notice: this one, or some of its downstream standbys. */
 function* tell(context: RoleContext, site: Follower, notice: TargetNotice): Procedure<readonly Follower[]> {

@@ -31,7 +31,7 @@ export class QuietWorld {
   readonly #sites: readonly [Site, Site, Site];
   /** by tenant: every commit of the primary's site, also of a leader other than the simulated server */
   readonly #truth: Commit[][] = tenants.map(() => []);
-  /** A heartbeat is dated by its arrival. One that a partition has delayed counts until a newer one has passed both hops. */
+  /** A heartbeat that a partition has briefly delayed counts until a newer one has passed both hops. */
   #delayedUntil = 0;
   readonly #counts: Record<string, number> = {};
 

@@ -30,7 +30,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Y5: /,
-    seed: 4,
+    seed: 20,
   },
   {
     mistake: 'a restarted member opens without a member that does not start',
@@ -46,7 +46,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Y5: /,
-    seed: 0,
+    seed: 4,
   },
   {
     mistake: 'a withdrawal removes the notice of any switchover',

@@ -36,8 +36,7 @@ function withdrawNotice(random: () => number): Counts {
   if (isMissed) restart(world, 'C');
   else if (c.row.heirs.length > 0) throw new InvariantBroken('W17: a notice outlasts its withdrawal');
   switchUntil('O6');
-  const request = { op: 'heir-notice', heir: target, told: [], withdraws } as const;
-  c.step({ kind: 'control', token: 0, request }, world.now);
+  world.deliver(c, { op: 'heir-notice', heir: target, told: [], withdraws });
   world.settle();
   if (c.row.heirs.length === 0) throw new InvariantBroken('W17: a late withdrawal hides a new primary');
   return {};

@@ -8,7 +8,7 @@ import { lsn, roleEpoch, scn, type WallMicros, wallMicros } from '../../../src/b
 import { isSilence } from '../../../src/base/silence.ts';
 import type { CommandResult, RoleCommand } from '../../../src/role/commands.ts';
 import {
-  type ControlReply,
+  type ControlReply, type ControlRequest,
   decodeControlReply,
   decodeControlRequest,
 } from '../../../src/role/protocol/control-ops.ts';
@@ -154,6 +154,11 @@ export class World {
 
   at(address: string): ModelSite | undefined {
     return this.sites.find(site => site.address === address);
+  }
+
+  /** Delivers a request whose sender no longer waits for the reply. */
+  deliver(site: ModelSite, request: ControlRequest): void {
+    this.#take(site, site.step({ kind: 'control', token: this.#nextToken++, request }, this.now));
   }
 
   primaries(): ModelSite[] {

@@ -194,7 +194,7 @@ test('a rollback that is refused for a silent site has not cancelled the target'
   expect(primaries(world)).toEqual(['B']);
 });
 
-test('a failover past a seal whose heir never opened certifies that nothing was lost', () => {
+test('a failover past a seal whose target never opened certifies that nothing was lost', () => {
   const world = targetDeadAt('O4', 3);
   world.crash('A');
   command(world, 'C', 'activate');

@@ -2,7 +2,15 @@ import { afterEach, expect, test } from 'vitest';
 import { monoMs } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { TransitMeter } from '../../../src/standby/transit-meter.ts';
-import { append, closeSites, networkTo, openLog, pullerInto, serve, testTenant } from '../../support/peer-sites.ts';
+import {
+  append,
+  closeSites,
+  networkTo,
+  openLog,
+  pullerInto,
+  serve,
+  testTenant,
+} from '../../support/peer-sites.ts';
 
 afterEach(closeSites);
 

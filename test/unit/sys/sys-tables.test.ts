@@ -220,6 +220,19 @@ test('the site store reads the stored role and epoch of every tenant', async () 
   await site.close();
 });
 
+test('the journal of a role change remembers which tenants were dormant', async () => {
+  const { engine } = await openStore();
+  const open = () =>
+    new SiteStore(new SysSession(engine.engine), new SecretBox(key, nodeRandom), null, () => true);
+  const [before, after] = [open(), open()];
+  const entry = { name: 'a', incarnation: 'one', epoch: 1 };
+  const journal = { tenants: [entry, { ...entry, name: 'b', wasDormant: true }] };
+  await before.update(() => ({ journal }));
+  await after.load();
+  expect(after.state.journal).toEqual(journal);
+  await Promise.all([before.close(), after.close()]);
+});
+
 test('the last contacts of many standbys are stored by one statement, and the later one of a tenant wins', async () => {
   const { store, engine } = await openStore();
   const { id } = await withTenant(store);

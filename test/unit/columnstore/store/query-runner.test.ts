@@ -8,7 +8,9 @@ test('memory that other work in the process takes fails a small query, and the n
   await connection.run('CREATE SCHEMA __obs_state; CREATE TABLE __obs_state.snapshot AS SELECT 7');
   const limit = 2 ** 27;
   vi.spyOn(process, 'kill').mockReturnValue(true);
-  vi.spyOn(process.memoryUsage, 'rss').mockReturnValueOnce(0).mockReturnValue(2 * limit);
+  vi.spyOn(process.memoryUsage, 'rss')
+    .mockReturnValueOnce(0)
+    .mockReturnValue(2 * limit);
   onTestFinished(() => {
     vi.restoreAllMocks();
     connection.closeSync();

@@ -41,12 +41,18 @@ const request: fc.Arbitrary<ControlRequest> = fc.oneof(
     target: site,
     archiveName: fc.option(text),
   }),
-  fc.record({
-    op: fc.constant('heir-notice' as const),
-    heir: fc.record({ site: text, address: text, sealEpoch: epoch, operationId: text }, { requiredKeys: ['site', 'address', 'sealEpoch'] }),
-    told: fc.array(fc.record({ site: text }), { maxLength: 5 }),
-    withdraws: text,
-  }, { requiredKeys: ['op', 'heir', 'told'] }),
+  fc.record(
+    {
+      op: fc.constant('heir-notice' as const),
+      heir: fc.record(
+        { site: text, address: text, sealEpoch: epoch, operationId: text },
+        { requiredKeys: ['site', 'address', 'sealEpoch'] },
+      ),
+      told: fc.array(fc.record({ site: text }), { maxLength: 5 }),
+      withdraws: text,
+    },
+    { requiredKeys: ['op', 'heir', 'told'] },
+  ),
   fc.record({ op: fc.constant('confirm' as const), operationId: text }),
   fc.record({ op: fc.constant('grant' as const), operationId: text, target: site }),
   fc.record({ op: fc.constant('cancel' as const), operationId: text, epoch }),
@@ -141,6 +147,7 @@ test('a request with a field missing, added or of another type is refused by nam
       const missing = Object.fromEntries(Object.entries(value).filter(([key]) => key !== name));
       for (const bad of [missing, { ...value, extra: 1 }, { ...value, [name]: [foreign] }]) {
         if (JSON.stringify(bad) === JSON.stringify(value)) continue;
+        if (bad === missing && name === 'withdraws') continue;
         try {
           // A list of nothing is a valid list; anything else has to be refused.
           const read = decodeControlRequest(wire(bad));
