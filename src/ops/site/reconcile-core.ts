@@ -155,7 +155,11 @@ export const hasDestination = (archive: TenantInfo['archive']): boolean =>
  * because a restored copy has one too. A site that follows only an archive may be a rehearsal, so its own
  * tenants stay out of that archive until it has taken over all the others.
  */
-function heirsOf(pairing: Pairing, { local, remote }: Observation, primaries: TenantInfo[]): TenantInfo[] {
+function tenantsToArchive(
+  pairing: Pairing,
+  { local, remote }: Observation,
+  primaries: TenantInfo[],
+): TenantInfo[] {
   const matching = primaries.filter(({ name }) => matchesGlob(pairing.pattern, name));
   const promoted = matching.filter(({ roleEpoch }) => roleEpoch > 1);
   const listed = new Set(remote.get(pairing.site)?.map(({ incarnation }) => incarnation));
@@ -184,7 +188,9 @@ function archiveTasks(observation: Observation): Task[] {
   const inherited = new Map(
     state.pairings.toReversed().flatMap(pairing => {
       const dest = pairing.archive ?? pairing.reportedArchive;
-      return dest === null ? [] : heirsOf(pairing, observation, primaries).map(({ name }) => [name, dest]);
+      return dest === null
+        ? []
+        : tenantsToArchive(pairing, observation, primaries).map(({ name }) => [name, dest]);
     }),
   );
   return primaries.flatMap(({ name, incarnation, archive }) => {

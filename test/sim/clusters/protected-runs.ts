@@ -59,21 +59,21 @@ const disasters: Script = async (world, random, observer) => {
     await enable(world);
     await untilArmed(world, b);
     await world.changeRoles(b, { kind: 'switchover' });
-    for (const [lost, heir] of [
+    for (const [lost, survivor] of [
       [b, a],
       [a, b],
       [b, a],
     ]) {
-      await untilArmed(world, heir);
+      await untilArmed(world, survivor);
       await world.untilCold();
       const early = world.write(lost, 't1');
       await scheduler.sleep(random.between(0, 300));
       network.partition(a.hosts, b.hosts);
       observer.cutOff.add(lost.name);
       const late = world.write(lost, 't0');
-      await world.untilAll(heir, 'are promoted', ({ role }) => role === 'PRIMARY');
+      await world.untilAll(survivor, 'are promoted', ({ role }) => role === 'PRIMARY');
       if (random.chance(0.5)) world.kill(lost);
-      for (const name of ['t0', 't1']) await mustKeep(world, heir, name, 'X2');
+      for (const name of ['t0', 't1']) await mustKeep(world, survivor, name, 'X2');
       network.heal();
       observer.cutOff.clear();
       await Promise.all([early, late, world.start(lost)]);

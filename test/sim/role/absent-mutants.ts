@@ -62,7 +62,7 @@ export const absentMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^W17: /,
-    seed: 0,
+    seed: 2,
   },
   {
     mistake: 'standbys are not told of each other',

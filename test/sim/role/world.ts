@@ -8,7 +8,8 @@ import { lsn, roleEpoch, scn, type WallMicros, wallMicros } from '../../../src/b
 import { isSilence } from '../../../src/base/silence.ts';
 import type { CommandResult, RoleCommand } from '../../../src/role/commands.ts';
 import {
-  type ControlReply, type ControlRequest,
+  type ControlReply,
+  type ControlRequest,
   decodeControlReply,
   decodeControlRequest,
 } from '../../../src/role/protocol/control-ops.ts';
