@@ -315,7 +315,8 @@ function tracingLogger(write: (line: string) => void, bound: object = {}): Logge
   const record = (context: object, message: string) =>
     write(`${message} ${JSON.stringify({ ...bound, ...context })}`);
   return {
-    debug: () => {},
+    // Elections are logged at this level, and a trace needs them.
+    debug: (context, message) => message === 'candidate' && record(context, message),
     info: record,
     warn: record,
     error: record,
