@@ -419,6 +419,9 @@ async function stallHugeResult() {
   await client.login('root@acme', rootPassword);
   const other = await proxy.connect('root@acme', rootPassword);
   const relayed = (): number => Math.max(...upstream.map(socket => socket.bytesRead));
+  // On a busy machine, building the result takes longer than the default timeout.
+  client.command(command.query, 'SET ob_query_timeout = 120000000');
+  await client.next();
   client.socket.pause();
   client.command(
     command.query,
