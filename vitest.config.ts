@@ -14,8 +14,14 @@ const cached = {
   env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/obstandby-test') },
 };
 
+/**
+ * Node loads the modules itself. Vite turns each use of an import into a call of a getter, which slows the
+ * simulators down. `vi.mock` and spies on a module's exports do not work in these projects.
+ */
+const native = { ...cached, experimental: { viteModuleRunner: false, nodeLoader: false } };
+
 /** Simulations use virtual time, so they can yield the CPU to tests that have real leases and timeouts. */
-const simulation = { ...cached, testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
+const simulation = { ...native, testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
 
 const inProcess = { ...cached, setupFiles: ['test/support/use-spare-pools.ts'] };
 const reportLogs = 'test/support/report-logs.ts';
@@ -26,16 +32,21 @@ const bundledServers = {
 };
 
 /**
- * Loading the sources takes longer than most unit tests do, so their files share a process. A file gets its own if it may change
- * that process: with a mock, through `process`, by lowering its limits, or by blocking its file access on a pipe.
- * So does a file that counts what the process has open.
+ * Loading the sources takes longer than most unit tests do, so their files share a process. A file gets its
+ * own if it may change that process, or counts what the process has open.
  */
 const unitTests = 'test/{unit,house}/**/*.test.ts';
-const changesProcess =
-  /\bvi\s*\.(?!fn\b)|\bprocess\.(?!execPath\b|ts\b|cwd\b)|support\/(descriptors|file-size)|mkfifo|\/proc\/self/;
-const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path =>
-  changesProcess.test(readFileSync(join(import.meta.dirname, path), 'utf8')),
-);
+const needsProcess = [
+  // Vitest removes spies after each file, but one on Node's own objects would see other files' calls.
+  /\bvi\s*\.(?!(fn|spyOn|restoreAllMocks)\b)/,
+  /spyOn\((fs|process|performance|Socket|MessagePort)\b/,
+  /\bprocess\.(?!execPath\b|ts\b|cwd\b|env,|env\[\S+ \?\?)/,
+  /support\/(descriptors|file-size)|mkfifo|\/proc\/self/,
+];
+const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path => {
+  const source = readFileSync(join(import.meta.dirname, path), 'utf8');
+  return needsProcess.some(pattern => pattern.test(source));
+});
 
 /** Many quick tests wait for timers, so one more file than there are cores keeps the cores busy. Another worker count needs its own group. */
 const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
@@ -49,9 +60,9 @@ const leaseSensitive = [
 ];
 
 export const projects = [
-  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...cached, testTimeout: 900_000 },
+  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...native, testTimeout: 900_000 },
   { name: 'quick:smoke', include: ['test/smoke/*.test.ts', 'test/compat/surface.test.ts'], ...servers },
-  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...inProcess },
+  { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...inProcess, ...native },
   { name: 'quick:isolated', include: isolated, ...inProcess },
   { name: 'long:sim', include: ['test/sim/long/*.test.ts'], ...simulation },
   { name: 'long:site', include: ['test/site/**/*.test.ts'], ...inProcess },
