@@ -27,7 +27,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: split,
-    seed: 2,
+    seed: 7,
   },
   {
     mistake: 'a group decides without a member whose row has changed',
@@ -42,7 +42,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: split,
-    seed: 254,
+    seed: 1099,
   },
   {
     mistake: 'a member changes its role alone',
@@ -73,7 +73,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: miscut,
-    seed: 1,
+    seed: 3,
   },
   {
     mistake: 'a member appends below the floor of its server',
@@ -97,7 +97,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: miscut,
-    seed: 8,
+    seed: 20,
   },
   {
     mistake: 'each member of a group keeps all the log that it has received',
@@ -111,7 +111,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: miscut,
-    seed: 8,
+    seed: 20,
   },
   {
     mistake: 'what a member has applied counts for another that was replaced since',
@@ -126,7 +126,7 @@ export const tenantGroupMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: miscut,
-    seed: 9,
+    seed: 13,
   },
   {
     mistake: 'the certificate of a group does not name a missing member',
