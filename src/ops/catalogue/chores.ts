@@ -130,14 +130,14 @@ export class Chores {
    */
   async #inherit(): Promise<void> {
     const { store, site, inheritsSettings, logger } = this.#ports;
-    const heirs = store.entries.flatMap(({ record, inherits }) =>
+    const pending = store.entries.flatMap(({ record, inherits }) =>
       inherits ? { ...inherits, key: keyOf(record) } : [],
     );
     const notes: string[] = [];
-    for (const { key, jobs } of heirs)
+    for (const { key, jobs } of pending)
       for (const copy of store.copiesOf(key))
         if (copy.isPrimary && inheritsSettings()) notes.push(...(await applyJobs(this.#ports, copy, jobs)));
-    for (const [id, origin] of new Map(heirs.map(heir => [heir.site, heir.origin]))) {
+    for (const [id, origin] of new Map(pending.map(each => [each.site, each.origin]))) {
       const theirs = (): Entry[] => store.entries.filter(entry => entry.origin === origin);
       const isWhole = site().pairings.some(each => each.site === origin && each.pattern === '*');
       const isStandby = (entry: Entry): boolean =>
@@ -152,7 +152,7 @@ export class Chores {
     for (const note of notes)
       logger.warn({ note }, 'a setting of the previous primary site was not taken over');
     await store.update(() =>
-      heirs.flatMap(({ key }) => store.entry(key) ?? []).map(entry => ({ ...entry, inherits: undefined })),
+      pending.flatMap(({ key }) => store.entry(key) ?? []).map(entry => ({ ...entry, inherits: undefined })),
     );
   }
 }
