@@ -108,7 +108,7 @@ export function parseStoreLocation(
     throw invalid('path_style must be true or false');
   const credentials = credentialsOf(parameters, invalid);
   if (credentials === null && !isSameUrl(endpoint, ownEndpoint))
-    throw invalid("an endpoint other than the server's own needs access_id and access_key");
+    throw invalid('set AWS_ENDPOINT_URL to this endpoint at the server, or add access_id and access_key');
   return {
     kind: 's3',
     bucket,

@@ -58,7 +58,10 @@ test("the environment's keys are for the environment's endpoint alone", () => {
   for (const environment of [keys, own, {}]) {
     // without keys at all the SDK would look for some on this machine, and find the same
     expect(() => parseStoreLocation('s3://bucket?endpoint=http://other:9000', environment)).toThrow(
-      expect.objectContaining({ code: 'OBS_ARCHIVE_URI_INVALID' }),
+      expect.objectContaining({
+        code: 'OBS_ARCHIVE_URI_INVALID',
+        message: expect.stringContaining('AWS_ENDPOINT_URL'),
+      }),
     );
     expect(parseStoreLocation('s3://bucket?host=other&access_id=A&access_key=S', environment)).toMatchObject({
       credentials: { accessKeyId: 'A', secretAccessKey: 'S', sessionToken: null },
