@@ -180,7 +180,7 @@ export class CatalogueStore {
     if (copy.droppedIn !== droppedIn) await this.#changeRow(copy, droppedIn, 0);
   }
 
-  /** Lets a dropped copy be opened, above the epoch of its drop, which its archive may not show. */
+  /** Lets a copy be opened, above the epoch of its record, which its archive may not show. */
   unmark(copy: Copy, epoch: number): Promise<void> {
     return this.#changeRow(copy, null, epoch);
   }
@@ -368,15 +368,16 @@ export class CatalogueStore {
 function copyOf(row: SysRow, box: SecretBox): Copy {
   const { sealed, ordered, fenced, dropped, grp, locality, arbitration } = row;
   const id = tenantId(Number(row['id']));
+  // A standby whose failover is decided counts as the primary, while it is cold and while it opens.
+  const isPromoted = ordered !== null || row['step'] === 'F6' || row['step'] === 'F7';
   const setting = parsed<ProtectionSetting | null>(row, 'protection');
   return {
     id,
     name: String(row['name']),
     incarnation: String(row['incarnation']),
     createTime: Number(row['create_time']),
-    // A cold standby whose failover is decided opens as the primary.
     epoch: Number(ordered ?? row['epoch']),
-    isPrimary: (row['role'] === 'PRIMARY' || ordered !== null) && fenced === null,
+    isPrimary: (row['role'] === 'PRIMARY' || isPromoted) && fenced === null,
     isFenced: fenced !== null,
     isChangingRole: row['step'] !== null,
     droppedIn: dropped === null ? null : Number(dropped),

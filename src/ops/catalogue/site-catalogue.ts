@@ -157,6 +157,15 @@ export class SiteCatalogue {
 
   readonly restoreUsers: CataloguePorts['restoreUsers'] = (...call) => this.#ports.restoreUsers(...call);
 
+  /** Cold handovers claim no epoch in the archive. Below theirs, a restored site's records would be stale. */
+  async openAbove({ incarnation, epoch }: TenantRecord): Promise<void> {
+    const { store } = this.#ports;
+    await store.update();
+    for (const copy of store.copiesOf(incarnation))
+      if (copy.epoch < epoch && !copy.isChangingRole && copy.droppedIn === null)
+        await store.unmark(copy, epoch);
+  }
+
   /** Remembers a backup outside the tenant's archive, so that an erase finds it. */
   async noteBackup(incarnation: string, location: string): Promise<void> {
     await this.#ports.store.amend(incarnation, ({ backups = [] }) => ({

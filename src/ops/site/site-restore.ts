@@ -279,6 +279,7 @@ export class SiteRestore {
       const unread = isOpen ? null : await restoreUsers();
       if (unread !== null && !includeUncertain)
         return result('incomplete', `not opened without --include-uncertain, because ${unread}`);
+      if (!isOpen && record) await catalogue.openAbove(record);
       // The guard of the whole archive has replaced the probe of each primary.
       const options = { maxLagMs: null, force: false, overrides: ['primary'], verify: false } as const;
       const { steps, damage } = isOpen

@@ -274,3 +274,27 @@ test('tenants that have left the archive are opened only on request', { tags: 's
     expect(await rolesOf(world)).toEqual([...primaries, 't3 PRIMARY']);
   }).run(),
 );
+
+test('a takeover opens above the epochs of cold handovers, so its drops count', { tags: 'shard1' }, () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b } = world;
+    for (const site of [b, a]) {
+      await world.untilCold();
+      await world.changeRoles(site, { kind: 'switchover' });
+    }
+    await lose(world);
+    await empty(world);
+    await restore(world, '--take-over');
+    expect((await tenantsOf(world)).map(({ roleEpoch }) => roleEpoch)).toEqual([4, 4]);
+    await world.start(a);
+    expect(await world.write(a, 't1')).toBe(false);
+    world.kill(a);
+    await world.mustWrite(b, 't1');
+    await run(b, 'tenant drop t0 --yes');
+    await world.scheduler.sleep(15_000);
+    await empty(world);
+    await restore(world, '--take-over');
+    expect(await rolesOf(world)).toEqual(['t1 PRIMARY']);
+    expect(await world.missing(b, 't1')).toEqual([]);
+  }).run(),
+);
