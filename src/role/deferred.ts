@@ -40,6 +40,8 @@ export interface FailoverOrder extends Handover {
   readonly isDecided: boolean;
   /** The run of this site in which it was given (`ColdSite`). */
   readonly run: number;
+  /** The last contact with the primary's site. */
+  readonly heardAt?: WallMicros;
   /** This site has found the tenant in the archive that it continues, so the tenant may stay cold. */
   readonly isArchived?: true;
   readonly overrides: readonly FailoverOverride[];
@@ -177,7 +179,7 @@ const draftCertificate = ({ tenant, incarnation }: RoleRow, order: FailoverOrder
   cutScn: order.cut.scn,
   knownEndLsn: order.cut.lsn,
   knownEndScn: order.cut.scn,
-  lastContact: null,
+  lastContact: order.heardAt ?? null,
   lostTransactions: null,
   lostLsnEnd: null,
   lostScnEnd: null,

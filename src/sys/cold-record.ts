@@ -56,12 +56,16 @@ interface ColdRole {
   readonly asks: 'handover' | 'undecided' | 'decided' | null;
   /** The address of the site to which this one has given the tenant. */
   readonly givenTo?: string | undefined;
+  /** The address of the site from which this one has taken it. */
+  readonly takenFrom?: string | undefined;
 }
 
 /** A standby with a decided order counts as the primary that it becomes when it wakes. */
-export function coldRoleOf({ role, epoch, order, handover, unfollowed: givenTo }: RoleRow): ColdRole {
+export function coldRoleOf(row: RoleRow): ColdRole {
+  const { role, epoch, order, handover, unfollowed: givenTo } = row;
+  const takenFrom = row.unopened?.address ?? undefined;
   if (order === undefined)
-    return { role, epoch, givenTo, isOrdered: false, asks: handover === undefined ? null : 'handover' };
+    return { role, epoch, givenTo, takenFrom, isOrdered: false, asks: handover ? 'handover' : null };
   if (order.isDecided) return { role: 'PRIMARY', epoch: order.epoch, isOrdered: true, asks: 'decided' };
   return { role, epoch, givenTo, isOrdered: true, asks: 'undecided' };
 }

@@ -258,7 +258,7 @@ const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number })
 function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string {
   const lines: [string, string][] = [
     ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
-    ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}`],
+    ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}${info.cold ? ', cold' : ''}`],
     [
       'log',
       `LSN ${info.log.beginLsn} … ${info.log.endLsn}, SCN ${info.log.endScn}, ${info.log.accessMode}, proposal ${info.log.proposalId}`,
@@ -287,9 +287,10 @@ function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly
   }
   if (info.archive !== null) {
     const { dest, state, roundId, pieceId, archivedLsn, comment } = info.archive;
+    const round = roundId === 0 ? '' : `, round ${roundId}, piece ${pieceId}`;
     lines.push([
       'archive',
-      `${dest}: ${state}${archivedLsn === null ? '' : `, round ${roundId}, piece ${pieceId}, to LSN ${archivedLsn}`}${comment === '' ? '' : ` (${comment})`}`,
+      `${dest}: ${state}${archivedLsn === null ? '' : `${round}, to LSN ${archivedLsn}`}${comment === '' ? '' : ` (${comment})`}`,
     ]);
     const cost = archiveCostText([info]);
     if (cost !== null) lines.push(['archive cost', cost]);

@@ -128,9 +128,10 @@ function failOver(
         ? "the primary's log end is unknown"
         : `at most ${lagMs} ms of the primary's log is missing`;
     if (order.planOnly) return { state: 'planned', detail: loss };
+    const isCertified = row.certificate?.protection?.verdict === 'certified';
     return {
       state: 'done',
-      detail: `primary here, epoch ${row.epoch}; ${loss}`,
+      detail: `primary here, epoch ${row.epoch}; ${isCertified ? 'no acknowledged commit is missing' : loss}`,
       certificate: row.certificate,
     };
   };

@@ -14,6 +14,7 @@ import { roleEpoch, type TenantId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
+import { lastContactOf } from '../../replica/cold/report.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import {
   asPromoted,
@@ -138,13 +139,19 @@ export class ColdRoles {
     termsOf: (row: RoleRow) => Terms,
     isLost: () => Promise<boolean>,
   ): Promise<RoleRow[]> {
+    const { table } = this.#options;
     return this.#during(standbys, async () => {
       await this.#rewrite(standbys, (row, { record, request, row: judged }) =>
         row.revision === judged.revision && row.handover === undefined
           ? ordered(
               row,
-              { ...request, ...termsOf(row), run: this.#options.table.site.run },
-              this.#options.table.leases.get(record.peer)?.(row, record) ?? null,
+              {
+                ...request,
+                ...termsOf(row),
+                run: table.site.run,
+                heardAt: lastContactOf(record, table.site),
+              },
+              table.leases.get(record.peer)?.(row, record) ?? null,
             )
           : null,
       );

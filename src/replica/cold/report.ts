@@ -7,7 +7,14 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { type NodeId, roleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
 import { lowered, settingOf } from '../../role/protection/record.ts';
-import { type ColdEntry, type ColdHead, clearanceOf, watermarkKeyOf } from '../../sys/cold-record.ts';
+import {
+  type ColdEntry,
+  type ColdHead,
+  type ColdRecord,
+  type ColdSite,
+  clearanceOf,
+  watermarkKeyOf,
+} from '../../sys/cold-record.ts';
 import { beatSilenceMs } from './limits.ts';
 
 /** What each replica keeps from the moment at which it closed. */
@@ -37,6 +44,12 @@ export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
 export const isHeard = ({ contacts }: ColdHead, peer: string | null, now: WallMicros): boolean =>
   Math.abs(now - (contacts[peer ?? '']?.time ?? 0)) <= beatSilenceMs * 1_000;
 
+/** When a cold standby last knew that it had every commit of its primary. */
+export function lastContactOf({ isPending, peer, time }: ColdRecord, { contacts }: ColdSite): WallMicros {
+  const beat = isPending === true ? undefined : contacts[peer ?? '']?.time;
+  return beat !== undefined && beat > time ? beat : time;
+}
+
 /** Corrects the last status of a tenant whose role has changed while it was cold. */
 function inRole(last: TenantInfo, { role, asks, archived, end }: ColdEntry): TenantInfo {
   const info: TenantInfo =
@@ -59,6 +72,7 @@ export function coldInfo(snapshot: TenantInfo, standing: ColdStanding, now: Wall
     ...info,
     role,
     roleEpoch: epoch,
+    log: { ...info.log, accessMode: role === 'PRIMARY' ? 'APPEND' : 'RAW_WRITE' },
     replayableScn: info.syncScn,
     readableScn: info.syncScn,
     ...protectionOf(last, standing),
@@ -104,7 +118,7 @@ function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
   const isCovered = watermark !== undefined && watermark.upTo >= entry.change;
   const problem = watermark?.problem ?? null;
   const follower = (site: string): TenantInfo['followers'][number] => ({
-    address: last.followers[0]?.address ?? '',
+    address: entry.takenFrom ?? last.followers[0]?.address ?? '',
     site,
     connected: standing.isHeard,
     ackedLsn: end.lsn,
@@ -133,7 +147,7 @@ function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
 function standbyInfo(last: TenantInfo, standing: ColdStanding, now: WallMicros): TenantInfo {
   const { entry, head } = standing;
   const contact = entry.isPending === true ? undefined : head.contacts[entry.peer ?? ''];
-  const datumTime = contact !== undefined && contact.time > entry.time ? contact.time : entry.time;
+  const datumTime = lastContactOf(entry, head);
   const lag = { bytes: 0, seconds: Math.max(0, now - datumTime) / 1e6 };
   return {
     ...last,

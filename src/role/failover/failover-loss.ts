@@ -7,7 +7,7 @@ import { type Failover, skips } from './overrides.ts';
 import type { LocalObservation } from '../ports.ts';
 import type { RoleContext } from '../procedure.ts';
 import { judgeProtection } from '../protection/verdict.ts';
-import type { RoleRow, SiteAddress, SourceContact } from '../row.ts';
+import { decidedOrder, type RoleRow, type SiteAddress, type SourceContact } from '../row.ts';
 
 type Limits = Failover & { readonly maxLagMs: number | null; readonly force: boolean };
 
@@ -60,6 +60,10 @@ export function withArchived(
   contact: SourceContact,
   end: LogPosition | null,
 ): SourceContact {
+  // After a cold tenant's failover, this site's own watermark advances the archive's closed SCN.
+  const order = decidedOrder(context.row());
+  if (order?.heardAt !== undefined && Math.max(contact.end?.lsn ?? 0, end?.lsn ?? 0) <= order.cut.lsn)
+    return { end: { lsn: order.cut.lsn, scn: order.cut.scn }, time: order.heardAt };
   if (end === null || context.row().sealed !== null) return contact;
   const known = contact.end ?? { lsn: 0, scn: end.scn };
   if ((end.lsn - known.lsn || end.scn - known.scn) <= 0) return contact;

@@ -488,9 +488,7 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
     decided: 'F5',
     next: 'F6',
     detail:
-      mode === 'maximum-performance'
-        ? detail
-        : `${detail}; ${mode} ends, so set it again once a standby follows`,
+      mode === 'maximum-performance' ? detail : `${detail}; ${mode} returns once a standby has caught up`,
     also: each => ({
       ...afterFailover(each, context.now()),
       certificate,

@@ -1,13 +1,15 @@
 /** Operations on a tenant that has changed its site while cold. */
 // @module-tag shard2
-import { describe, expect, test } from 'vitest';
-import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../../src/base/assert.ts';
 import { roleEpoch } from '../../../src/base/scalars.ts';
 import { watermarkLostMs } from '../../../src/replica/cold/limits.ts';
+import { RoleTarget } from '../../../src/replica/leader/role-target.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { userLogStream } from '../../../src/replica/storage/replica-log.ts';
+import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
@@ -39,6 +41,10 @@ describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
       expect(archive?.checkpointScn).toBeGreaterThan(untilScn);
       const from = `${world.archive.location}?tenant=t0`;
       await world.call(site, 'restore', { name: 'copy', from, untilScn: archive?.checkpointScn });
+      const { output } = await runCommand(must(site.servers[0]?.serving, 'a server'), ['status', 't0']);
+      expect(output).toMatch(/PRIMARY, NORMAL, epoch 2, cold\n.*APPEND/);
+      expect(output).toMatch(/DOING, to LSN/);
+      if (kind === 'switchover') expect(output).toContain('a at a1:2882: not connected');
       expect(await show(world, site, 't0')).toMatchObject({ cold: true });
     }));
 
@@ -57,6 +63,63 @@ describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
       for (const name of world.names) expect(await world.write(world.a, name), name).toBe(false);
     }));
 });
+
+test('a failover reports the same loss and last contact, however late the tenant wakes', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.call(a, 'protection-policy', { mode: 'maximum-availability' });
+    await world.untilAll(
+      b,
+      'are protected',
+      ({ protection }) => protection?.level === 'maximum-availability',
+    );
+    await world.untilCold();
+    await scheduler.sleep(20_000);
+    world.kill(a);
+    await scheduler.sleep(2_000);
+    const lastContact = must((await show(world, b, 't0')).standby?.lag.datumTime, 'the last beat');
+    const outcomes = await world.changeRoles(b, { kind: 'failover' });
+    expect(outcomes.find(({ tenant }) => tenant === 't0')).toMatchObject({
+      detail: 'primary here, epoch 2; no acknowledged commit is missing',
+      certificate: { lastContact },
+    });
+    await scheduler.sleep(30_000);
+    expect(await show(world, b, 't0')).toMatchObject({ cold: true });
+    expect(await world.call<LossCertificate>(b, 'certificate', { name: 't0' })).toMatchObject({
+      lastContact,
+    });
+  }).run());
+
+test('a drop that arrives while the tenant opens after its failover is recorded', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    world.kill(a);
+    await world.changeRoles(b, { kind: 'failover' });
+    await scheduler.sleep(3_000);
+    const opening = Promise.withResolvers<void>();
+    const slow = vi.spyOn(RoleTarget.prototype, 'changeMode');
+    const holdAppend = async function (
+      this: RoleTarget,
+      ...call: Parameters<RoleTarget['changeMode']>
+    ): Promise<void> {
+      if (call[0] === 'APPEND') {
+        opening.resolve();
+        await scheduler.sleep(500);
+      }
+      await this.changeMode(...call);
+      if (call[0] !== 'APPEND') slow.mockImplementationOnce(holdAppend);
+    };
+    slow.mockImplementationOnce(holdAppend);
+    onTestFinished(() => slow.mockRestore());
+    const waking = world.write(b, 't0');
+    await opening.promise;
+    await world.call(b, 'tenant-drop', { name: 't0', withStandbys: true });
+    await waking;
+    expect(await world.call(b, 'tenant-list-dropped')).toMatchObject([{ name: 't0', isArchived: true }]);
+    await world.call(b, 'tenant-undrop', { name: 't0' });
+    expect(await world.missing(b, 't0')).toEqual([]);
+  }).run());
 
 test('a repeated failover can skip an archive that was lost after the first', () =>
   new SiteRoles({ tenants: 3, cools: true }, async world => {
