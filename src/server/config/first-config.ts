@@ -75,5 +75,7 @@ role:
 tenant:
   # Tenants that are created empty compare text as MySQL does. Adopted SQLite files keep their own rules.
   collation: utf8mb4_0900_ai_ci
+  # A tenant without connections for this long closes until its next use, also across restarts and failovers.
+  coolAfterMs: 5m
 `;
 }
