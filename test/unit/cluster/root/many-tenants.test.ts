@@ -5,6 +5,12 @@ import { tenantChanges } from '../../../../src/cluster/topology-copy.ts';
 import { FakeCluster } from '../../../support/fake-cluster.ts';
 import { createTenant, failureOf } from '../../../support/root-requests.ts';
 
+// Filling a cluster to the real limit takes too long.
+vi.mock(import('../../../../src/cluster/limits.ts'), async real => ({
+  ...(await real()),
+  tenantsMax: 3_100,
+}));
+
 let cluster: FakeCluster;
 afterEach(() => cluster.close());
 
