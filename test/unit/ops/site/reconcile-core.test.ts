@@ -126,7 +126,7 @@ test('the queue is bounded, and a failing task waits while others run', () => {
 
 test('20,000 tenants are compared soon after a change, and rarely at rest', () => {
   const pace = new ComparisonPace();
-  const observation = { local: new Array(20_000), remote: new Map() };
+  const observation = { local: Array.from({ length: 20_000 }), remote: new Map() };
   const seconds: number[] = [];
   for (let now = 0; now <= 1_300_000; now += pace.pollMs) {
     const changes = now < 1_160_000 ? 1 : 2;
