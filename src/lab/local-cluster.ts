@@ -21,7 +21,12 @@ const leaderMs = 30_000;
 /** How long to wait for a server's status; some may be disconnected. */
 const answerMs = 3000;
 
+/** Where each server listens. `port` is its cluster port. */
+export type ClusterLayout = readonly (LocalSite['addresses'] & { readonly port: number })[];
+
 export interface LocalClusterOptions {
+  /** The directory already has this cluster's data, from a run with that layout. */
+  readonly layout?: ClusterLayout | undefined;
   /** how many servers; one is a cluster of its own, without a secret (default: 3) */
   readonly servers?: number;
   readonly environment?: NodeJS.ProcessEnv;
@@ -52,19 +57,20 @@ export class LocalCluster {
 
   /** Writes the configurations; nothing runs yet. */
   static async make(name: string, parent: string, options: LocalClusterOptions = {}): Promise<LocalCluster> {
-    const { servers: count = 3, environment = process.env, settings = {}, advertise } = options;
+    const { servers: count = 3, environment = process.env, settings = {}, advertise, layout } = options;
     const names = Array.from({ length: count }, (_, index) => (count === 1 ? name : `${name}-${index + 1}`));
     if (count === 1) {
       const alone = new LocalSite(name, parent, environment, settings);
-      return new LocalCluster(name, [alone], [], null);
+      return new LocalCluster(name, [alone], [], null).#laidOut(layout);
     }
     mkdirSync(parent, { recursive: true, mode: 0o700 });
     const secretFile = join(parent, `${name}.secret`);
-    writeFileSync(secretFile, `${randomBytes(secretBytes).toString('base64')}\n`, { mode: 0o600 });
+    if (layout === undefined)
+      writeFileSync(secretFile, `${randomBytes(secretBytes).toString('base64')}\n`, { mode: 0o600 });
     const servers: LocalSite[] = [];
     const addresses: string[] = [];
     for (const [index, server] of names.entries()) {
-      const port = await freePort();
+      const port = layout?.[index]?.port ?? (await freePort());
       const address = (await advertise?.(server, port)) ?? `127.0.0.1:${port}`;
       addresses.push(address);
       servers.push(
@@ -76,7 +82,20 @@ export class LocalCluster {
         }),
       );
     }
-    return new LocalCluster(name, servers, addresses, secretFile);
+    return new LocalCluster(name, servers, addresses, secretFile).#laidOut(layout);
+  }
+
+  #laidOut(layout: ClusterLayout = []): this {
+    for (const [index, addresses] of layout.entries()) this.servers[index]?.takeAddresses(addresses);
+    this.#isMade = layout.length > 0;
+    return this;
+  }
+
+  get layout(): ClusterLayout {
+    return this.servers.map(({ addresses }, index) => ({
+      ...addresses,
+      port: Number(this.#addresses[index]?.split(':')[1] ?? 0),
+    }));
   }
 
   /** Starts every server that does not run; makes them a cluster at the first call. */

@@ -77,7 +77,7 @@ export class LocalSite extends LocalProcess {
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
     if (this.#addresses === undefined) {
       const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
-      this.#takeAddresses({
+      this.takeAddresses({
         sqlAddress: await address(),
         peerAddress: await address(),
         httpAddress: await address(),
@@ -86,15 +86,16 @@ export class LocalSite extends LocalProcess {
     const nextLine = this.launch<StartLine>(['server', '--config', this.configFile], this.#environment);
     const line = await nextLine();
     this.#serving = line.waiting === true ? nextLine() : undefined;
-    if (this.#serving === undefined) this.#takeAddresses(line);
+    if (this.#serving === undefined) this.takeAddresses(line);
     else this.#serving.catch(() => {});
   }
 
   async serving(): Promise<void> {
-    if (this.#serving !== undefined) this.#takeAddresses(await this.#serving);
+    if (this.#serving !== undefined) this.takeAddresses(await this.#serving);
   }
 
-  #takeAddresses({ sqlAddress, peerAddress, httpAddress }: Addresses): void {
+  /** The next start listens there. */
+  takeAddresses({ sqlAddress, peerAddress, httpAddress }: Addresses): void {
     this.#addresses = { sqlAddress, peerAddress, httpAddress };
     this.#writeConfig({ sql: portOf(sqlAddress), peer: portOf(peerAddress), http: portOf(httpAddress) });
   }

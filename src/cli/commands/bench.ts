@@ -13,6 +13,7 @@ interface BenchOptions {
   readonly small?: boolean;
   readonly minutes?: string;
   readonly tenants?: string;
+  readonly keep?: string;
 }
 
 function numberOf(flag: string, text: string): number {
@@ -40,6 +41,7 @@ export function addBench(program: CliCommand): void {
       'rto, auto-failover: length of the full-load phase (default: 1; 10 with --long); fleet: length of the idle phase',
     )
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
+    .option('--keep <dir>', 'fleet: keep the tenants in this directory, and reuse them in later runs')
     .option('--json', 'print only JSON on standard output')
     .description(
       'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
@@ -76,6 +78,7 @@ export function addBench(program: CliCommand): void {
         long,
         minutes,
         tenants,
+        keep: options.keep,
       });
       console.log(JSON.stringify(report));
       return report.ok ? exitCodes.done : exitCodes.failed;

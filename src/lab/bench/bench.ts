@@ -27,6 +27,8 @@ export interface BenchContext {
   /** length of the timed phase; null selects the benchmark's default */
   readonly minutes: number | null;
   readonly tenants: number | null;
+  /** A directory in which the data that was set up outlasts the run. */
+  readonly keep?: string | undefined;
 }
 
 export interface Bench {

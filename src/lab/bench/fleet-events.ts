@@ -1,24 +1,28 @@
 /**
- * The faults of the fleet benchmark. Some tenants are written through the proxy all the time, and the others are idle. The site must
+ * The faults of the fleet benchmark. Some tenants are written through the proxy all the time, and the others now and then. The site must
  * recover from each fault without a command. A fault begins once the active tenants write again, even if others still recover.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { autoFailoverThresholdMs } from '../../api/site/auto-failover-types.ts';
 import { must } from '../../base/assert.ts';
+import type { LocalCluster } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
-import { median } from './bench.ts';
+import { mustSucceed } from '../paired-sites.ts';
+import { type Figures, median, percentile, secondsOf } from './bench.ts';
 import { ActiveClients } from './fleet-clients.ts';
 import { type Fleet, forEach, secondsSince } from './fleet-sites.ts';
+import { Visitors } from './fleet-visitors.ts';
 
 const activeMax = 50;
+/** Idle tenants that are asked for together. */
+const crowdMax = 1_000;
 /** Idle tenants that get their first write right after a fault. */
 const dormantSamples = 10;
 const parallelWrites = 16;
 /** The active clients can saturate a small machine, so they rest if work on all other tenants takes longer than this. */
 const loadedMsMax = 120_000;
-
-type Figures = Record<string, number>;
 
 /** At most `count` items, evenly spread. */
 export const spread = <Item>(items: readonly Item[], count: number): Item[] =>
@@ -29,50 +33,38 @@ export const spread = <Item>(items: readonly Item[], count: number): Item[] =>
 
 export class FleetEvents {
   readonly #fleet: Fleet;
-  readonly #names: readonly string[];
   readonly #clients: ActiveClients;
+  readonly #visitors: Visitors;
   readonly #note: (text: string) => void;
-  /** The idle tenants that no client has asked for yet. */
-  readonly #untouched: Set<string>;
-  /** The idle tenants that were written after a fault. */
-  readonly #woken = new Set<string>();
   readonly #figures: Figures = {};
-  #lostCommits = 0;
 
-  private constructor(
-    fleet: Fleet,
-    names: readonly string[],
-    active: readonly string[],
-    note: (text: string) => void,
-  ) {
+  private constructor(fleet: Fleet, active: readonly string[], note: (text: string) => void) {
+    const idle = fleet.names.filter(name => !active.includes(name));
     this.#fleet = fleet;
-    this.#names = names;
     this.#clients = new ActiveClients(fleet.proxy.sqlPort, active);
+    this.#visitors = new Visitors(fleet, idle);
     this.#note = note;
-    this.#untouched = new Set(names.filter(name => !active.includes(name)));
   }
 
   /** `timeScale` shortens the faults. */
-  static async run(
-    fleet: Fleet,
-    names: readonly string[],
-    timeScale: number,
-    note: (text: string) => void,
-  ): Promise<Figures> {
-    const active = spread(names, Math.min(activeMax, Math.ceil(names.length / 2)));
-    await fleet.startProxy();
+  static async run(fleet: Fleet, timeScale: number, note: (text: string) => void): Promise<Figures> {
+    const active = spread(fleet.names, Math.min(activeMax, Math.ceil(fleet.names.length / 2)));
+    await fleet.proxy.start(fleet.sites);
     for (const name of active)
       await fleet.query(name, ['DROP TABLE IF EXISTS active', 'CREATE TABLE active (n INT PRIMARY KEY)']);
-    const events = new FleetEvents(fleet, names, active, note);
+    const events = new FleetEvents(fleet, active, note);
     try {
-      return await events.#run(timeScale * 1_000);
+      await events.#faults(timeScale * 1_000);
+      await events.#roleChanges(timeScale * 1_000);
+      await events.#visitAll();
+      return events.#figures;
     } finally {
-      await fleet.kill();
+      await fleet.end();
       await events.#clients.stop();
     }
   }
 
-  async #run(secondMs: number): Promise<Figures> {
+  async #faults(secondMs: number): Promise<void> {
     const fleet = this.#fleet;
     const stall = async (servers: readonly LocalSite[], seconds: number): Promise<void> => {
       for (const server of servers) server.pause();
@@ -85,20 +77,77 @@ export class FleetEvents {
     await this.#event('stop15PauseSeconds', async () => stall([(await this.#busiest()).server], 15));
     await this.#event('stopAllPauseSeconds', () => stall(fleet.servers, 10));
     await this.#event('busyPauseSeconds', () => burnProcessors(60 * secondMs));
+    const restarted = performance.now();
     await this.#event('siteRestartPauseSeconds', async () => {
       await Promise.all(fleet.servers.map(server => server.kill()));
       await fleet.start();
     });
-    await this.#writeDormant('dormantAfterRestartMs', this.#names);
-    await this.#timed('recoveredSeconds', () => this.#finish(fleet.untilWritable(this.#names)));
-    await this.#timed('writtenSeconds', () => this.#finish(this.#writeAll()));
-    this.#record('lostBeforeSwitchover', this.#lostCommits + (await this.#clients.lostCommits(fleet)));
-    await this.#event('switchoverPauseSeconds', () =>
-      this.#timed('switchoverSeconds', () => this.#finish(fleet.switchOver())),
+    await this.#writeDormant('dormantAfterRestartMs', fleet.names);
+    await this.#timed('recoveredSeconds', () => this.#finish(fleet.untilWritable()));
+    await this.#finish(fleet.untilHealthy());
+    this.#record('healthySeconds', secondsSince(restarted));
+    await this.#countLost('lostBeforeSwitchover');
+  }
+
+  async #roleChanges(secondMs: number): Promise<void> {
+    const { cluster, standby } = this.#fleet;
+    const change = (site: LocalCluster, kind: 'switchover' | 'failover'): Promise<void> =>
+      this.#timed(`${kind}Seconds`, () =>
+        this.#finish(site.call('site-role-change', { kind }).then(mustSucceed)),
+      );
+    await this.#event('switchoverPauseSeconds', () => change(standby, 'switchover'));
+    await this.#fleet.enableAutoFailover(Math.max(autoFailoverThresholdMs.min, 10 * secondMs));
+    await this.#finish(this.#fleet.untilArmed(cluster));
+    await this.#disaster('autoFailover', standby, cluster);
+    await this.#disaster('autoFailback', cluster, standby);
+    await standby.call('auto-failover-disable', {});
+    await this.#event('failoverPauseSeconds', async () => {
+      await standby.kill();
+      await change(cluster, 'failover');
+    });
+  }
+
+  /** A site dies and returns, and no command is given. Meanwhile a client waits for an idle tenant. */
+  async #disaster(figure: string, lost: LocalCluster, successor: LocalCluster): Promise<void> {
+    await this.#event(`${figure}PauseSeconds`, async () => {
+      await lost.kill();
+      await this.#visitors.visit(must(this.#visitors.byRest[0] ?? this.#fleet.names[0], 'a tenant'));
+      const writtenAt = Date.now();
+      const { autoFailover } = await successor.call('site-status', {});
+      this.#record(
+        `${figure}FirstWriteMs`,
+        writtenAt - must(autoFailover?.failedOverAt, 'a decision') / 1_000,
+      );
+    });
+    await this.#timed(`${figure}RearmedSeconds`, async () => {
+      await lost.start();
+      await this.#finish(this.#fleet.untilArmed(lost));
+    });
+  }
+
+  /** This comes last, because it leaves no tenant cold. */
+  async #visitAll(): Promise<void> {
+    const visitors = this.#visitors;
+    const visit = async (name: string): Promise<void> => void (await visitors.visit(name));
+    const times = await visitors.stop();
+    if (times.length > 0) {
+      this.#record('randomVisitMs', median(times));
+      this.#record('randomVisitP99Ms', percentile(times, 0.99));
+    }
+    const crowd = visitors.byRest.slice(0, crowdMax);
+    this.#record('crowdTenants', crowd.length);
+    await this.#event('crowdPauseSeconds', () =>
+      this.#timed('crowdSeconds', () => this.#finish(forEach(crowd, crowdMax, visit))),
+    );
+    await this.#timed('writtenSeconds', () =>
+      this.#finish(forEach(this.#fleet.names, parallelWrites, visit)),
     );
     await this.#clients.stop();
-    const lostCommits = this.#lostCommits + (await this.#clients.lostCommits(fleet));
-    return { ...this.#figures, lostCommits };
+    await this.#countLost('lostCommits');
+  }
+
+  async #countLost(figure: string): Promise<void> {
+    this.#record(figure, this.#visitors.lostCommits + (await this.#clients.lostCommits(this.#fleet)));
   }
 
   async #kill(): Promise<void> {
@@ -107,7 +156,7 @@ export class FleetEvents {
     const killed = performance.now();
     await this.#event('waitingClientSeconds', () => server.kill());
     await this.#writeDormant('dormantAfterKillMs', tenants);
-    await this.#finish(this.#fleet.untilWritable(this.#names));
+    await this.#finish(this.#fleet.untilWritable());
     this.#record('writableSeconds', secondsSince(killed));
     await this.#event('rejoinPauseSeconds', () => this.#timed('restartSeconds', () => server.start()));
   }
@@ -120,31 +169,18 @@ export class FleetEvents {
   /** The server with the most leaders, and its tenants. */
   async #busiest(): Promise<{ server: LocalSite; tenants: string[] }> {
     await this.#fleet.readRoutes();
-    const [busiest] = [...Map.groupBy(this.#names, name => this.#fleet.leaderOf(name))]
+    const [busiest] = [...Map.groupBy(this.#fleet.names, name => this.#fleet.leaderOf(name))]
       .flatMap(([server, tenants]) => (server === undefined ? [] : { server, tenants }))
       .sort((one, other) => other.tenants.length - one.tenants.length);
     return must(busiest, 'a server that leads a tenant');
   }
 
-  /** The last tenants are the ones that background recovery reaches last. The time includes the login through the proxy. */
   async #writeDormant(figure: string, among: readonly string[]): Promise<void> {
+    const wanted = new Set(among);
     const times: number[] = [];
-    for (const name of among.filter(each => this.#untouched.has(each)).slice(-dormantSamples)) {
-      this.#untouched.delete(name);
-      this.#woken.add(name);
-      const started = performance.now();
-      await this.#fleet.query(name, ['REPLACE INTO beat VALUES (2)'], this.#fleet.proxy);
-      times.push(performance.now() - started);
-    }
+    for (const name of this.#visitors.byRest.filter(each => wanted.has(each)).slice(0, dormantSamples))
+      times.push(await this.#visitors.visit(name));
     if (times.length > 0) this.#record(figure, median(times));
-  }
-
-  #writeAll(): Promise<void> {
-    return forEach(this.#names, parallelWrites, async name => {
-      const rows = await this.#fleet.query(name, ['REPLACE INTO beat VALUES (3)', 'SELECT n FROM beat']);
-      const expected = this.#woken.has(name) ? [1, 2, 3] : [1, 3];
-      this.#lostCommits += expected.filter(n => !rows.some(row => row['n'] === n)).length;
-    });
   }
 
   async #event(figure: string, event: () => Promise<unknown>): Promise<void> {
@@ -154,9 +190,7 @@ export class FleetEvents {
   }
 
   async #timed(figure: string, work: () => Promise<unknown>): Promise<void> {
-    const started = performance.now();
-    await work();
-    this.#record(figure, secondsSince(started));
+    this.#record(figure, await secondsOf(work));
   }
 
   #record(figure: string, value: number): void {

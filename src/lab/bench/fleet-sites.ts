@@ -1,4 +1,6 @@
-/** The servers of the fleet benchmark, a cluster of three, a standby server and a proxy, and a client that follows their route table. */
+/** The fleet benchmark's paired sites of three servers and of one, its proxy and observer, and a client that follows their routes. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -7,16 +9,21 @@ import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { type WatchResponse, watchPath } from '../../api/proxy/route-protocol.ts';
 import type { TenantRoute } from '../../api/proxy/route-types.ts';
 import { must } from '../../base/assert.ts';
-import { LocalCluster } from '../local-cluster.ts';
+import { unlessFailed } from '../../base/errors.ts';
+import { type ClusterLayout, LocalCluster } from '../local-cluster.ts';
+import { LocalObserver } from '../local-observer.ts';
+import { program } from '../local-process.ts';
 import { LocalProxy } from '../local-proxy.ts';
 import type { LocalSite } from '../local-site.ts';
-import { mustSucceed } from '../paired-sites.ts';
+import { waitFor } from '../wait.ts';
 
 export const password = 'bench-password';
 const parallelCreates = 8;
 const retryMs = 50;
-const giveUpMs = 120_000;
+const giveUpMs = 300_000;
 const watchMs = 1_000;
+const healthyMsMax = 1_800_000;
+const mode = 'maximum-availability';
 
 export const secondsSince = (started: number): number => (performance.now() - started) / 1_000;
 
@@ -36,89 +43,129 @@ export async function forEach<Item>(
   await Promise.all(Array.from({ length: parallel }, worker));
 }
 
-/** Repeats idempotent work until it succeeds. */
-async function retried<Value>(work: (attempt: number) => Promise<Value>): Promise<Value> {
-  const deadline = performance.now() + giveUpMs;
-  for (let attempt = 0; ; attempt += 1) {
-    try {
-      return await work(attempt);
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-    }
-    await sleep(retryMs);
-  }
+interface FleetOptions {
+  readonly tenants: number;
+  readonly coolAfterMs: number;
+  /** The directory of the sites and their archive, and that of the proxy and the observer. */
+  readonly data: string;
+  readonly directory: string;
+  readonly layouts: readonly ClusterLayout[] | undefined;
 }
 
 export class Fleet {
+  readonly names: readonly string[];
   readonly servers: readonly LocalSite[];
   readonly proxy: LocalProxy;
-  readonly #cluster: LocalCluster;
-  readonly #standby: LocalCluster;
+  /** The sites, named for the roles with which they begin. */
+  readonly cluster: LocalCluster;
+  readonly standby: LocalCluster;
+  readonly #observer: LocalObserver;
   readonly #archive: string;
   readonly #routes = new Map<string, TenantRoute>();
   readonly #nodes = new Map<string, LocalSite>();
   readonly #cursors = new Map<LocalSite, string>();
+  #isEnded = false;
 
-  private constructor(cluster: LocalCluster, standby: LocalCluster, directory: string) {
-    this.#cluster = cluster;
-    this.#standby = standby;
+  private constructor(
+    cluster: LocalCluster,
+    standby: LocalCluster,
+    { tenants, data, directory }: FleetOptions,
+  ) {
+    this.names = Array.from({ length: tenants }, (_, index) => `tenant${index}`);
+    this.cluster = cluster;
+    this.standby = standby;
     this.proxy = new LocalProxy(directory);
+    this.#observer = new LocalObserver('observer', directory);
     this.servers = [...cluster.servers, ...standby.servers];
-    mkdirSync(join(directory, 'archive'));
-    this.#archive = pathToFileURL(join(directory, 'archive')).href;
+    mkdirSync(join(data, 'archive'), { recursive: true });
+    this.#archive = pathToFileURL(join(data, 'archive')).href;
   }
 
-  static async make(directory: string): Promise<Fleet> {
-    const standby = await LocalCluster.make('fleet-standby', directory, { servers: 1 });
-    return new Fleet(await LocalCluster.make('fleet', directory), standby, directory);
+  static async make(options: FleetOptions): Promise<Fleet> {
+    const { coolAfterMs, data, layouts } = options;
+    const settings = { tenant: { coolAfterMs, closeAfterMs: coolAfterMs / 2 } };
+    const cluster = await LocalCluster.make('fleet', data, { settings, layout: layouts?.[0] });
+    const standby = await LocalCluster.make('fleet-standby', data, {
+      settings,
+      layout: layouts?.[1],
+      servers: 1,
+    });
+    return new Fleet(cluster, standby, options);
+  }
+
+  get sites(): LocalCluster[] {
+    return [this.cluster, this.standby];
   }
 
   async start(): Promise<void> {
-    await Promise.all([this.#cluster.start(), this.#standby.start()]);
+    await Promise.all(this.sites.map(site => site.start()));
   }
 
-  startProxy(): Promise<void> {
-    return this.proxy.start([this.#cluster, this.#standby]);
+  async end(): Promise<void> {
+    this.#isEnded = true;
+    await Promise.all([...this.servers, this.proxy, this.#observer].map(each => each.kill()));
   }
 
-  async kill(): Promise<void> {
-    await Promise.all([...this.servers, this.proxy].map(each => each.kill()));
+  async enableAutoFailover(thresholdMs: number): Promise<void> {
+    await this.#observer.start();
+    const { address: observer, secret } = this.#observer;
+    const settings = { others: 'block', thresholdMs, intervalMs: 0, reinstates: true } as const;
+    await this.standby.call('auto-failover-enable', { observer, secret, ...settings });
   }
 
-  /** Makes the standby server the primary of all tenants. */
-  async switchOver(): Promise<void> {
-    mustSucceed(await this.#standby.call('site-role-change', { kind: 'switchover' }));
+  /** Waits until `successor` could take every tenant over without loss. */
+  untilArmed(successor: LocalCluster): Promise<void> {
+    return this.#untilNone(`are not ready to fail over to ${successor.name}`, async () => {
+      const { autoFailover } = await successor.call('site-status', {});
+      const takeover = autoFailover?.takeovers.find(({ to }) => to === successor.name);
+      return Math.max(this.names.length - (takeover?.synchronous ?? 0), takeover?.obstacles.length ?? 0);
+    });
   }
 
-  /** Each tenant gets a table `beat` with one row, an archive and a standby. The leaders are spread over the three zones. */
-  async createTenants(count: number, note: (text: string) => void): Promise<string[]> {
-    const apis = this.#cluster.servers.map(({ api }) => api);
-    const peers = this.#cluster.servers.map(({ addresses }) => addresses.peerAddress);
-    const names = Array.from({ length: count }, (_, index) => `tenant${index}`);
+  async untilCold(): Promise<void> {
+    for (const site of this.sites.toReversed())
+      await this.#untilNone(`of ${site.name} are not protected, archived and cold`, async () => {
+        const ready = (await site.call('tenant-list', {})).filter(
+          ({ cold, protection, role, logMode }) =>
+            cold === true && protection?.level === mode && (role === 'STANDBY' || logMode === 'ARCHIVELOG'),
+        );
+        return this.names.length - ready.length;
+      });
+  }
+
+  /** Waits until `obstandby status` exits with 0 at the cluster. */
+  untilHealthy(): Promise<void> {
+    const words = [program, 'status', '--config', must(this.cluster.running[0], 'a server').configFile];
+    const isHealthy = async (): Promise<boolean> =>
+      this.#isEnded ||
+      (await once(spawn(process.execPath, words, { stdio: 'ignore', env: {} }), 'exit'))[0] === 0;
+    return waitFor('a healthy status', healthyMsMax, isHealthy, this.#pollMs);
+  }
+
+  /** Each tenant gets a table `beat` with one row, and its leader in one of the three zones. The pairing does the rest. */
+  async createTenants(note: (text: string) => void): Promise<void> {
+    const { cluster, standby, names } = this;
+    for (const site of this.sites) await site.call('archive-default', { dest: this.#archive });
+    await standby.call('standby-follow', await cluster.call('standby-credential', { site: standby.name }));
+    await this.#retried(() => cluster.call('protection-policy', { mode }));
+    const apis = cluster.servers.map(({ api }) => api);
+    const count = names.length;
     const started = performance.now();
     let done = 0;
     await forEach([...names.entries()], parallelCreates, async ([index, name]) => {
       const home = index % apis.length;
       const api = must(apis[home], 'a server');
       const primaryZone = `zone${home + 1}`;
-      await retried(() =>
+      await this.#retried(() =>
         api.call('tenant-create', { name, rootPassword: password, primaryZone, ifNotExists: true }),
       );
       const table = ['CREATE TABLE IF NOT EXISTS beat (n INT PRIMARY KEY)', 'REPLACE INTO beat VALUES (1)'];
-      await this.query(name, table, this.#cluster.servers[home]);
-      await retried(() => api.call('archive-dest', { name, dest: `LOCATION=${this.#archive}` }));
-      await retried(async attempt => {
-        if (attempt === 0 || (await api.call('tenant-show', { name })).logMode !== 'ARCHIVELOG')
-          await api.call('archive-start', { name });
-      });
-      const service = [...peers.slice(home), ...peers.slice(0, home)].join(';');
-      const source = `SERVICE=${service} USER=root@${name} PASSWORD=${password}`;
-      await retried(() => this.#standby.call('standby-create', { name, source, ifNotExists: true }));
+      await this.query(name, table, this.cluster.servers[home]);
       done += 1;
       if (done % Math.max(50, Math.ceil(count / 20)) === 0)
         note(`Created ${done} of ${count} tenants in ${secondsSince(started).toFixed(0)} s`);
     });
-    return names;
+    await this.untilCold();
   }
 
   /** According to the routes that were read last. */
@@ -128,15 +175,16 @@ export class Fleet {
     return writable && server?.isRunning === true ? server : undefined;
   }
 
-  /** Runs idempotent statements on a new connection, trying each server in turn. Returns the rows of the last one. */
+  /** Runs idempotent statements on a new connection, trying the proxy alone or each server in turn. Returns the rows of the last one. */
   query(
     name: string,
     statements: readonly string[],
     first: { readonly sqlPort: number } | undefined = this.leaderOf(name),
   ): Promise<RowDataPacket[]> {
-    return retried(async attempt => {
-      const { running } = this.#cluster;
-      const server = (attempt === 0 ? first : undefined) ?? running[attempt % running.length];
+    return this.#retried(async attempt => {
+      const { running } = this.cluster;
+      const server =
+        (attempt === 0 || first === this.proxy ? first : undefined) ?? running[attempt % running.length];
       const port = must(server, 'a running server').sqlPort;
       const connection = await createConnection({ host: '127.0.0.1', port, user: `root@${name}`, password });
       connection.on('error', () => {});
@@ -150,26 +198,48 @@ export class Fleet {
     });
   }
 
-  /** Asks for no tenant, and gives up only when none has recovered for two minutes. */
-  async untilWritable(names: readonly string[]): Promise<void> {
-    let deadline = 0;
-    let left = names;
-    await this.readRoutes();
-    for (;;) {
-      const before = left.length;
+  /** Asks for no tenant. */
+  async untilWritable(): Promise<void> {
+    let left = this.names;
+    const count = async (): Promise<number> => {
+      await this.readRoutes(left === this.names ? 0 : watchMs);
       left = left.filter(name => this.leaderOf(name) === undefined);
-      if (deadline === 0 || left.length < before) deadline = performance.now() + giveUpMs;
-      if (left.length === 0) return;
-      if (performance.now() > deadline)
-        throw new Error(`${left.length} tenants are not writable, first ${left[0]}`);
+      return left.length;
+    };
+    await this.#untilNone('are not writable', count, retryMs);
+  }
+
+  /** A listing costs the servers time for each tenant. */
+  get #pollMs(): number {
+    return 250 + this.names.length;
+  }
+
+  /** Gives up only when the count of tenants has not fallen for a long time. */
+  async #untilNone(what: string, count: () => Promise<number>, pollMs = this.#pollMs): Promise<void> {
+    for (let least = this.names.length, since = performance.now(); ; await sleep(pollMs)) {
+      const left = (await unlessFailed(count())) ?? least;
+      if (left === 0) return;
+      if (left < least) [least, since] = [left, performance.now()];
+      if (performance.now() > since + giveUpMs) throw new Error(`${left} tenants ${what}`);
+    }
+  }
+
+  /** Repeats idempotent work until it succeeds. */
+  async #retried<Value>(work: (attempt: number) => Promise<Value>): Promise<Value> {
+    const deadline = performance.now() + giveUpMs;
+    for (let attempt = 0; ; attempt += 1) {
+      try {
+        return await work(attempt);
+      } catch (error) {
+        if (this.#isEnded || performance.now() > deadline) throw error;
+      }
       await sleep(retryMs);
-      await this.readRoutes(watchMs);
     }
   }
 
   /** Fetches the routes that have changed, waiting at most `waitMs` for a change. */
   async readRoutes(waitMs = 0): Promise<void> {
-    const server = must(this.#cluster.running[0], 'a running server');
+    const server = must(this.cluster.running[0], 'a running server');
     const token = readFileSync(join(server.dataDirectory, 'http.token'), 'utf8').trim();
     const response = await fetch(`http://${server.addresses.httpAddress}${watchPath}`, {
       method: 'POST',

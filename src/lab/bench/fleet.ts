@@ -1,21 +1,24 @@
 /**
- * The cost of idle tenants, and their recovery. Each tenant has three replicas, a standby on a fourth server, and an archive; all
- * settings are the defaults. A figure that belongs to one server is that of the worst of the four.
+ * The cost of idle tenants, and their recovery. Each tenant has three replicas, a standby on a fourth server, and an archive. It
+ * is in maximum availability, and becomes cold within seconds.
+ * A figure that belongs to one server is that of the worst of the four.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
+import type { ClusterLayout } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median, percentile } from './bench.ts';
+import { type Bench, type BenchContext, median, percentile, secondsOf } from './bench.ts';
+import { KeptData } from './fleet-data.ts';
 import { FleetEvents, spread } from './fleet-events.ts';
 import { Fleet, secondsSince } from './fleet-sites.ts';
 import { cpuTicks, residentMiB } from './machine.ts';
 
-/** `settleMs`: until tenants have gone quiet and closed their databases. */
+/** `settleMs`: until the servers have freed the memory of the tenants that became cold. */
 const sizes = {
-  small: { tenants: 6, settleMs: 1_000, restMs: 1_000, timeScale: 0.05 },
-  usual: { tenants: 50, settleMs: 70_000, restMs: 60_000, timeScale: 1 },
-  long: { tenants: 5_000, settleMs: 90_000, restMs: 120_000, timeScale: 1 },
+  small: { tenants: 6, coolAfterMs: 1_000, settleMs: 0, restMs: 1_000, timeScale: 0.05 },
+  usual: { tenants: 50, coolAfterMs: 10_000, settleMs: 70_000, restMs: 60_000, timeScale: 1 },
+  long: { tenants: 5_000, coolAfterMs: 30_000, settleMs: 90_000, restMs: 120_000, timeScale: 1 },
 };
 const coldQueriesMax = 200;
 
@@ -31,32 +34,52 @@ function usageOf(server: LocalSite): Record<'ticks' | 'written' | 'MiB' | 'descr
 }
 type Usage = ReturnType<typeof usageOf>;
 
+interface Setup {
+  readonly setupSeconds: number;
+  readonly empty: readonly Usage[];
+  readonly layouts: readonly ClusterLayout[];
+}
+
+async function setUp(fleet: Fleet, kept: KeptData<Setup> | null, context: BenchContext): Promise<Setup> {
+  await fleet.start();
+  const empty = fleet.servers.map(usageOf);
+  const setupSeconds = await secondsOf(() => fleet.createTenants(text => context.note(text)));
+  const setup = { setupSeconds, empty, layouts: fleet.sites.map(({ layout }) => layout) };
+  if (kept === null) return setup;
+  await Promise.all(fleet.sites.map(site => site.stop()));
+  await kept.save(setup);
+  return setup;
+}
+
 async function run(context: BenchContext): Promise<Record<string, number>> {
   const size = sizes[context.small ? 'small' : context.long ? 'long' : 'usual'];
   const tenants = context.tenants ?? size.tenants;
-  const fleet = await Fleet.make(context.directory);
+  const { directory, keep } = context;
+  const kept = keep === undefined ? null : new KeptData<Setup>(keep, tenants);
+  const earlier = await kept?.restore();
+  const data = kept?.working ?? directory;
+  const fleet = await Fleet.make({ ...size, tenants, data, directory, layouts: earlier?.layouts });
   try {
+    const { setupSeconds, empty } = earlier ?? (await setUp(fleet, kept, context));
+    context.note(`Set up in ${setupSeconds.toFixed(0)} s${earlier ? ' by an earlier run' : ''}, in ${data}`);
     await fleet.start();
-    const empty = fleet.servers.map(usageOf);
-    const started = performance.now();
-    const names = await fleet.createTenants(tenants, text => context.note(text));
-    const setupSeconds = secondsSince(started);
-    context.note(`Set up in ${setupSeconds.toFixed(0)} s; waiting for the tenants to go idle`);
+    await fleet.untilCold();
     await sleep(size.settleMs);
     const restMs = context.minutes === null ? size.restMs : context.minutes * 60_000;
     const figures = {
       tenants,
       setupSeconds,
       ...(await measureRest(fleet, { tenants, empty, restMs }, context)),
-      ...(await measureColdQueries(fleet, names)),
+      ...(await measureColdQueries(fleet)),
     };
     context.note(JSON.stringify(figures));
+    await fleet.untilCold();
     return {
       ...figures,
-      ...(await FleetEvents.run(fleet, names, size.timeScale, text => context.note(text))),
+      ...(await FleetEvents.run(fleet, size.timeScale, text => context.note(text))),
     };
   } finally {
-    await fleet.kill();
+    await fleet.end();
   }
 }
 
@@ -105,11 +128,11 @@ async function archiveRequests({ servers }: Fleet): Promise<number> {
     .reduce((sum, [, count]) => sum + Number(count), 0);
 }
 
-/** The login is timed too, because it is the login that opens the database. */
-async function measureColdQueries(fleet: Fleet, names: readonly string[]): Promise<Record<string, number>> {
+/** The login is timed too, because it is the login that wakes the tenant. */
+async function measureColdQueries(fleet: Fleet): Promise<Record<string, number>> {
   await fleet.readRoutes();
   const times: number[] = [];
-  for (const name of spread(names, coldQueriesMax)) {
+  for (const name of spread(fleet.names, coldQueriesMax)) {
     const started = performance.now();
     await fleet.query(name, ['SELECT COUNT(*) AS count FROM beat']);
     times.push(performance.now() - started);
@@ -120,19 +143,23 @@ async function measureColdQueries(fleet: Fleet, names: readonly string[]): Promi
 export const fleetBench: Bench = {
   name: 'fleet',
   description:
-    'cost and recovery of idle tenants with three replicas, a standby and an archive: 50, or --tenants',
+    'cost, recovery and failovers of idle tenants with three replicas, a standby and an archive: 50, or --tenants',
   goals: {
     cpuPercent: { atMost: 3 },
     diskKBPerSecond: { atMost: 50 },
-    MiBPerTenant: { atMost: 0.2, fromTenants: 5_000 },
+    MiBPerTenant: { atMost: 0.01, fromTenants: 5_000 },
     archiveRequestsPerTenantDay: { atMost: 10, fromTenants: 5_000 },
     coldQueryMs: { atMost: 20 },
     waitingClientSeconds: { atMost: 3 },
-    siteRestartPauseSeconds: { atMost: 15 },
+    siteRestartPauseSeconds: { atMost: 10 },
+    healthySeconds: { atMost: 30 },
     dormantAfterKillMs: { atMost: 300 },
     dormantAfterRestartMs: { atMost: 300 },
-    switchoverSeconds: { atMost: 60 },
+    switchoverSeconds: { atMost: 30 },
     switchoverPauseSeconds: { atMost: 1 },
+    autoFailoverFirstWriteMs: { atMost: 1_000 },
+    autoFailbackFirstWriteMs: { atMost: 1_000 },
+    failoverSeconds: { atMost: 15 },
     lostCommits: { atMost: 0 },
   },
   smallGoals: { lostCommits: { atMost: 0 } },
