@@ -13,19 +13,35 @@ import type { LocalSite } from '../../src/lab/local-site.ts';
 import { mustSucceed, pairSites, sitePassword } from '../../src/lab/paired-sites.ts';
 import { decisionsAt, untilReady } from '../process/auto-failover/pair.ts';
 import { obstandby } from '../support/command.ts';
-import { atEnd, endAll, temporaryDirectory } from '../support/lone-site.ts';
+import { atEnd, connect, endAll, temporaryDirectory } from '../support/lone-site.ts';
 import { settled } from '../support/settled.ts';
 import { retryMs } from '../support/two-sites.ts';
 import { deadlineMs, until } from '../support/wait.ts';
 import { hasPreviousRelease, previousRelease, unpackPreviousRelease } from './previous-release.ts';
 import { fillCompileCache } from '../support/compile-cache.ts';
 
+const tenantCount = Number(process.env['OBS_UPGRADE_TENANTS'] ?? 3);
 const writers = 2;
 const thinkMs = 100;
 
 afterAll(endAll);
 
-/** One tenant is synchronous and written directly. The other is asynchronous and written through the proxy. */
+/** Runs idempotent statements at the server that leads the tenant. Returns the rows of the last one. */
+const query = (site: LocalCluster, tenant: string, ...statements: string[]) =>
+  until(`${tenant} answers at ${site.name}`, () =>
+    Promise.any(
+      site.servers.map(async server => {
+        const connection = await connect(server, tenant, { password: sitePassword });
+        const results = Promise.all(statements.map(sql => connection.query(sql)));
+        return (await results.finally(() => connection.destroy())).at(-1)[0];
+      }),
+    ),
+  );
+
+/**
+ * One tenant is synchronous and written directly. Another is asynchronous and written through the proxy.
+ * The rest are idle.
+ */
 async function startPreviousRelease() {
   const oldProgram = unpackPreviousRelease(temporaryDirectory());
   await fillCompileCache({}, oldProgram);
@@ -40,7 +56,11 @@ async function startPreviousRelease() {
     atEnd(() => each.kill());
   }
   await Promise.all([rome.start(), oslo.start(), observer.start()]);
-  const tenants = await pairSites(rome.servers[0], oslo.servers[0], 2);
+  const tenants = await pairSites(rome.servers[0], oslo.servers[0], tenantCount);
+  for (const name of tenants) {
+    const table = 'CREATE TABLE IF NOT EXISTS owner (name VARCHAR(64) PRIMARY KEY)';
+    await query(rome, name, table, `REPLACE INTO owner VALUES ('${name}')`);
+  }
   await until(() => rome.call('tenant-protection', { name: tenants[0], mode: 'maximum-availability' }));
   const { address, secret } = observer;
   await until(() => rome.call('auto-failover-enable', { observer: address, secret, others: 'leave' }));
@@ -85,7 +105,7 @@ const versionsAt = async (site: LocalCluster): Promise<string[]> =>
 
 test.runIf(hasPreviousRelease())(
   `a rolling upgrade from ${previousRelease.version}, with switchovers between the releases, loses no commit`,
-  { timeout: 900_000 },
+  { timeout: 900_000 + tenantCount * 5_000 },
   async () => {
     const { rome, oslo, observer, proxy, servers, tenants, ledgers } = await startPreviousRelease();
     const [first, ...others] = rome.servers;
@@ -150,5 +170,8 @@ test.runIf(hasPreviousRelease())(
           expect(ledger.inventedIn(rows), 'rows that were refused or never sent').toEqual([]);
         });
     }
+    for (const name of tenants)
+      for (const site of [rome, oslo])
+        expect(await query(site, name, 'SELECT name FROM owner')).toEqual([{ name }]);
   },
 );
