@@ -14,6 +14,7 @@ interface BenchOptions {
   readonly minutes?: string;
   readonly tenants?: string;
   readonly keep?: string;
+  readonly singleServer?: boolean;
 }
 
 function numberOf(flag: string, text: string): number {
@@ -42,6 +43,7 @@ export function addBench(program: CliCommand): void {
     )
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--keep <dir>', 'fleet: keep the tenants in this directory, and reuse them in later runs')
+    .option('--single-server', 'fleet: give the primary site one server instead of three')
     .option('--json', 'print only JSON on standard output')
     .description(
       'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
@@ -79,6 +81,7 @@ export function addBench(program: CliCommand): void {
         minutes,
         tenants,
         keep: options.keep,
+        singleServer: options.singleServer,
       });
       console.log(JSON.stringify(report));
       return report.ok ? exitCodes.done : exitCodes.failed;

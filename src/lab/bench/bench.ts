@@ -29,6 +29,7 @@ export interface BenchContext {
   readonly tenants: number | null;
   /** A directory in which the data that was set up outlasts the run. */
   readonly keep?: string | undefined;
+  readonly singleServer?: boolean | undefined;
 }
 
 export interface Bench {

@@ -1,4 +1,4 @@
-/** Keeps the fleet benchmark's data between runs. Each run works on a fresh copy, so a failed one spoils nothing. */
+/** Keeps the fleet benchmark's data. Each run works on a fresh copy, so a failed one spoils nothing. */
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -10,8 +10,8 @@ export class KeptData<Notes> {
   readonly #built: string;
   readonly #notesFile: string;
 
-  constructor(parent: string, tenants: number) {
-    const directory = resolve(parent, `obstandby-fleet-${tenants}`);
+  constructor(parent: string, tenants: number, servers: number) {
+    const directory = resolve(parent, `obstandby-fleet-${tenants}${servers === 1 ? '-single' : ''}`);
     this.working = join(directory, 'run');
     this.#built = join(directory, 'built');
     this.#notesFile = join(directory, 'built.json');

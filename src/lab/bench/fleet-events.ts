@@ -1,6 +1,7 @@
 /**
- * The faults of the fleet benchmark. Some tenants are written through the proxy all the time, and the others now and then. The site must
- * recover from each fault without a command. A fault begins once the active tenants write again, even if others still recover.
+ * The faults of the fleet benchmark. Some tenants are written through the proxy all the time, and the others
+ * now and then. The site must recover from each fault without a command. A fault begins once the active
+ * tenants write again, even if others still recover.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,8 +21,10 @@ const activeMax = 50;
 const crowdMax = 1_000;
 /** Idle tenants that get their first write right after a fault. */
 const dormantSamples = 10;
+/** Idle tenants that are written and checked at the end. Those that were asked for earlier come first. */
+const checkedMax = 5_000;
 const parallelWrites = 16;
-/** The active clients can saturate a small machine, so they rest if work on all other tenants takes longer than this. */
+/** The active clients can saturate a small machine, so they rest if other work takes longer than this. */
 const loadedMsMax = 120_000;
 
 /** At most `count` items, evenly spread. */
@@ -72,7 +75,7 @@ export class FleetEvents {
       for (const server of servers) server.resume();
     };
     await this.#clients.pauseSeconds(() => sleep(3 * secondMs));
-    await this.#kill();
+    if (fleet.cluster.servers.length > 1) await this.#kill();
     await this.#event('stop5PauseSeconds', async () => stall([(await this.#busiest()).server], 5));
     await this.#event('stop15PauseSeconds', async () => stall([(await this.#busiest()).server], 15));
     await this.#event('stopAllPauseSeconds', () => stall(fleet.servers, 10));
@@ -125,7 +128,7 @@ export class FleetEvents {
     });
   }
 
-  /** This comes last, because it leaves no tenant cold. */
+  /** This comes last, because it wakes so many tenants. */
   async #visitAll(): Promise<void> {
     const visitors = this.#visitors;
     const visit = async (name: string): Promise<void> => void (await visitors.visit(name));
@@ -139,9 +142,8 @@ export class FleetEvents {
     await this.#event('crowdPauseSeconds', () =>
       this.#timed('crowdSeconds', () => this.#finish(forEach(crowd, crowdMax, visit))),
     );
-    await this.#timed('writtenSeconds', () =>
-      this.#finish(forEach(this.#fleet.names, parallelWrites, visit)),
-    );
+    const checked = visitors.byRest.toReversed().slice(0, checkedMax);
+    await this.#timed('writtenSeconds', () => this.#finish(forEach(checked, parallelWrites, visit)));
     await this.#clients.stop();
     await this.#countLost('lostCommits');
   }

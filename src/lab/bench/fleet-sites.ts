@@ -1,4 +1,4 @@
-/** The fleet benchmark's paired sites of three servers and of one, its proxy and observer, and a client that follows their routes. */
+/** The fleet benchmark's paired sites, proxy and observer, and a client that follows their routes. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync } from 'node:fs';
@@ -45,6 +45,8 @@ export async function forEach<Item>(
 
 interface FleetOptions {
   readonly tenants: number;
+  /** Of the site that begins as the primary. The other has one. */
+  readonly servers: number;
   readonly coolAfterMs: number;
   /** The directory of the sites and their archive, and that of the proxy and the observer. */
   readonly data: string;
@@ -82,9 +84,9 @@ export class Fleet {
   }
 
   static async make(options: FleetOptions): Promise<Fleet> {
-    const { coolAfterMs, data, layouts } = options;
+    const { coolAfterMs, data, layouts, servers } = options;
     const settings = { tenant: { coolAfterMs, closeAfterMs: coolAfterMs / 2 } };
-    const cluster = await LocalCluster.make('fleet', data, { settings, layout: layouts?.[0] });
+    const cluster = await LocalCluster.make('fleet', data, { settings, layout: layouts?.[0], servers });
     const standby = await LocalCluster.make('fleet-standby', data, {
       settings,
       layout: layouts?.[1],
@@ -142,7 +144,7 @@ export class Fleet {
     return waitFor('a healthy status', healthyMsMax, isHealthy, this.#pollMs);
   }
 
-  /** Each tenant gets a table `beat` with one row, and its leader in one of the three zones. The pairing does the rest. */
+  /** Each tenant gets a table `beat` with one row, and a primary zone. The pairing does the rest. */
   async createTenants(note: (text: string) => void): Promise<void> {
     const { cluster, standby, names } = this;
     for (const site of this.sites) await site.call('archive-default', { dest: this.#archive });
@@ -175,7 +177,10 @@ export class Fleet {
     return writable && server?.isRunning === true ? server : undefined;
   }
 
-  /** Runs idempotent statements on a new connection, trying the proxy alone or each server in turn. Returns the rows of the last one. */
+  /**
+   * Runs idempotent statements on a new connection, trying the proxy alone or each server in turn.
+   * Returns the rows of the last one.
+   */
   query(
     name: string,
     statements: readonly string[],

@@ -1,4 +1,4 @@
-/** The clients of the fleet benchmark's idle tenants. A visit logs in, writes a row and checks the earlier ones. */
+/** The clients of the fleet benchmark's idle tenants. A visit writes a row and checks the earlier ones. */
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Fleet } from './fleet-sites.ts';

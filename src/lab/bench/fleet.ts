@@ -1,7 +1,7 @@
 /**
- * The cost of idle tenants, and their recovery. Each tenant has three replicas, a standby on a fourth server, and an archive. It
- * is in maximum availability, and becomes cold within seconds.
- * A figure that belongs to one server is that of the worst of the four.
+ * The cost of idle tenants, and their recovery. Each tenant has three replicas or one, a standby on another
+ * server, and an archive. It is in maximum availability, and becomes cold within seconds.
+ * A figure that belongs to one server is that of the worst.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -55,10 +55,11 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
   const size = sizes[context.small ? 'small' : context.long ? 'long' : 'usual'];
   const tenants = context.tenants ?? size.tenants;
   const { directory, keep } = context;
-  const kept = keep === undefined ? null : new KeptData<Setup>(keep, tenants);
+  const servers = context.singleServer === true ? 1 : 3;
+  const kept = keep === undefined ? null : new KeptData<Setup>(keep, tenants, servers);
   const earlier = await kept?.restore();
   const data = kept?.working ?? directory;
-  const fleet = await Fleet.make({ ...size, tenants, data, directory, layouts: earlier?.layouts });
+  const fleet = await Fleet.make({ ...size, tenants, servers, data, directory, layouts: earlier?.layouts });
   try {
     const { setupSeconds, empty } = earlier ?? (await setUp(fleet, kept, context));
     context.note(`Set up in ${setupSeconds.toFixed(0)} s${earlier ? ' by an earlier run' : ''}, in ${data}`);
