@@ -132,7 +132,7 @@ export function decodeGroupHeader(bytes: Uint8Array, offset: number, at: Lsn): G
   };
 }
 
-const isZero = (bytes: Uint8Array): boolean => Buffer.alloc(bytes.length).equals(bytes);
+export const isZero = (bytes: Uint8Array): boolean => Buffer.alloc(bytes.length).equals(bytes);
 
 /** The group at `offset`, which must continue the log that ends at `start`. */
 export function decodeGroup(bytes: Uint8Array, offset: number, start: LogPosition): Group | ClogProblem {

@@ -13,7 +13,7 @@ import { isObError, ObError } from '../base/errors.ts';
 import { parseTenantToken } from '../base/tenant-token.ts';
 import { hasExpired } from '../base/token-expiry.ts';
 import { outcomeUnknown, unauthorized } from '../mysql/libsql-command.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { type Clock, type Timer, within } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
 import type { Random } from '../platform/random.ts';
@@ -116,9 +116,7 @@ export class LibsqlListener implements StreamHost {
   /** Refuses new streams, and gives open ones `drainMs` to finish. Call it before the MySQL port stops. */
   async stop(): Promise<void> {
     this.#drained = Promise.withResolvers();
-    const timer = this.#options.clock.after(drainMs, this.#drained.resolve);
-    if (this.#streams.size > 0) await this.#drained.promise;
-    timer.cancel();
+    if (this.#streams.size > 0) await within(this.#options.clock, drainMs, this.#drained.promise);
     for (const { expiry } of this.#waiting.values()) expiry.cancel();
     for (const stream of this.#streams.values()) stream.close();
     this.sessions.close();

@@ -25,7 +25,7 @@ import {
   positionInBlock,
 } from '../codec/block-header.ts';
 import { isProblem } from '../codec/clog.ts';
-import type { Clock } from '../platform/clock.ts';
+import { type Clock, Sleepers } from '../platform/clock.ts';
 import { codeOf, type Disk, type DiskFile } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
 import {
@@ -76,8 +76,7 @@ export class BlockStore {
   onFull: (() => void) | undefined;
   /** What a write does when it finds no space. */
   #whenFull: 'wait' | 'fail' | 'give up' = 'wait';
-  /** Ends the pause of a write that waits for space. */
-  #wake: (() => void) | undefined;
+  readonly #waitingForSpace = new Sleepers();
   #appending: Promise<void> | undefined;
   #isClosed = false;
 
@@ -107,13 +106,13 @@ export class BlockStore {
   /** Makes a full disk an ordinary error from now on, including for a write that is already waiting. */
   endWaiting(): void {
     this.#whenFull = 'fail';
-    this.#wake?.();
+    this.#waitingForSpace.wake();
   }
 
   /** Until `waitAgain`, a write that finds no space throws `WriteGivenUp`. Used while the log is being replaced. */
   giveUpWaiting(): void {
     if (this.#whenFull === 'wait') this.#whenFull = 'give up';
-    this.#wake?.();
+    this.#waitingForSpace.wake();
   }
 
   /** The log is not being replaced any more. */
@@ -423,23 +422,12 @@ export class BlockStore {
           this.#isFull = true;
           this.onFull?.();
         }
-        await this.#pause();
+        await this.#waitingForSpace.sleep(this.#options.clock, diskFullRetryMs);
       }
     } finally {
       if (this.#isFull) logger.info({ directory }, 'log writes are no longer waiting for free space');
       this.#isFull = false;
     }
-  }
-
-  #pause(): Promise<void> {
-    return new Promise(resolve => {
-      const timer = this.#options.clock.after(diskFullRetryMs, () => this.#wake?.());
-      this.#wake = () => {
-        this.#wake = undefined;
-        timer.cancel();
-        resolve();
-      };
-    });
   }
 
   async #closeWriting(): Promise<void> {

@@ -18,7 +18,14 @@ import {
   decodeBlockHeader,
   positionInBlock,
 } from '../codec/block-header.ts';
-import { decodeGroup, decodeGroupHeader, type Group, groupHeaderBytes, isProblem } from '../codec/clog.ts';
+import {
+  decodeGroup,
+  decodeGroupHeader,
+  type Group,
+  groupHeaderBytes,
+  isProblem,
+  isZero,
+} from '../codec/clog.ts';
 import type { MetaImage } from '../codec/meta-image.ts';
 import { extendHistory, lastProposal } from '../palf/proposal-history.ts';
 import type { BlockStore } from './block-store.ts';
@@ -257,8 +264,6 @@ async function hasLog(store: BlockStore, blockId: number): Promise<boolean> {
     if (!isZero(bytes)) return true;
   }
 }
-
-const isZero = (bytes: Uint8Array): boolean => Buffer.alloc(bytes.length).equals(bytes);
 
 /** Whether the invalid record at `at` shows a part that was never written. */
 async function hasHole(store: BlockStore, at: LogPosition): Promise<boolean> {

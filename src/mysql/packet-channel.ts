@@ -10,6 +10,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { assert } from '../base/assert.ts';
 import { answerBacklogBytesMax, answerStallMsMax, pipelinedBytesMax } from '../base/limits.ts';
 import type { Clock } from '../platform/clock.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
 import { onChunk, stopReading } from '../platform/socket-reading.ts';
 import { type Packet, PacketReader } from './packet-reader.ts';
@@ -198,21 +199,18 @@ export class PacketChannel {
       const socket = this.#socket;
       let waiting = socket.writableLength;
       const done = () => {
-        timer.cancel();
+        stallCheck.stop();
         socket.off('drain', done);
         socket.off('close', done);
         resolve();
       };
-      const check = () => {
-        if (socket.writableLength < waiting) {
-          waiting = socket.writableLength;
-          timer = this.#clock.after(answerStallMsMax, check);
-          return;
+      const stallCheck = new Periodic(this.#clock, answerStallMsMax, () => {
+        if (socket.writableLength >= waiting) {
+          this.destroy();
+          done();
         }
-        this.destroy();
-        done();
-      };
-      let timer = this.#clock.after(answerStallMsMax, check);
+        waiting = socket.writableLength;
+      }).start();
       socket.on('drain', done);
       socket.on('close', done);
     });

@@ -49,3 +49,38 @@ export function afterEvents(clock: Clock, callback: () => void): void {
 /** Resolves after `ms` on the given clock. Like all its timers, this does not keep the process alive. */
 export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise(resolve => clock.after(ms, resolve));
+
+/** Stops waiting after `ms`, and resolves with undefined. The work goes on. */
+export function within<Value>(clock: Clock, ms: number, work: Promise<Value>): Promise<Value | undefined> {
+  const late = Promise.withResolvers<undefined>();
+  const timer = clock.after(ms, () => late.resolve(undefined));
+  return Promise.race([work, late.promise]).finally(() => timer.cancel());
+}
+
+/** Sleeps that their owner can end early. */
+export class Sleepers {
+  readonly #ends = new Set<() => void>();
+
+  get size(): number {
+    return this.#ends.size;
+  }
+
+  /** Resolves after `ms`, at the next `wake`, or when `until` resolves. */
+  sleep(clock: Clock, ms: number, until?: Promise<void>): Promise<void> {
+    return new Promise(resolve => {
+      const end = (): void => {
+        timer.cancel();
+        this.#ends.delete(end);
+        resolve();
+      };
+      const timer = clock.after(ms, end);
+      this.#ends.add(end);
+      void until?.then(end);
+    });
+  }
+
+  /** Ends the sleeps in progress, but no later one. */
+  wake(): void {
+    for (const end of this.#ends) end();
+  }
+}

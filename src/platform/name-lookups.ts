@@ -10,6 +10,7 @@ import dns, { type LookupAddress } from 'node:dns';
 import { fileURLToPath } from 'node:url';
 import { nodeClock } from './clock.ts';
 import { lookupError, lookupMsMax, type NameQuery, names, type Resolve, resolveWith } from './name-cache.ts';
+import { PendingRequests } from './pending-requests.ts';
 import { moduleBeside } from './thread.ts';
 
 /** Lookups get half of libuv's threads, of which there are four by default. */
@@ -69,25 +70,20 @@ function withOverflow(local: Resolve, overflow: Resolve): Resolve {
 
 /** Starts the child on demand. It exits when it has had no request for as long as a lookup may take. */
 class LookupProcess {
-  readonly #pending = new Map<number, (answer: LookupAnswer) => void>();
+  readonly #pending = new PendingRequests<LookupAnswer, NameQuery>();
   #child: ChildProcess | null = null;
-  #serial = 0;
 
-  resolve(query: NameQuery): Promise<LookupAddress[]> {
-    return new Promise((resolve, reject) => {
-      const child = (this.#child ??= this.#start());
-      const id = this.#serial++;
-      // Only the child's exit frees a hung thread. Like a lookup, this timer keeps the process alive.
-      const timer = setTimeout(() => this.#stop(child), 2 * lookupMsMax);
-      this.#pending.set(id, ({ found, code }) => {
-        clearTimeout(timer);
-        this.#pending.delete(id);
-        if (found === undefined) reject(lookupError(query.host, code));
-        else resolve(found);
-      });
-      if (child.connected) child.send({ id, query });
-      else this.#stop(child);
-    });
+  async resolve(query: NameQuery): Promise<LookupAddress[]> {
+    const child = (this.#child ??= this.#start());
+    const id = this.#pending.nextId();
+    // Only the child's exit frees a hung thread. Like a lookup, this timer keeps the process alive.
+    const timer = setTimeout(() => this.#stop(child), 2 * lookupMsMax);
+    const answer = this.#pending.add(id, query, { cancel: () => clearTimeout(timer) });
+    if (child.connected) child.send({ id, query });
+    else this.#stop(child);
+    const { found, code } = await answer;
+    if (found === undefined) throw lookupError(query.host, code);
+    return found;
   }
 
   #start(): ChildProcess {
@@ -96,7 +92,7 @@ class LookupProcess {
       execArgv: [],
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
-    child.on('message', (answer: LookupAnswer) => this.#pending.get(answer.id)?.(answer));
+    child.on('message', (answer: LookupAnswer) => this.#pending.take(answer.id)?.resolve(answer));
     child.on('error', () => this.#stop(child)).on('exit', () => this.#stop(child));
     child.unref();
     child.channel?.unref();
@@ -107,6 +103,6 @@ class LookupProcess {
     if (child !== this.#child) return;
     this.#child = null;
     if (child.pid !== undefined) child.kill('SIGKILL');
-    for (const [id, settle] of this.#pending) settle({ id });
+    this.#pending.rejectAll(({ host }) => lookupError(host));
   }
 }

@@ -13,7 +13,8 @@ import type { ChildProcess } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { backoffMs } from '../base/backoff.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
+import { Periodic } from '../platform/periodic.ts';
 import { stopReading } from '../platform/socket-reading.ts';
 import type { Logger } from '../platform/logger.ts';
 import { HangDetector, type ProcessSample, starvedMs, tickMs } from './supervisor-core.ts';
@@ -102,7 +103,7 @@ export class Supervisor<Update, Report> {
   readonly #waiting: Waiting[] = [];
   readonly #ready = Promise.withResolvers<void>();
   #stopped: PromiseWithResolvers<void> | null = null;
-  #timer: Timer | null = null;
+  readonly #ticker: Periodic;
   #spawn: () => ChildProcess;
 
   constructor(options: SupervisorOptions<Update, Report>) {
@@ -110,7 +111,7 @@ export class Supervisor<Update, Report> {
     this.#spawn = options.spawn;
     this.ready = this.#ready.promise;
     for (let count = 0; count < options.workers; count++) this.#start(0);
-    this.#tick();
+    this.#ticker = new Periodic(options.clock, tickMs, () => this.#tick()).start({ runNow: true });
   }
 
   /** The workers that are ready and serve. */
@@ -185,7 +186,7 @@ export class Supervisor<Update, Report> {
     });
     if (this.#workers.size > 0) await this.#stopped.promise;
     late.cancel();
-    this.#timer?.cancel();
+    this.#ticker.stop();
   }
 
   #serving(): Worker<Report>[] {
@@ -346,7 +347,6 @@ export class Supervisor<Update, Report> {
       if (now - (worker.unconfirmed?.since ?? now) > waitMsMax) this.#release(worker);
     }
     while (now - (this.#waiting[0]?.since ?? now) > waitMsMax) this.#waiting.shift()?.socket.destroy();
-    this.#timer = clock.after(tickMs, () => this.#tick());
   }
 }
 

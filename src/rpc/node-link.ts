@@ -36,8 +36,6 @@ export interface LinkStatus {
   /** Log is sent to it over a separate connection. */
   readonly logConnected: boolean;
   readonly boot: string | null;
-  /** How long the link has been connected, or disconnected. */
-  readonly forMs: number;
   /** The last error, which may no longer apply. */
   readonly problem: {
     readonly code: ErrorCode;
@@ -47,7 +45,6 @@ export interface LinkStatus {
   readonly sentMessages: number;
   readonly sentFrames: number;
   readonly sentBytes: number;
-  readonly receivedMessages: number;
   /** The messages dropped for lack of a connection, a full queue or their size. */
   readonly droppedMessages: number;
   readonly queuedBytes: number;
@@ -93,7 +90,6 @@ export class NodeLink {
   #sentMessages = 0;
   #sentFrames = 0;
   #sentBytes = 0;
-  #receivedMessages = 0;
   #droppedMessages = 0;
 
   constructor(ports: NodePorts, id: NodeId, owner: LinkOwner, purpose: 'link' | 'log' = 'link') {
@@ -228,12 +224,10 @@ export class NodeLink {
       connected: this.connected,
       logConnected: this.#log?.connected ?? false,
       boot: this.boot,
-      forMs: this.#ports.clock.now() - this.#since,
       problem: this.#problem,
       sentMessages: this.#sentMessages,
       sentFrames: this.#sentFrames,
       sentBytes: this.#sentBytes,
-      receivedMessages: this.#receivedMessages,
       droppedMessages: this.#droppedMessages,
       queuedBytes: this.#batch.bytes + this.#bulk.bytes + (this.#connected?.channel.queuedBytes ?? 0),
     };
@@ -273,7 +267,6 @@ export class NodeLink {
 
   #message(connected: Connected, message: NodeMessage | NodeBatch): void {
     if (message.kind === 'batch') {
-      this.#receivedMessages += message.messages.length;
       this.#owner.deliver(this.id, message.messages);
     } else if (!connected.requests.message(message)) {
       const { address } = connected.peer;

@@ -81,6 +81,12 @@ export interface BatchReport extends StepReport {
   readonly total: number;
 }
 
+/** A batch's `onOutcome` that reports each tenant as a step. */
+export const reportingTo =
+  (progress: (report: BatchReport) => void) =>
+  ({ tenant: step, state, detail, ms }: TenantOutcome, ended: number, total: number): void =>
+    progress({ step, site: '', state: state === 'failed' ? state : 'done', detail, ms, ended, total });
+
 interface PairingInfo {
   /** The other site's name, or the archive. */
   readonly site: string;

@@ -5,7 +5,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs } from '../../base/scalars.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, Sleepers } from '../../platform/clock.ts';
 import { localityRetryMs } from '../limits.ts';
 import {
   type LocalityAction,
@@ -30,7 +30,7 @@ export class LocalityDriver {
   readonly #core = new LocalityCore();
   readonly #ended: Promise<void>;
   #stopped = false;
-  #hurry: (() => void) | null = null;
+  readonly #sleepers = new Sleepers();
 
   constructor(ports: LocalityDriverPorts) {
     this.#ports = ports;
@@ -44,12 +44,12 @@ export class LocalityDriver {
 
   /** Observes at once instead of waiting. Call when the target has changed. */
   look(): void {
-    this.#hurry?.();
+    this.#sleepers.wake();
   }
 
   stop(): void {
     this.#stopped = true;
-    this.#hurry?.();
+    this.#sleepers.wake();
   }
 
   async #run(): Promise<void> {
@@ -99,14 +99,7 @@ export class LocalityDriver {
   #sleepUntil(at: MonoMs): Promise<void> {
     const { clock } = this.#ports;
     if (this.#stopped) return Promise.resolve();
-    return new Promise(resolve => {
-      const timer = clock.after(Math.max(0, at - clock.now()), () => this.#hurry?.());
-      this.#hurry = () => {
-        this.#hurry = null;
-        timer.cancel();
-        resolve();
-      };
-    });
+    return this.#sleepers.sleep(clock, Math.max(0, at - clock.now()));
   }
 }
 

@@ -12,7 +12,7 @@
 import { crc32 } from 'node:zlib';
 import { AssertionError, assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, Sleepers } from '../../platform/clock.ts';
 import { codeOf, type Disk, type DiskFile, isNoRoom } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
 import {
@@ -87,8 +87,7 @@ export class ArbiterJournal {
   #fullAt = 0;
   #isFull = false;
   #isClosing = false;
-  /** Ends the pause of a write that waits for space. */
-  #wake: (() => void) | undefined;
+  readonly #waitingForSpace = new Sleepers();
 
   private constructor(options: ArbiterJournalOptions, file: DiskFile) {
     this.#options = options;
@@ -141,7 +140,7 @@ export class ArbiterJournal {
   /** Flushes and closes the file. Changes that find no space are dropped; they were never reported as durable. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    this.#wake?.();
+    this.#waitingForSpace.wake();
     await this.#running;
     await this.#file.close();
   }
@@ -202,19 +201,8 @@ export class ArbiterJournal {
       if (!this.#isFull)
         waits.logger.error({ path }, `the disk is full; ${work} is suspended until space is freed`);
       this.#isFull = true;
-      await this.#pause(waits.clock);
+      await this.#waitingForSpace.sleep(waits.clock, diskFullRetryMs);
     }
-  }
-
-  #pause(clock: Clock): Promise<void> {
-    return new Promise(resolve => {
-      const timer = clock.after(diskFullRetryMs, () => this.#wake?.());
-      this.#wake = () => {
-        this.#wake = undefined;
-        timer.cancel();
-        resolve();
-      };
-    });
   }
 
   /** Takes as many changes as fit in one batch, and at least one. */

@@ -8,8 +8,9 @@
 import { readCatalogue, readNewRecords, writeRecords } from '../../archive/catalogue/objects.ts';
 import { Catalogue, keyOf } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
+import { within } from '../../platform/clock.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { Attempts, within } from './attempts.ts';
+import { Attempts } from './attempts.ts';
 import type { StoredEntry } from './catalogue-store.ts';
 import { endedIn } from './entries.ts';
 import { archivesAtOnce, auditMs, refreshValidMs, refreshWaitMs } from './limits.ts';

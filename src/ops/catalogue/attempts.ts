@@ -14,13 +14,6 @@ export const failureOf = (work: Promise<unknown>): Promise<ObError | null> =>
     },
   );
 
-/** Stops waiting after `ms`, and resolves with undefined. The work goes on. */
-export function within<Value>(clock: Clock, ms: number, work: Promise<Value>): Promise<Value | undefined> {
-  const late = Promise.withResolvers<undefined>();
-  const timer = clock.after(ms, () => late.resolve(undefined));
-  return Promise.race([work, late.promise]).finally(() => timer.cancel());
-}
-
 export class Attempts {
   readonly failures = new Map<
     string,

@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
+import { within } from '../../platform/clock.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { eraseReplicaAt, unlistedReplicas } from '../../replica/storage/replica-file.ts';
 import type { UserTenant } from '../../replica/user-tenant.ts';
-import { within } from './attempts.ts';
 import { dropDrainMs, dropFlushMs, dropHoldMs } from './limits.ts';
 import type { FilesOrder, FilesReport, LeaderOrder } from './ports.ts';
 

@@ -10,13 +10,14 @@ import { type ActionResult, matchesGlob, runBatch } from '../../api/tenant-batch
 import type { Catalogue, TenantRecord } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant, sourceOf } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { ArchiveExchange, placeOf } from './archive-exchange.ts';
-import { failureOf, within } from './attempts.ts';
+import { failureOf } from './attempts.ts';
 import { Chores } from './chores.ts';
 import { archiveSource, droppedAmong, prepareDrop, undrop } from './drops.ts';
 import {

@@ -9,7 +9,8 @@ import { ChangeCursor } from '../../base/change-cursor.ts';
 import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import type { TenantEntry, Topology } from '../../cluster/topology.ts';
 import { type TenantChanges, tenantChanges } from '../../cluster/topology-copy.ts';
-import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
+import { type Clock, sleep } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import { signUrls } from '../../platform/signed-urls.ts';
 import {
   changeSampleMs,
@@ -64,11 +65,12 @@ export class RoutePublisher {
   readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants, { slowsDown: true });
   /** The recently changed tenants, each with the time until which it is sampled frequently. */
   readonly #changing = new Map<number, number>();
-  #timer: Timer | null = null;
+  readonly #sampler: Periodic;
   #stopped = false;
 
   constructor(options: PublisherOptions) {
     this.#options = options;
+    this.#sampler = new Periodic(options.clock, 0, () => this.#sampleChanging());
   }
 
   /** The tenant's leader or role is changing on this server. */
@@ -77,7 +79,7 @@ export class RoutePublisher {
     const { clock } = this.#options;
     this.#cursor.mark(tenantId);
     this.#changing.set(tenantId, clock.now() + changeWindowMs);
-    this.#timer ??= clock.after(0, () => this.#sampleChanging());
+    this.#sampler.start();
   }
 
   /** The tenant's log has grown, or its state has changed. */
@@ -130,7 +132,7 @@ export class RoutePublisher {
 
   stop(): void {
     this.#stopped = true;
-    this.#timer?.cancel();
+    this.#sampler.stop();
   }
 
   #publishCatalog(topology: Topology, changes: TenantChanges): void {
@@ -151,7 +153,7 @@ export class RoutePublisher {
       feed.merge({ catalog: { site, tenantIds: [...this.#listed] } });
   }
 
-  #sampleChanging(): void {
+  #sampleChanging(): number | null {
     const { clock } = this.#options;
     if (clock.now() >= this.#topologyDueAt) this.sampleTopology();
     for (const [tenantId, until] of this.#changing) {
@@ -159,7 +161,7 @@ export class RoutePublisher {
       if (clock.now() > until) this.#changing.delete(tenantId);
     }
     const intervalMs = changeSampleMs * Math.ceil(this.#changing.size / changeSampleTenants);
-    this.#timer = this.#changing.size === 0 ? null : clock.after(intervalMs, () => this.#sampleChanging());
+    return this.#changing.size === 0 ? null : intervalMs;
   }
 
   /** True if the route changed. */

@@ -3,7 +3,7 @@ import { SiteRoutes } from '../../api/proxy/route-core.ts';
 import type { WatchRequest, WatchResponse } from '../../api/proxy/route-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import { Pacer } from '../../base/pacer.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import { type Clock, Sleepers, type Timer } from '../../platform/clock.ts';
 import { changeBurst, changeGapMs, changesBytesMax, watchersMax } from './limits.ts';
 
 export class RouteFeed {
@@ -11,7 +11,7 @@ export class RouteFeed {
   readonly #clock: Clock;
   /** distinguishes this process's cursors from those of its predecessor */
   readonly #boot: string;
-  readonly #waiting = new Set<() => void>();
+  readonly #waiting = new Sleepers();
   readonly #pacer = new Pacer(changeBurst * changeGapMs);
   #wakeTimer: Timer | null = null;
   #stopped = false;
@@ -65,20 +65,12 @@ export class RouteFeed {
   stop(): void {
     this.#stopped = true;
     this.#wakeTimer?.cancel();
-    this.#wake();
+    this.#waiting.wake();
   }
 
   #change(waitMs: number): Promise<void> {
     if (this.#waiting.size >= watchersMax) throw new ObError('OBS_ROUTES_BUSY', { limit: watchersMax });
-    return new Promise(resolve => {
-      const wake = (): void => {
-        timer.cancel();
-        this.#waiting.delete(wake);
-        resolve();
-      };
-      const timer = this.#clock.after(waitMs, wake);
-      this.#waiting.add(wake);
-    });
+    return this.#waiting.sleep(this.#clock, waitMs);
   }
 
   /** A recovery changes routes for minutes, and each response costs far more than a record in it. */
@@ -87,14 +79,10 @@ export class RouteFeed {
     const now = this.#clock.now();
     const waitMs = this.#pacer.waitMs(now);
     this.#pacer.spend(now, changeGapMs);
-    if (waitMs === 0) return this.#wake();
+    if (waitMs === 0) return this.#waiting.wake();
     this.#wakeTimer = this.#clock.after(waitMs, () => {
       this.#wakeTimer = null;
-      this.#wake();
+      this.#waiting.wake();
     });
-  }
-
-  #wake(): void {
-    for (const wake of this.#waiting) wake();
   }
 }

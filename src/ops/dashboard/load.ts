@@ -6,7 +6,8 @@
 import type { ServerLoad, SiteLoad } from '../../api/status/overview-types.ts';
 import { isObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import { busiestTenantsMax, loadCallMs, loadSampleMs, loadSamplesMax } from '../limits.ts';
 
@@ -43,11 +44,11 @@ export class LoadMeter {
   #busiest: SiteLoad['busiest'] = [];
   /** The tenants that ran at least one statement a second in the last sample. */
   #busy: readonly string[] = [];
-  #timer: Timer;
+  readonly #sampler: Periodic;
 
   constructor(options: LoadMeterOptions) {
     this.#options = options;
-    this.#timer = this.#schedule();
+    this.#sampler = this.#startSampling();
     options.calls.onRequest('node.busy', () => Promise.resolve(this.#busy));
     options.calls.onRequest('node.load', async (): Promise<Report> => {
       const free = await options.freeBytes();
@@ -77,13 +78,13 @@ export class LoadMeter {
   }
 
   stop(): void {
-    this.#timer.cancel();
+    this.#sampler.stop();
   }
 
-  #schedule(): Timer {
+  #startSampling(): Periodic {
     const { clock, cpuMs, takeWork } = this.#options;
-    const [start, cpuAtStart] = [clock.now(), cpuMs()];
-    return clock.after(loadSampleMs, () => {
+    let [start, cpuAtStart] = [clock.now(), cpuMs()];
+    return new Periodic(clock, loadSampleMs, () => {
       const ms = clock.now() - start;
       const perSecond = (count: number): number => Math.round((count / ms) * 1e4) / 10;
       const { statements, commits, commitSeconds } = takeWork();
@@ -95,7 +96,7 @@ export class LoadMeter {
       this.#samples = [...this.#samples, sample].slice(-loadSamplesMax);
       this.#busy = [...statements].filter(([, count]) => perSecond(count) >= 1).map(([name]) => name);
       this.#busiest = busiestOf([...statements].map(([name, count]) => [name, perSecond(count)]));
-      this.#timer = this.#schedule();
-    });
+      [start, cpuAtStart] = [clock.now(), cpuMs()];
+    }).start();
   }
 }

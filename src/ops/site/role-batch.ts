@@ -6,7 +6,12 @@
  * change.
  */
 import type { ServerOperations } from '../../api/operations.ts';
-import type { BatchReport, RoleChangeOutcome, SiteInfo, SiteRoleChange } from '../../api/site/site-types.ts';
+import {
+  reportingTo,
+  type RoleChangeOutcome,
+  type SiteInfo,
+  type SiteRoleChange,
+} from '../../api/site/site-types.ts';
 import { runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { Progress, SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -123,18 +128,7 @@ export class RoleBatch {
       // The tenants in use do not wait for thousands of idle ones, whose logs stand still.
       priority: ({ log }) => log.endScn,
       now: () => clock.now(),
-      onOutcome: ({ tenant, state, detail, ms }, ended, total) => {
-        const report: BatchReport = {
-          step: tenant,
-          site: '',
-          state: state === 'failed' ? state : 'done',
-          detail,
-          ms,
-          ended,
-          total,
-        };
-        progress(report);
-      },
+      onOutcome: reportingTo(progress),
     });
     if (planOnly || journal === null) return outcomes;
     const finished = new Set(

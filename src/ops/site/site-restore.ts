@@ -8,7 +8,7 @@
  */
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import type { ServerOperations } from '../../api/operations.ts';
-import type { BatchReport, SiteRestoreOutcome, SiteRestoreRequest } from '../../api/site/site-types.ts';
+import { reportingTo, type SiteRestoreOutcome, type SiteRestoreRequest } from '../../api/site/site-types.ts';
 import { type ActionResult, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { isWarning, type Progress, type TenantInfo } from '../../api/tenant-types.ts';
 import { type Heads, Inventory, readHeads, whyOutdated } from '../../archive/catalogue/inventory.ts';
@@ -300,18 +300,7 @@ export class SiteRestore {
     return runBatch(tenants, action, {
       parallel: this.#request.parallel,
       now: () => this.#options.clock.now(),
-      onOutcome: ({ tenant: step, state, detail, ms }, ended, total) => {
-        const report: BatchReport = {
-          step,
-          site: '',
-          state: state === 'failed' ? state : 'done',
-          detail,
-          ms,
-          ended,
-          total,
-        };
-        this.#progress(report);
-      },
+      onOutcome: reportingTo(this.#progress),
     });
   }
 

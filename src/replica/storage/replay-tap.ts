@@ -7,7 +7,7 @@
 import { assert } from '../../base/assert.ts';
 import type { LogChunk } from '../../base/log-access.ts';
 import type { Scn } from '../../base/scalars.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import { type Clock, within } from '../../platform/clock.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { ApplyGate } from '../../tenant/main/apply-gate.ts';
 import { replayPauseMsMax, watchedPagesMax } from '../limits.ts';
@@ -103,18 +103,14 @@ export class ReplayTap {
       await session.close();
     }
     const resume = this.#gate.shut();
-    let timer: Timer | undefined;
     try {
       await this.#lastApply?.catch(() => undefined);
-      const late = new Promise<false>(resolve => {
-        timer = this.#clock.after(replayPauseMsMax, () => resolve(false));
-      });
-      if (!(await Promise.race([snapshot().then(() => true), late]))) return null;
+      const taken = snapshot().then(() => true);
+      if ((await within(this.#clock, replayPauseMsMax, taken)) === undefined) return null;
       const { pages } = watcher;
       watcher.pages = new Set();
       return { pages, scn: this.#replica.scns.probe() };
     } finally {
-      timer?.cancel();
       resume();
     }
   }

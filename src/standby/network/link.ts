@@ -11,7 +11,8 @@ import { createECDH } from 'node:crypto';
 import { ObError } from '../../base/errors.ts';
 import type { PeerMessage } from '../../codec/peer-message.ts';
 import { sessionKey } from '../../codec/scram.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import { peerHeartbeatMs, peerSilenceMs } from '../limits.ts';
 import type { ChannelKeys } from './handshake.ts';
@@ -83,7 +84,7 @@ export abstract class Link {
   protected readonly channel: PeerChannel;
   protected readonly clock: Clock;
   protected readonly streams = new Map<number, LinkStream>();
-  #timer: Timer;
+  readonly #ticker: Periodic;
   #heardBytes = 0;
   #silentTicks = 0;
 
@@ -92,7 +93,7 @@ export abstract class Link {
     this.clock = clock;
     this.id = id;
     this.isShared = isShared;
-    this.#timer = clock.after(peerHeartbeatMs, () => this.#tick());
+    this.#ticker = new Periodic(clock, peerHeartbeatMs, () => this.#tick()).start();
   }
 
   get open(): boolean {
@@ -139,7 +140,7 @@ export abstract class Link {
 
   /** The channel's owner calls this when it closes. */
   closed(error: ObError): void {
-    this.#timer.cancel();
+    this.#ticker.stop();
     const streams = [...this.streams.values()];
     this.streams.clear();
     for (const stream of streams) stream.owner.lost(stream, error);
@@ -163,9 +164,8 @@ export abstract class Link {
     if (this.#silentTicks * peerHeartbeatMs >= peerSilenceMs) {
       const what = 'the log subscription';
       this.channel.close(new ObError('OBS_PEER_TIMEOUT', { address, what, timeoutMs: peerSilenceMs }));
-      return;
+      return this.#ticker.stop();
     }
-    this.#timer = this.clock.after(peerHeartbeatMs, () => this.#tick());
     this.tick();
   }
 }

@@ -8,7 +8,7 @@
  * on it.
  */
 import { must } from '../../base/assert.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, within } from '../../platform/clock.ts';
 import type { TenantHandle } from '../worker-messages.ts';
 import type { WorkerSignals } from './interrupt-check.ts';
 import {
@@ -200,8 +200,6 @@ export class Placement<Worker extends PlacedWorker> {
     slot.dedicatedUntilMs = clock.now() + dedicatedMs;
     if (this.#shared.length === 0) this.#start();
     const leaving = [...slot.tenants.values()].filter(other => other !== undefined && other !== stays);
-    const late = Promise.withResolvers<void>();
-    const timer = clock.after(evacuationMsMax, late.resolve);
     const moveSome = async (): Promise<void> => {
       await this.#leastLoaded().worker.started;
       for (let other = leaving.shift(); other !== undefined; other = leaving.shift()) {
@@ -210,9 +208,8 @@ export class Placement<Worker extends PlacedWorker> {
       }
     };
     const movers = Array.from({ length: Math.min(concurrentMovesMax, leaving.length) }, moveSome);
-    await Promise.race([Promise.all(movers), late.promise]);
+    await within(clock, evacuationMsMax, Promise.all(movers));
     leaving.length = 0;
-    timer.cancel();
     slot.claims -= 1;
     const handles = [...slot.tenants].filter(([, other]) => other !== stays).map(([handle]) => handle);
     const waitMs = slot.stranded === undefined ? strandedWaitMs : 2 * slot.stranded.waitMs;

@@ -7,7 +7,7 @@
  * databases take turns, much more rarely, on one timer.
  */
 import { isObError, ObError } from '../../base/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, Sleepers } from '../../platform/clock.ts';
 import type { PageCheckOptions } from '../engine.ts';
 import {
   leadCheckBytesMax,
@@ -80,8 +80,7 @@ export interface PageScrubOptions {
 
 export class PageScrub {
   readonly #options: PageScrubOptions;
-  /** Each function ends one running wait. */
-  readonly #waits = new Set<() => void>();
+  readonly #sleepers = new Sleepers();
   #urgent: Promise<void> | undefined;
   readonly #server: ServerScrub;
   #passes = 0;
@@ -119,7 +118,7 @@ export class PageScrub {
   stop(): void {
     this.#isStopped = true;
     this.#server.remove(this);
-    for (const end of this.#waits) end();
+    this.#sleepers.wake();
   }
 
   /** Starts a fast pass unless one is running. Resolves when it has ended, whatever it found. */
@@ -176,17 +175,7 @@ export class PageScrub {
 
   /** Ends early at `stop`, and when `until` resolves. */
   #wait(ms: number, until?: Promise<void>): Promise<void> {
-    if (this.#isStopped) return Promise.resolve();
-    return new Promise(resolve => {
-      const end = (): void => {
-        timer.cancel();
-        this.#waits.delete(end);
-        resolve();
-      };
-      const timer = this.#options.clock.after(ms, end);
-      this.#waits.add(end);
-      void until?.then(end);
-    });
+    return this.#isStopped ? Promise.resolve() : this.#sleepers.sleep(this.#options.clock, ms, until);
   }
 
   #failed(error: unknown): void {
