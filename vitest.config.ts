@@ -1,4 +1,7 @@
-/** `npm test` runs the `quick:` projects and `npm run test:long` the `long:` ones. The directory of a test file decides which. */
+/**
+ * `npm test` runs the `quick:` projects and `npm run test:long` the `long:` ones. The directory of a test
+ * file decides which.
+ */
 import { globSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +12,9 @@ import { deadlineMs } from './test/support/wait.ts';
 /** Generous: a slow machine must not fail a test, only a hang. */
 const timeouts = { testTimeout: 300_000, hookTimeout: 300_000, expect: { poll: { timeout: deadlineMs } } };
 
-/** Worker threads and child processes load the sources again; with this cache they do not compile them again. */
+/**
+ * Worker threads and child processes load the sources again; with this cache they do not compile them again.
+ */
 const cached = {
   env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/obstandby-test') },
 };
@@ -48,10 +53,15 @@ const isolated = globSync(unitTests, { cwd: import.meta.dirname }).filter(path =
   return needsProcess.some(pattern => pattern.test(source));
 });
 
-/** Many quick tests wait for timers, so one more file than there are cores keeps the cores busy. Another worker count needs its own group. */
+/**
+ * Many quick tests wait for timers, so one more file than there are cores keeps the cores busy. Another
+ * worker count needs its own group.
+ */
 const quick = { maxWorkers: availableParallelism() + 1, sequence: { groupOrder: 1 } };
 
-/** These assert that no unplanned election, degrade or failover happens, so no other servers run beside them. */
+/**
+ * These assert that no unplanned election, degrade or failover happens, so no other servers run beside them.
+ */
 const leaseSensitive = [
   'test/compat/rolling-upgrade.test.ts',
   'test/process/arbitration-kill.test.ts',

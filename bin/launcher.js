@@ -1,6 +1,7 @@
 /**
- * Runs the command under the bundled Node when the current one is too old. Node 20 has no `execve`, so the launcher stays as the
- * parent: it forwards signals to the child and exits the way the child did. `launched.js` is the child's side.
+ * Runs the command under the bundled Node when the current one is too old. Node 20 has no `execve`, so the
+ * launcher stays as the parent: it forwards signals to the child and exits the way the child did.
+ * `launched.js` is the child's side.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -65,8 +66,8 @@ function refuseOldNode(reason) {
 }
 
 /**
- * The platform packages are optional dependencies that contain the binary itself, so they work when install scripts are disabled.
- * The `node` package needs its install script; it serves checkouts on other platforms.
+ * The platform packages are optional dependencies that contain the binary itself, so they work when install
+ * scripts are disabled. The `node` package needs its install script; it serves checkouts on other platforms.
  */
 function findBundledNode() {
   return [`node-${process.platform}-${process.arch}`, 'node'].map(binaryOf).find(path => path !== undefined);

@@ -1,13 +1,13 @@
 /**
- * Runs the command line in this process. A checkout always runs its sources, so a stale `dist` has no effect. An installed package
- * has only `dist`, because Node does not strip types below `node_modules`.
+ * Runs the command line in this process. A checkout always runs its sources, so a stale `dist` has no effect.
+ * An installed package has only `dist`, because Node does not strip types below `node_modules`.
  */
 import { existsSync } from 'node:fs';
 import { enableCompileCache } from 'node:module';
 import { refuse } from './launcher.js';
 
-// Every tenant's log writes and flushes share libuv's thread pool. With its 4 threads, a few checkpoints would delay all commits.
-// The pool reads this when it is first used, which is later than here.
+// Every tenant's log writes and flushes share libuv's thread pool. With its 4 threads, a few checkpoints
+// would delay all commits. The pool reads this when it is first used, which is later than here.
 process.env['UV_THREADPOOL_SIZE'] ??= '16';
 
 const incompleteExitCode = 4;

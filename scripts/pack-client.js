@@ -1,6 +1,7 @@
 /**
- * Packs `obstandby-client`, the client library without the server, into the given directory or the current one. The package has the
- * files of `dist` that the library's entry imports, so `npm run build` must have run.
+ * Packs `obstandby-client`, the client library without the server, into the given directory or the current
+ * one. The package has the files of `dist` that the library's entry imports, so `npm run build` must have
+ * run.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * npm's `prepare` step: compiles `dist` whenever npm turns this directory into a package (`npm pack`, `npm publish`, an install from
- * a git URL). Runs on the user's Node, which may be 20.
+ * npm's `prepare` step: compiles `dist` whenever npm turns this directory into a package (`npm pack`, `npm
+ * publish`, an install from a git URL). Runs on the user's Node, which may be 20.
  */
 import { execSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
@@ -13,13 +13,14 @@ const {
   npm_config_global_prefix: prefix = '',
 } = process.env;
 
-// Installing this directory's own dependencies needs no build: a checkout runs its sources. For a git URL npm does that in a
-// temporary clone, then runs this script again to pack the clone.
+// Installing this directory's own dependencies needs no build: a checkout runs its sources. For a git URL npm
+// does that in a temporary clone, then runs this script again to pack the clone.
 if ((command === 'ci' || command === 'install') && project === process.cwd()) undoGlobalLink();
 else await build();
 
 async function build() {
-  // Missing after a global install in the clone (see below). Standard output is kept free for `npm pack --json`.
+  // Missing after a global install in the clone (see below). Standard output is kept free for `npm pack
+  // --json`.
   if (!existsSync('node_modules/typescript'))
     run(
       'npm ci --global=false --location=project --prefix=. --include=dev --ignore-scripts --no-audit --no-fund',
@@ -32,11 +33,12 @@ async function build() {
 }
 
 /**
- * With `npm install -g GIT_URL`, the install in the clone inherits `-g`. Instead of installing dependencies, it replaces the
- * destination with a link to the clone, which npm then deletes. This puts the empty destination back.
+ * With `npm install -g GIT_URL`, the install in the clone inherits `-g`. Instead of installing dependencies,
+ * it replaces the destination with a link to the clone, which npm then deletes. This puts the empty
+ * destination back.
  *
- * It is safe only while npm is unpacking nothing else there. That is why package.json has `bundleDependencies`: npm unpacks a package
- * with a bundle before any of its dependencies.
+ * It is safe only while npm is unpacking nothing else there. That is why package.json has
+ * `bundleDependencies`: npm unpacks a package with a bundle before any of its dependencies.
  */
 function undoGlobalLink() {
   const isTemporaryClone = process.env['_PACOTE_NO_PREPARE_'] !== undefined;

@@ -1,6 +1,6 @@
 /**
- * Runs one action on many tenants: selection by a glob, bounded parallelism, and one outcome per tenant. A tenant that
- * fails does not stop the others.
+ * Runs one action on many tenants: selection by a glob, bounded parallelism, and one outcome per tenant. A
+ * tenant that fails does not stop the others.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { scnUnlimited } from '../base/scalars.ts';
@@ -13,7 +13,7 @@ type ErrorJson = ReturnType<ObError['toJSON']>;
 
 export interface TenantOutcome {
   readonly tenant: string;
-  /** `incomplete`: the main work is done and `detail` says what remains. `skipped`: there was nothing to do. */
+  /** With `incomplete`, `detail` says what remains. With `skipped`, there was nothing to do. */
   readonly state: 'done' | 'planned' | 'skipped' | 'incomplete' | 'failed';
   readonly detail: string;
   readonly ms: number;
@@ -26,7 +26,7 @@ export type ActionResult = Pick<TenantOutcome, 'state' | 'detail'>;
 /** A tenant's name cannot contain a wildcard, so the two are never confused. */
 export const isGlob = (text: string): boolean => /[*?]/.test(text);
 
-/** `*` matches any text, and `?` one character. Takes time in proportion to the product of the two lengths at most. */
+/** `*` matches any text, and `?` one character. The cost is at most the product of the two lengths. */
 export function matchesGlob(pattern: string, name: string): boolean {
   if (pattern === '*') return true;
   // matched[n]: the pattern so far matches the first n characters of the name.
@@ -57,12 +57,12 @@ export interface BatchOptions<Tenant> {
   readonly parallel: number;
   /** Tenants with higher values start first. */
   readonly priority?: (tenant: Tenant) => number;
-  /** milliseconds on a monotonic clock */
+  /** Milliseconds on a monotonic clock. */
   readonly now: () => number;
   readonly onOutcome?: (outcome: TenantOutcome, ended: number, total: number) => void;
 }
 
-/** The outcomes are in the order of `tenants`. An error that is not catalogued is rethrown once the other tenants have ended. */
+/** Outcomes are in the order of `tenants`. An uncatalogued error is rethrown after the others end. */
 export async function runBatch<Tenant extends { readonly name: string }, Result extends ActionResult>(
   tenants: readonly Tenant[],
   action: (tenant: Tenant) => Promise<Result>,

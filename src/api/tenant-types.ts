@@ -89,7 +89,7 @@ export interface TenantInfo {
   };
   readonly applied: { readonly lsn: Lsn; readonly checkpointLsn: Lsn };
   readonly standby: {
-    /** secret-free text of the restore source, or null */
+    /** The restore source without its secrets, or null. */
     readonly source: string | null;
     /** The id of the source's site, once the source has been reached. */
     readonly sourceSite?: string | undefined;

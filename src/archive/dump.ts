@@ -16,7 +16,7 @@ import { decodeCatalogueObject } from './catalogue/objects.ts';
 import { decodeMarker, decodeWatermark } from './watermark/format.ts';
 
 interface Dumped {
-  /** `problem` for damage */
+  /** Damage has the kind `problem`. */
   readonly kind: string;
   readonly [detail: string]: unknown;
 }

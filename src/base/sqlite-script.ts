@@ -1,12 +1,13 @@
-/** The tokenizer for SQLite's SQL. It reads as much as is needed to split a script and to classify a statement. */
+/** Tokenizes SQLite's SQL, far enough to split a script and to classify a statement. */
 
 export interface SqliteToken {
   /**
-   * A word in lower case, or the first character of any other token. `'` and `"` stand for literals and quoted names.
+   * A word in lower case, or the first character of any other token. `'` and `"` stand for literals and
+   * quoted names.
    */
   readonly text: string;
   readonly start: number;
-  /** one past the end of the text if a quote is not closed */
+  /** One past the end of the text if a quote is not closed. */
   readonly end: number;
 }
 
@@ -44,7 +45,7 @@ export function* sqliteTokens(
   }
 }
 
-/** A token as a name: in lower case, without its quotes. SQLite takes a string for a name where only a name may stand. */
+/** The token in lower case, without quotes. SQLite accepts a string where only a name may stand. */
 export function tokenName(sql: string, token: SqliteToken | undefined): string {
   if (token?.text !== "'" && token?.text !== '"') return token?.text ?? '';
   const quote = sql.charAt(token.start);
@@ -62,7 +63,7 @@ interface Script {
   readonly rest: string;
 }
 
-/** The complete statements, without their semicolons, and the text after them. A trigger ends with `; END ;`. */
+/** The complete statements, without semicolons, and the remaining text. A trigger ends with `; END ;`. */
 export function splitScript(sql: string): Script {
   const steps = splitInSteps(sql);
   for (;;) {

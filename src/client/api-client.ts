@@ -34,7 +34,7 @@ interface ApiLine {
 }
 
 export interface AboutServer {
-  /** WAITING: not in a cluster yet. STARTING: in a cluster, and opening its replicas */
+  /** A WAITING server is not in a cluster yet. A STARTING one is opening its replicas. */
   readonly state: 'SERVING' | 'WAITING' | 'STARTING';
   readonly clusterName: string;
   readonly siteId: string;

@@ -1,4 +1,4 @@
-/** The file in which a watcher keeps the whole route table. It is replaced atomically, and losing it loses nothing else. */
+/** The file that caches a watcher's route table. It is replaced atomically, and is safe to lose. */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';

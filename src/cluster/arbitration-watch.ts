@@ -1,12 +1,13 @@
 /**
- * The failure detector for this server's log streams that have an arbiter. It probes the servers of their other replicas and
- * passes the verdicts to the streams. It also tells the streams whether the root service is reachable and under which
- * conditions replicas are degraded, and records the degrades and upgrades made by local leaders.
+ * The failure detector for this server's log streams that have an arbiter. It probes the servers of their
+ * other replicas and passes the verdicts to the streams. It also tells the streams whether the root service
+ * is reachable and under which conditions replicas are degraded, and records the degrades and upgrades made
+ * by local leaders.
  *
- * A server that responds reports the health of each of its replicas. A server whose machine refuses the connection is dead. A
- * server that does not respond is dead if the arbiter or a third server responds, since that shows that this server is not the
- * isolated one. Otherwise the verdict is `unknown`, which triggers nothing (A2). A probe that timed out because this process
- * was slow is ignored.
+ * A server that responds reports the health of each of its replicas. A server whose machine refuses the
+ * connection is dead. A server that does not respond is dead if the arbiter or a third server responds, since
+ * that shows that this server is not the isolated one. Otherwise the verdict is `unknown`, which triggers
+ * nothing (A2). A probe that timed out because this process was slow is ignored.
  */
 import { z } from 'zod';
 import { isObError, type ObError } from '../base/errors.ts';
@@ -136,7 +137,8 @@ export class ArbitrationWatch {
       replica.inform({ kind: 'root-service', reachable });
       for (const node of [...config.members, ...config.degraded]) {
         if (node === this.#options.self) continue;
-        // Streams get the verdict when the probe ends, because a repeated old verdict would count as a new one.
+        // Streams get the verdict when the probe ends, because a repeated old verdict would count as a new
+        // one.
         wanted.add(node);
       }
     }
@@ -253,9 +255,9 @@ export class ArbitrationWatch {
   // --- history ---
 
   /**
-   * Records each change of the degraded replicas, keyed by the version of its config record. Every replica reports the
-   * same event, so the history survives the leader's death. A returning replica does not report its own degrade,
-   * because it may learn of it from a later record.
+   * Records each change of the degraded replicas, keyed by the version of its config record. Every replica
+   * reports the same event, so the history survives the leader's death. A returning replica does not report
+   * its own degrade, because it may learn of it from a later record.
    */
   #noteChanges(tenant: TenantId, { degraded, version }: LogState['config'], isLeader: boolean): void {
     const before = this.#degraded.get(tenant);

@@ -1,6 +1,6 @@
 /**
- * The cluster's state of the arbitration service: one arbiter, the tenants that use it, and the parameters that control when a
- * replica is degraded. Contains only types and rules, and makes no decisions.
+ * The cluster's state of the arbitration service: one arbiter, the tenants that use it, and the parameters
+ * that control when a replica is degraded. Contains only types and rules, and makes no decisions.
  */
 import { z } from 'zod';
 import type { ParameterName } from '../api/cluster/parameters.ts';
@@ -36,8 +36,8 @@ export const noArbitration: ArbitrationSettings = {
 };
 
 /**
- * Returns how long a tenant waits before it degrades a replica. The sys tenant waits at most the default: while it
- * waits for a lost server, no tenant's timeout can be lowered.
+ * Returns how long a tenant waits before it degrades a replica. The sys tenant waits at most the default:
+ * while it waits for a lost server, no tenant's timeout can be lowered.
  */
 export function timeoutMsOf({ timeouts }: ArbitrationSettings, tenant: number): number {
   const { arbitrationTimeoutMs: byDefault } = palfSettingsDefault;

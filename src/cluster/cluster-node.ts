@@ -1,7 +1,8 @@
 /**
- * One server as a member of its cluster. It sends heartbeats to the root service, stores the topology it receives, sets the
- * election priority of its replicas, recycles their logs when disk space is low, and runs the root service while it leads the
- * sys tenant. A standalone server is a cluster of one and uses the same code.
+ * One server as a member of its cluster. It sends heartbeats to the root service, stores the topology it
+ * receives, sets the election priority of its replicas, recycles their logs when disk space is low, and runs
+ * the root service while it leads the sys tenant. A standalone server is a cluster of one and uses the same
+ * code.
  */
 import { isSurvivable, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
@@ -203,13 +204,13 @@ export class ClusterNode {
     return this.topology;
   }
 
-  /** Reports this server's addresses without waiting for the next heartbeat. Waits for the result only if the root service is here. */
+  /** Reports this server's addresses now. Waits for the result only if the root service is here. */
   async report(): Promise<void> {
     if (this.#root === null) this.#hurry();
     else await this.#beat();
   }
 
-  /** Throws OBS_SERVER_NO_SUCH_TENANT when the root service does not know it either, OBS_CLUSTER_NO_LEADER when it cannot be asked. */
+  /** Throws OBS_SERVER_NO_SUCH_TENANT, or OBS_CLUSTER_NO_LEADER if the root service cannot be asked. */
   async tenantId(name: string): Promise<TenantId> {
     if (this.tenantNamed(name) === undefined) await this.freshTopology();
     const id = this.tenantNamed(name)?.tenantId;
@@ -344,7 +345,7 @@ export class ClusterNode {
     this.#place();
   }
 
-  /** Sets the election priority of the replicas for which it may have changed, including those that were reopened. */
+  /** Sets each election priority that may have changed, including those of reopened replicas. */
   #place(): void {
     const { self, replicas } = this.#options;
     const { topology } = this;

@@ -8,18 +8,21 @@ export const heartbeatMs = 1_000;
 export const serverSilenceMs = 3_000;
 /** Interval between warnings that a server's lease setting differs from that of the root service leader. */
 export const leaseDiffersLogMs = 60_000;
-/** With less free disk space than this, a server leads only streams that no other can, until it has twice as much. */
+/** Below this free space, a server leads only streams that no other can, until it has twice as much. */
 export const leaderDiskRoomBytes = 33_554_432;
-/** With less free disk space than this, logs retain only what is needed, so that the tenants' databases can still grow. */
+/** Below this free space, logs retain only what is needed, so that the databases can still grow. */
 export const logDiskRoomBytes = 1_073_741_824;
 /** Intervals at which the root service checks servers and tasks, and probes unreachable servers. */
 export const rootTickMs = 500;
 export const silentServerProbeMs = 2_000;
 /** User tenants in one cluster. */
 export const tenantsMax = 20_000;
-/** Release 0.1.0 needs the topology in one message. While such a server is a member, no tenant is added beyond this size. */
+/** Release 0.1.0 needs the topology in one message. With such a member, it may not grow beyond this. */
 export const legacyTopologyBytesMax = 786_432;
-/** Tenants and bytes in one page of topology changes, and the topologies from which the root service can send changes. */
+/**
+ * Tenants and bytes in one page of topology changes, and the topologies from which the root service can send
+ * changes.
+ */
 export const topologyPageTenants = 500;
 export const topologyPageBytes = 262_144;
 export const topologiesKept = 64;
@@ -27,32 +30,32 @@ export const topologiesKept = 64;
 export const reportedReplicasMax = 500;
 /** Tenants whose rows are read in one query. */
 export const tenantRowsBatchMax = 500;
-/** Replica moves that start while earlier ones run. A move that has taken longer than the time no longer counts. */
+/** The limit of concurrent replica moves. A move that has exceeded the time no longer counts. */
 export const movesAtOnceMax = 32;
 export const moveCountsMs = 60_000;
 /** Leader transfers that STOP SERVER has in progress. */
 export const transfersAtOnceMax = 64;
 /** Tenants that a message names. */
 export const namedTenantsMax = 20;
-/** How long a command waits for leadership to reach the target server, and the interval between transfer attempts. */
+/** How long a command waits for a leader transfer, and the interval between its attempts. */
 export const leaderTransferMs = 30_000;
 export const leaderTransferPauseMs = 1_000;
 /** How long the guards of a drop, `standby forget` and `standby unfollow` wait for a standby to reconnect. */
 export const standbyReturnMs = 5_000;
-/** How long STOP SERVER waits for leaders to move, and ALTER TENANT for its task, before reporting that work continues. */
+/** How long STOP SERVER and ALTER TENANT wait before they report that their work continues. */
 export const stopServerMs = 20_000;
 export const localityWaitMs = 600_000;
 /**
- * Replicas that a locality may specify. During a change, a log stream has the replicas of both localities: up to 2 ×
- * `readonlyReplicasMax` + `fullReplicasMax` learners (`configLearnersMax`), and one or two voters more than `fullReplicasMax`
- * (`configMembersMax`).
+ * Replicas that a locality may specify. During a change, a log stream has the replicas of both localities: up
+ * to 2 × `readonlyReplicasMax` + `fullReplicasMax` learners (`configLearnersMax`), and one or two voters more
+ * than `fullReplicasMax` (`configMembersMax`).
  */
 export const fullReplicasMax = 7;
 export const readonlyReplicasMax = 12;
-/** Full replicas that a bootstrap creates for the sys tenant, and that a tenant gets when no locality is given. */
+/** The full replicas of a new sys tenant, and of a tenant that is created without a locality. */
 export const sysReplicasMax = 5;
 export const defaultReplicasMax = 3;
-/** How often a locality task checks whether a learner has caught up, and how long it waits after a rejection. */
+/** How often a locality task checks a learner's progress, and how long it waits after a rejection. */
 export const localityCatchUpPollMs = 200;
 export const localityRetryMs = 1_000;
 /** Finished tasks kept for the views. */
@@ -61,12 +64,12 @@ export const rootJobsMax = 200;
 export const promoteLagBytesMax = 1_048_576;
 /** How long a command waits for the arbiter to be set or removed before reporting that work continues. */
 export const arbitrationWaitMs = 60_000;
-/** The largest `arbitration_timeout`. It effectively disables automatic degrading, for example during maintenance. */
+/** The largest `arbitration_timeout`, which in effect disables automatic degrading. */
 export const arbitrationTimeoutMsMax = 2_592_000_000;
 /** How often a server with an arbitrated log stream probes the other servers, and the timeout of a probe. */
 export const arbitrationProbeMs = 500;
 export const arbitrationProbeTimeoutMs = 1_000;
-/** A server that is unreachable for this long is dead, provided that a third node shows this server is not isolated. */
+/** A server that is unreachable for this long is dead, if a third node shows this one is not isolated. */
 export const probeSilenceMs = 2_000;
 /** Interval at which the root service repeats its adoption request to the arbiter. */
 export const readoptMs = 5_000;

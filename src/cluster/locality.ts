@@ -1,9 +1,11 @@
 /**
- * Parses and formats LOCALITY (which replicas a tenant has in each zone) and PRIMARY_ZONE (where its leader should be). Pure.
+ * Parses and formats LOCALITY (which replicas a tenant has in each zone) and PRIMARY_ZONE (where its leader
+ * should be). Pure.
  *
- * LOCALITY is `replica[{count}]@zone [, …]`, where replica is F or FULL (votes, can lead), R or READONLY (a learner that
- * serves weak reads), or C or COLUMNSTORE (an R with a columnstore). Several types can share a zone name (`F,R@zone1`). In
- * PRIMARY_ZONE, `;` separates descending priorities and `,` equal priorities; RANDOM sets no preference.
+ * LOCALITY is `replica[{count}]@zone [, …]`, where replica is F or FULL (votes, can lead), R or READONLY (a
+ * learner that serves weak reads), or C or COLUMNSTORE (an R with a columnstore). Several types can share a
+ * zone name (`F,R@zone1`). In PRIMARY_ZONE, `;` separates descending priorities and `,` equal priorities;
+ * RANDOM sets no preference.
  */
 import { ObError } from '../base/errors.ts';
 import { localityLengthMax } from '../base/limits.ts';
@@ -99,8 +101,8 @@ export const localityWithout = (locality: Locality, type: ReplicaType, zone: str
     .filter(({ count }) => count > 0);
 
 /**
- * Checks that the cluster's zones can hold the locality. `serversOf`: each zone's number of eligible servers. Throws
- * OBS_LOCALITY_ZONE, OBS_LOCALITY_TOO_FEW_SERVERS.
+ * Checks that the cluster's zones can hold the locality. `serversOf`: each zone's number of eligible servers.
+ * Throws OBS_LOCALITY_ZONE, OBS_LOCALITY_TOO_FEW_SERVERS.
  */
 export function checkZones(locality: Locality, serversOf: ReadonlyMap<string, number>): void {
   for (const { zone } of locality) {
@@ -113,8 +115,8 @@ export function checkZones(locality: Locality, serversOf: ReadonlyMap<string, nu
 }
 
 /**
- * The locality of a tenant that specifies none: one F in every zone, then further ones, up to `max`. `zones` has the
- * zone of each eligible server.
+ * The locality of a tenant that specifies none: one F in every zone, then further ones, up to `max`. `zones`
+ * has the zone of each eligible server.
  */
 export function defaultLocality(zones: readonly string[], max: number): Locality {
   const names = [...new Set(zones)].sort();

@@ -1,6 +1,7 @@
 /**
- * Executes the root service's commands on one server: creates and removes replicas, and reconfigures the log streams that this
- * server leads. Every command names the replica or configuration it was based on, so a stale command has no effect.
+ * Executes the root service's commands on one server: creates and removes replicas, and reconfigures the log
+ * streams that this server leads. Every command names the replica or configuration it was based on, so a
+ * stale command has no effect.
  */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';

@@ -9,7 +9,10 @@ export const checksum = (bytes: Uint8Array): number => crc32(bytes);
 /** Up to this many bytes, calling zlib costs more than the sum. */
 const shortBytesMax = 256;
 
-/** Row n: what a byte adds to the remainder when n bytes follow it ("slicing by eight", Kounavis and Berry, 2005). */
+/**
+ * Row n: what a byte adds to the remainder when n bytes follow it ("slicing by eight", Kounavis and Berry,
+ * 2005).
+ */
 const slices = Int32Array.from({ length: 8 * 256 }, (_, index) => {
   const bytes = new Uint8Array(1 + (index >> 8));
   bytes[0] = index & 255;

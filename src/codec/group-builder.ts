@@ -1,6 +1,7 @@
 /**
- * Builds one group. Entries are added while it is open, and the header is written when it closes. The group's LSN and each
- * entry's end are fixed as entries are added; the max SCN, committed end and checksums are set on close.
+ * Builds one group. Entries are added while it is open, and the header is written when it closes. The group's
+ * LSN and each entry's end are fixed as entries are added; the max SCN, committed end and checksums are set
+ * on close.
  */
 import { assert, must } from '../base/assert.ts';
 import type { EntryKind, LogPosition } from '../base/log-access.ts';

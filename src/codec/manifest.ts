@@ -120,7 +120,7 @@ export type ArchiveState = Parsed<typeof state>;
 
 const manifestSchema = z.strictObject({
   number: whole.min(1),
-  /** SHA-256 of the previous manifest object; zeros for number 1 */
+  /** SHA-256 of the previous manifest object; zeros for number 1. */
   previousHash: hash,
   incarnation: text,
   stream: branded<LogStreamId>(),

@@ -39,7 +39,7 @@ import { decodeJsonMessage, type Problem, problem } from './untrusted-input.ts';
 const whole = z.int().min(0);
 const requestId = z.int().min(1).max(0xffff_ffff);
 const name = z.string().min(1).max(128);
-/** `host:port` of each node of a site, with `;` between */
+/** The `host:port` of each node of a site, separated by `;`. */
 const siteAddress = z.string().min(1).max(siteAddressLengthMax);
 const base64 = z.base64().max(256);
 const position = z.object({

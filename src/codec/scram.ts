@@ -1,9 +1,9 @@
 /**
- * The SCRAM-SHA-256 computations (RFC 5802, RFC 7677). Both sides prove knowledge of a password without sending it, and what
- * the verifier stores is not sufficient to log in.
+ * The SCRAM-SHA-256 computations (RFC 5802, RFC 7677). Both sides prove knowledge of a password without
+ * sending it, and what the verifier stores is not sufficient to log in.
  *
- * After a successful exchange both ends know the ClientKey, from which the session keys are derived. Comparisons are
- * constant-time. Keys and proofs never appear in messages or logs.
+ * After a successful exchange both ends know the ClientKey, from which the session keys are derived.
+ * Comparisons are constant-time. Keys and proofs never appear in messages or logs.
  */
 import { createHash, createHmac, createSecretKey, pbkdf2, timingSafeEqual } from 'node:crypto';
 
@@ -20,7 +20,7 @@ export interface ScramVerifier {
   readonly serverKey: Uint8Array;
 }
 
-/** What proves a password without knowing it; as good as the password at every holder of the same verifier. */
+/** These keys are equivalent to the password at every server that has the same verifier. */
 export interface ScramKeys {
   readonly salt: Uint8Array;
   readonly iterations: number;
@@ -28,7 +28,7 @@ export interface ScramKeys {
   readonly serverKey: Uint8Array;
 }
 
-/** Given plain bytes, Node throws and catches an exception to find out what they are, which triples the cost. */
+/** Given plain bytes, Node throws and catches an exception to identify them, which triples the cost. */
 const hmac = (key: Uint8Array, message: Uint8Array | string): Buffer =>
   createHmac('sha256', createSecretKey(key)).update(message).digest();
 
@@ -89,6 +89,6 @@ export const isServerSignature = (
 ): boolean =>
   signature.length === scramKeyBytes && timingSafeEqual(serverSignature(serverKey, authMessage), signature);
 
-/** A key for one purpose of one exchange; who has only seen the wire or the verifier's table cannot know it. */
+/** A key for one purpose of one exchange. Neither the traffic nor the stored verifier reveals it. */
 export const sessionKey = (clientKey: Uint8Array, authMessage: Uint8Array, purpose: string): Buffer =>
   hmac(hmac(clientKey, authMessage), `obstandby ${purpose}`);

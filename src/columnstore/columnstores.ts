@@ -1,6 +1,7 @@
 /**
- * The columnstores of one server, and its access to those of the others. The topology says which replicas have one. A query goes
- * from the session's server to a store over a byte stream, so clients and proxies need no route of their own.
+ * The columnstores of one server, and its access to those of the others. The topology says which replicas
+ * have one. A query goes from the session's server to a store over a byte stream, so clients and proxies need
+ * no route of their own.
  */
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
@@ -96,7 +97,7 @@ export class Columnstores {
     return [...this.#stores].map(([id, store]) => [this.#nameOf(id), store.info()]);
   }
 
-  /** Runs a query on one of the tenant's stores at this site. Rejects with the signal's reason when that aborts. */
+  /** Runs a query on one of the tenant's stores at this site. An abort rejects with its reason. */
   async query(
     tenant: string,
     query: Query,

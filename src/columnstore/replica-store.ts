@@ -1,6 +1,7 @@
 /**
- * The columnstore of one replica: runs its process for as long as the replica's engine is open, and sends it the changed pages in
- * batches. A new process compares its file with the database before it serves, so a crash, a flashback and a rebuild all end the same way.
+ * The columnstore of one replica: runs its process for as long as the replica's engine is open, and sends it
+ * the changed pages in batches. A new process compares its file with the database before it serves, so a
+ * crash, a flashback and a rebuild all end the same way.
  *
  * Must never serve a query before that comparison: the file may hold commits that a flashback has removed.
  */

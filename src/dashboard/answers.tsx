@@ -1,4 +1,4 @@
-/** The three questions, answered for the site or for one tenant. A stale answer is unknown, whatever it was. */
+/** The three questions, answered for the site or for one tenant. A stale answer counts as unknown. */
 import type { ComponentChildren, JSX } from 'preact';
 import type { AutoFailoverState, AutoFailoverSummary } from '../api/status/auto-failover-summary.ts';
 import {

@@ -16,7 +16,7 @@ export interface Field {
     | 'version'
     | 'force';
   readonly label: string;
-  /** the first is the default; without any, the field is free text */
+  /** The first is the default; without any, the field is free text. */
   readonly choices?: readonly string[];
 }
 

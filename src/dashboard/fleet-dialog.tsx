@@ -1,4 +1,4 @@
-/** The dialog of a change to a proxy fleet. It shows the plan for the entered values before it lets the change run. */
+/** The dialog that changes a proxy fleet. It shows the plan before it lets the change run. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { FleetChange } from '../api/proxy/fleet-types.ts';
@@ -12,7 +12,7 @@ export function FleetDialog({ action, onClose }: { action: FleetAction; onClose:
   );
   const [result, setResult] = useState<FleetChange | null>(null);
   const [error, setError] = useState<unknown>(null);
-  /** null unless a request is running */
+  /** Null unless a request is running. */
   const [step, setStep] = useState<string | null>(null);
   const isDone = result?.planned === false;
 

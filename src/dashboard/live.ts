@@ -17,15 +17,15 @@ const graceMs = 2_000;
 
 export interface Live {
   readonly overview: Overview | null;
-  /** how long ago the overview arrived */
+  /** How long ago the overview arrived. */
   readonly ageSeconds: number;
   /** The next overview is overdue, or the stream is broken. */
   readonly isStale: boolean;
-  /** why there is no stream; null while there is one, or if the server did not say */
+  /** Why there is no stream; null while there is one, or if the server did not say. */
   readonly error: unknown;
 }
 
-/** Exchanges the code in a login URL for a session. The code is in the fragment, which is sent to no server and no log. */
+/** Exchanges a login URL's code for a session. The code is in the fragment, so no server logs it. */
 export async function logInFromUrl(): Promise<void> {
   const code = /^#login=([\w-]+)$/.exec(location.hash)?.[1];
   if (code === undefined) return;

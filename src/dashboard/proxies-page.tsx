@@ -1,4 +1,4 @@
-/** The site's proxy fleets: their proxies, parameters, performance and requests, and the buttons that change them. */
+/** Shows and changes the site's proxy fleets: their proxies, parameters, performance and requests. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { FleetInfo, ProxyInfo } from '../api/proxy/fleet-types.ts';

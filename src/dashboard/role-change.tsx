@@ -1,4 +1,4 @@
-/** Role changes from the page: the plan, confirmation by typing the tenant's name, the steps as they run, and the result. */
+/** A role change on the page: its plan, the typed confirmation, the running steps and the result. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { GroupOutcome } from '../api/site/group-types.ts';
@@ -23,7 +23,7 @@ interface RoleChange {
   readonly kind: 'switchover' | 'failover' | 'resume' | 'rollback';
   readonly label: string;
   readonly effect: (tenant: string, site: string) => string;
-  /** runs the checks without changing anything */
+  /** Runs the checks without changing anything. */
   readonly plan?: (request: Request) => Promise<Outcome>;
   readonly run: (request: Request, progress: Progress) => Promise<Outcome>;
 }

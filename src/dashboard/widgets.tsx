@@ -79,7 +79,7 @@ export const RoleBadge = ({ role }: { role: TenantSummary['role'] }): JSX.Elemen
   <span class={`badge ${role?.toLowerCase() ?? ''}`}>{sentence(role?.toLowerCase() ?? 'unknown')}</span>
 );
 
-/** A disconnected standby, or an archive on the same server, has a small lag that would not limit the loss. */
+/** The small lag of a disconnected standby, or of an archive on the same server, limits no loss. */
 export const dataAtRisk = ({ role, atRisk, survival }: TenantSummary): { lag: Lag | null; absent: string } =>
   role === 'PRIMARY' && survival.site.verdict === 'no'
     ? { lag: null, absent: 'no safe copy' }

@@ -1,6 +1,6 @@
 /**
- * A local cluster whose tenants have an even number of full replicas and an arbiter: 2F1A, or 4F1A (two data centres of two
- * servers each, with the arbiter in a third location).
+ * A local cluster whose tenants have an even number of full replicas and an arbiter: 2F1A, or 4F1A (two data
+ * centres of two servers each, with the arbiter in a third location).
  */
 import type { ReplicaInfo, ServerEventInfo } from '../api/cluster/cluster-types.ts';
 import { must } from '../base/assert.ts';
@@ -31,7 +31,7 @@ export class ArbitratedCluster {
     parent: string,
     shape: ArbitratedShape,
     options: Omit<LocalClusterOptions, 'servers'> & {
-      /** further keys of the arbiter's `listen` section */
+      /** Further keys of the arbiter's `listen` section. */
       readonly arbiterListen?: Readonly<Record<string, unknown>>;
     } = {},
   ): Promise<ArbitratedCluster> {
@@ -43,7 +43,7 @@ export class ArbitratedCluster {
     return new ArbitratedCluster(shape, cluster, arbiter);
   }
 
-  /** One full replica on every server, of the sys tenant too: the root service survives what a tenant survives. */
+  /** One full replica on every server, also for the sys tenant, so that both survive the same faults. */
   get locality(): string {
     return this.cluster.servers.map((_, index) => `F@zone${index + 1}`).join(',');
   }
@@ -82,7 +82,7 @@ export class ArbitratedCluster {
     return leaders.sort((one, other) => other.proposalId - one.proposalId)[0];
   }
 
-  /** Waits until no replica of these tenants or of the sys tenant is degraded, and returns how long that took. */
+  /** Waits until no replica of these tenants or of `sys` is degraded, and returns the time taken. */
   async upgraded(...tenants: readonly string[]): Promise<number> {
     const since = performance.now();
     for (const tenant of [...tenants, 'sys'])

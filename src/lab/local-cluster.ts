@@ -1,6 +1,7 @@
 /**
- * A cluster on this machine: server processes on loopback that share a secret, one per zone, bootstrapped at the first
- * start. Servers can be killed, stopped, paused and wiped individually. API calls go to any running server.
+ * A cluster on this machine: server processes on loopback that share a secret, one per zone, bootstrapped at
+ * the first start. Servers can be killed, stopped, paused and wiped individually. API calls go to any running
+ * server.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -27,16 +28,16 @@ export type ClusterLayout = readonly (LocalSite['addresses'] & { readonly port: 
 export interface LocalClusterOptions {
   /** The directory already has this cluster's data, from a run with that layout. */
   readonly layout?: ClusterLayout | undefined;
-  /** how many servers; one is a cluster of its own, without a secret (default: 3) */
+  /** The number of servers, 3 by default. A single server needs no secret. */
   readonly servers?: number;
   readonly environment?: NodeJS.ProcessEnv;
   readonly settings?: Readonly<Record<string, object | string>>;
-  /** where the other servers reach the one whose cluster port this is, if not there: tests put relays in between */
+  /** The address that other servers use for this cluster port. Tests put relays there. */
   readonly advertise?: (server: string, port: number) => Promise<string>;
 }
 
 export class LocalCluster {
-  /** null for a cluster of one */
+  /** Null for a cluster of one. */
   readonly secretFile: string | null;
   readonly name: string;
   readonly servers: readonly LocalSite[];
@@ -181,7 +182,7 @@ export class LocalCluster {
     return byServer;
   }
 
-  /** Queries all servers: a disconnected one does not know the current leader, and a deposed leader may not know it yet. */
+  /** Queries all servers, because a disconnected one or a deposed leader may name the wrong leader. */
   async #findLeader(tenant: string): Promise<LocalSite | undefined> {
     const told = await Promise.allSettled(
       this.running.map(server =>

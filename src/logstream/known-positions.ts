@@ -1,9 +1,10 @@
 /**
- * Group boundaries from which a read of a block file can start. Groups can be found only by scanning and verifying them one by
- * one; from the start of a block, that can mean scanning the whole block on the event loop.
+ * Group boundaries from which a read of a block file can start. Groups can be found only by scanning and
+ * verifying them one by one; from the start of a block, that can mean scanning the whole block on the event
+ * loop.
  *
- * Caches two kinds of group offset: the end of recent reads, for sequential readers, and a sparse index of recent writes, for
- * readers that just missed the tail cache.
+ * Caches two kinds of group offset: the end of recent reads, for sequential readers, and a sparse index of
+ * recent writes, for readers that just missed the tail cache.
  *
  * Must never keep a position in truncated log.
  */

@@ -1,4 +1,4 @@
-/** The options of a log stream, and the state it reports: its leader, what it needs, and the progress of the other replicas. */
+/** A log stream's options and reported state: its leader, its needs and other replicas' progress. */
 import type { ObError } from '../base/errors.ts';
 import type { AccessMode, ConfigVersion, LogPosition, ProposalEra } from '../base/log-access.ts';
 import {
@@ -44,11 +44,11 @@ export interface ReplicaProgress {
 export const progressOf = ({ peers }: PalfView): readonly ReplicaProgress[] =>
   peers.map(({ node, flushed, version, isImpaired }) => ({ node, flushedLsn: flushed, version, isImpaired }));
 
-/** For a log that is opened some time after its process started, so that it can take part in an election at once. */
+/** Lets a log that is opened long after its process started take part in an election at once. */
 export interface LateOpen {
   /** No process has had the log open since this time. */
   readonly closedSince: MonoMs;
-  /** The last message from each member. The stream adds those that arrive during its recovery, and then handles them. */
+  /** Each member's last message. The stream adds those that arrive during recovery, then handles all. */
   readonly messages: Map<NodeId, Uint8Array>;
   /** Called just before the stream subscribes to its messages. */
   readonly onListening: () => void;
@@ -93,14 +93,18 @@ export interface LogStreamOptions {
   readonly initialPosition?: LogPosition;
   readonly initialAccessMode?: AccessMode;
   /**
-   * With `initialPosition`: the LSN that the database already holds, at or after that position, and the source's eras.
-   * The log accepts no entries until it reaches that LSN. Without the eras it could reuse a proposal id.
+   * With `initialPosition`: the LSN that the database already holds, at or after that position, and the
+   * source's eras. The log accepts no entries until it reaches that LSN. Without the eras it could reuse a
+   * proposal id.
    */
   readonly initialCheckpointLsn?: Lsn;
   readonly initialHistory?: readonly ProposalEra[];
-  /** Called in the tick in which the role, the proposal or the known leader changes, from the first change on. */
+  /** Called synchronously at every change of the role, the proposal or the known leader. */
   readonly onRole?: (change: RoleChange) => void;
-  /** If given, a healthy leader does not transfer to a better member by itself. This is called repeatedly, and calls `transfer`. */
+  /**
+   * If given, a healthy leader does not transfer to a better member by itself. This is called repeatedly, and
+   * calls `transfer`.
+   */
   readonly onSuccessor?: (node: NodeId) => void;
   /** Requests `beginRebuild`, a copy and `finishRebuild`. It is called repeatedly until that is done. */
   readonly onRebuild?: (need: RebuildNeed) => void;

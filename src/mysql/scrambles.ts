@@ -1,6 +1,7 @@
 /**
  * Verifies password scrambles against stored double hashes, for mysql_native_password and the fast path of
- * caching_sha2_password. The server never receives or stores the password. Pure; comparisons take constant time.
+ * caching_sha2_password. The server never receives or stores the password. Pure; comparisons take constant
+ * time.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { xor } from '../codec/scram.ts';

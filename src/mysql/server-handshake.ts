@@ -46,11 +46,11 @@ export interface LoginAttempt {
   readonly schema: string | null;
   readonly challenge: Challenge;
   readonly scramble: Buffer;
-  /** `scramble` is a proxy's signed claim */
+  /** `scramble` is a proxy's signed claim. */
   readonly fromProxy: boolean;
   /** The capabilities that both sides support. */
   readonly capabilities: number;
-  /** COM_CHANGE_USER may omit it, and then keeps that of the connection */
+  /** COM_CHANGE_USER may omit it, and then keeps that of the connection. */
   readonly collation?: number | undefined;
   /** The driver's `_client_name`. Only the first login has it. */
   readonly clientName?: string | undefined;

@@ -1,6 +1,6 @@
 /**
- * Arbitration status: combines the root service's record, each server's view of the arbiter, and the arbiter's own
- * state.
+ * Arbitration status: combines the root service's record, each server's view of the arbiter, and the
+ * arbiter's own state.
  */
 import { z } from 'zod';
 import type { ArbitrationRecords, ArbitrationInfo } from '../api/cluster/cluster-types.ts';

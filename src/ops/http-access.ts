@@ -1,7 +1,8 @@
 /**
- * Decides whether an HTTP request may proceed. `http.token` has the scope `operate`; a named token has the scope it was created
- * with. A dashboard session has the scope of the token that asked for its login URL, and ends with that token. It is accepted only
- * from the server's own page: other pages on the same host receive the cookie too, whatever their port.
+ * Decides whether an HTTP request may proceed. `http.token` has the scope `operate`; a named token has the
+ * scope it was created with. A dashboard session has the scope of the token that asked for its login URL, and
+ * ends with that token. It is accepted only from the server's own page: other pages on the same host receive
+ * the cookie too, whatever their port.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { TokenScope } from '../api/cluster/token-types.ts';
@@ -36,7 +37,7 @@ export class HttpAccess {
   readonly #own: Token;
   readonly #named: () => readonly Token[];
   readonly #clock: Clock;
-  /** by the hash of their token */
+  /** The sessions, by the hash of their token. */
   readonly #sessions = new Map<string, Sessions>();
 
   /** `named` returns the tokens that are valid now. */
@@ -90,7 +91,7 @@ export class HttpAccess {
     return this.#sessionsOf(token).issueCode();
   }
 
-  /** Returns the Set-Cookie header of a new session for the page at `path`. Throws OBS_API_LOGIN_EXPIRED, OBS_API_FORBIDDEN. */
+  /** Returns a new session's Set-Cookie header. Throws OBS_API_LOGIN_EXPIRED, OBS_API_FORBIDDEN. */
   logIn(request: HttpRequest, code: string, path: string): string {
     checkOrigin(request);
     for (const token of this.#tokens()) {

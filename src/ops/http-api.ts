@@ -43,12 +43,12 @@ export interface HttpApiBackend extends ProbeBackend {
   readonly monitor?: Monitor;
   readonly configServer?: ConfigServer;
   readonly transfers?: Transfers;
-  /** `operations` with audit records; absent until the server is serving */
+  /** `operations` with audit records; absent until the server is serving. */
   readonly operationsFor?: (caller: Caller) => ServerOperations;
   readonly tokens?: Pick<ApiTokens, 'current'>;
   /** Responds to an invited proxy, given the name and the hash of its token. */
   readonly pairedSites?: (name: string, hash: string, known: readonly string[]) => Promise<object>;
-  /** Prometheus text */
+  /** Returns Prometheus text. */
   readonly metrics: () => Promise<string>;
   /** Server information for `status`: addresses, version and uptime. */
   readonly serverInfo: () => object | Promise<object>;

@@ -1,4 +1,4 @@
-/** The HTTP routes that carry database files: uploads for `tenant-adopt`, and exports. They need a token with the scope `operate`. */
+/** The HTTP routes that upload and export database files. They need the scope `operate`. */
 import { finished, type Readable } from 'node:stream';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
@@ -27,7 +27,7 @@ function parse<Shape extends z.ZodType>(shape: Shape, value: unknown): z.output<
 
 const chunkBuffers = new BufferPool(uploadChunkBytesMax);
 
-/** Collects a body in a pooled buffer. Fastify's parser would leave twice its size to the garbage collector. */
+/** Collects a body in a pooled buffer. Fastify's parser would leave twice its size as garbage. */
 function readChunk(_request: FastifyRequest, body: Readable): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const buffer = chunkBuffers.take();

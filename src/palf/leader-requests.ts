@@ -1,11 +1,11 @@
 /**
- * Requests to a leader: entries, raw groups, access mode changes, flashbacks and membership changes. Decides which are
- * rejected and why, and answers every token exactly once. A request that was accepted but is unfinished when the term ends is
- * `abandoned`.
+ * Requests to a leader: entries, raw groups, access mode changes, flashbacks and membership changes. Decides
+ * which are rejected and why, and answers every token exactly once. A request that was accepted but is
+ * unfinished when the term ends is `abandoned`.
  *
- * Must never: order an entry outside APPEND or without the lease, or a raw group outside RAW_WRITE (M1, E10); change the mode
- * of a log that is not idle and fully committed, or let a mode take effect before a quorum has accepted it (M2); truncate
- * below the checkpoint (L7).
+ * Must never: order an entry outside APPEND or without the lease, or a raw group outside RAW_WRITE (M1, E10);
+ * change the mode of a log that is not idle and fully committed, or let a mode take effect before a quorum
+ * has accepted it (M2); truncate below the checkpoint (L7).
  */
 import { assert } from '../base/assert.ts';
 import { entryBodyBytesMax } from '../base/limits.ts';
@@ -185,8 +185,8 @@ export class LeaderRequests {
   }
 
   /**
-   * The lowest truncation point that this replica and a quorum allow. A replica with a later checkpoint needs a copy of
-   * this one's database, and none is available before the flashback is agreed.
+   * The lowest truncation point that this replica and a quorum allow. A replica with a later checkpoint needs
+   * a copy of this one's database, and none is available before the flashback is agreed.
    */
   get #lowestCut(): Lsn {
     const { self, meta } = this.#replica;
@@ -200,8 +200,8 @@ export class LeaderRequests {
   }
 
   /**
-   * The first record of a new proposal decides the flashback, and its term starts at the truncation point. An ack of
-   * truncated log therefore cannot be mistaken for an ack of log written there later.
+   * The first record of a new proposal decides the flashback, and its term starts at the truncation point. An
+   * ack of truncated log therefore cannot be mistaken for an ack of log written there later.
    */
   flashback({ token, cut }: Asked<'flashback'>): void {
     const { out, log } = this.#replica;

@@ -575,7 +575,8 @@ export class Leadership {
 
   /**
    * An arbiter cannot pass on a flashback, and votes for no member that lacks it. So another member gets one
-   * lease to accept it first, and can be elected if this leader dies. A dead member must not block its degrade.
+   * lease to accept it first, and can be elected if this leader dies. A dead member must not block its
+   * degrade.
    */
   #awaitsMember({ accessMode, members }: ConfigRecord): boolean {
     const { now, settings } = this.#replica;

@@ -9,9 +9,9 @@ export const newCounters = () => ({
   connections: 0,
   statements: 0,
   replicaReads: 0,
-  /** sessions that continued on another server */
+  /** Sessions that continued on another server. */
   moves: 0,
-  /** commands that were sent again */
+  /** Commands that were sent again. */
   retries: 0,
   holds: 0,
   holdSeconds: 0,

@@ -1,4 +1,4 @@
-/** The recordings of a proxy's workers, by minute. The supervisor keeps them in memory, so they outlast a restart of the workers. */
+/** The workers' recordings by minute. The supervisor holds them, so they outlast worker restarts. */
 import { loadMinutesMax, trafficMinutesMax } from '../api/proxy/fleet-operations.ts';
 import { addLoad, type LoadPoint, mergeTraffic, noLoad, type Traffic } from '../api/proxy/proxy-traffic.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -9,7 +9,7 @@ const minuteMs = 60_000;
 export class TrafficHistory {
   readonly #clock: Clock;
   readonly #startedAt: number;
-  /** both by the start of the minute */
+  /** Both maps are keyed by the start of the minute. */
   readonly #load = new Map<number, Omit<LoadPoint, 'seconds'>>();
   readonly #traffic = new Map<number, Traffic>();
 

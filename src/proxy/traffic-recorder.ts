@@ -1,6 +1,7 @@
 /**
- * Records a worker's statements and disconnects until the next report. The totals count every statement, and every slow or failed
- * one gets a digest. Other statements are sampled once the worker is busy, because a digest costs a noticeable part of forwarding.
+ * Records a worker's statements and disconnects until the next report. The totals count every statement, and
+ * every slow or failed one gets a digest. Other statements are sampled once the worker is busy, because a
+ * digest costs a noticeable part of forwarding.
  */
 import {
   type Load,
@@ -18,7 +19,7 @@ import type { ProxySettings } from './settings.ts';
 export interface RecordedSession {
   readonly login: { readonly tenant: string; readonly client: { readonly connectionId: number } };
   readonly server: string | null;
-  /** the text of the statement that a command runs */
+  /** The text of the statement that a command runs. */
   textOf(payload: Buffer): Uint8Array;
 }
 
@@ -42,7 +43,7 @@ export class TrafficRecorder {
   readonly #options: RecorderOptions;
   #load = noLoad();
   #traffic = noTraffic();
-  /** statements until the next sample */
+  /** Statements until the next sample. */
   #countdown = 0;
 
   constructor(options: RecorderOptions) {

@@ -1,4 +1,4 @@
-/** The data path of one proxy process: accepts clients, and watches each tenant for as long as a session uses it. */
+/** The data path of a proxy process: accepts clients, and watches each tenant that a session uses. */
 import type { Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import type { RouteSource } from '../api/proxy/route-types.ts';
@@ -37,13 +37,13 @@ import { type Recording, TrafficRecorder } from './traffic-recorder.ts';
 export interface ProxyWorkerOptions {
   readonly routes: RouteSource;
   readonly settings: ProxySettings;
-  /** proxy keys, by site id or by `site id/identity`; read at each use */
+  /** Proxy keys, by site id or by `site id/identity`; read at each use. */
   readonly siteKeys: ReadonlyMap<string, string>;
   /** The hash of the proxy's API token, by site id. Read at each use. */
   readonly tokenHashes?: ReadonlyMap<string, string>;
-  /** what clients see */
+  /** The TLS settings for clients. */
   readonly clientTls: (ServerTls & { readonly required: boolean }) | null;
-  /** not null: every connection to a server uses TLS and verifies its certificate */
+  /** If set, every connection to a server uses TLS and verifies its certificate. */
   readonly serverTls: ClientTls | null;
   readonly version: string;
   readonly clock: Clock;
@@ -53,9 +53,9 @@ export interface ProxyWorkerOptions {
 
 export interface ProxyStats extends Readonly<ProxyCounters> {
   readonly sessions: number;
-  /** statements and logins that are waiting for a leader */
+  /** Statements and logins that are waiting for a leader. */
   readonly held: number;
-  /** tenants for which two sites accept writes */
+  /** Tenants for which two sites accept writes. */
   readonly twoPrimaries: readonly string[];
 }
 
@@ -78,10 +78,10 @@ export const startProxyWorker = (options: ProxyWorkerOptions): ProxyWorker => ne
 
 class Worker implements ProxyWorker, ConnectionHost {
   readonly options: SessionOptions;
-  /** replaced when the certificate is renewed */
+  /** Replaced when the certificate is renewed. */
   handshake: HandshakeOptions;
   readonly #connections = new Set<ClientConnection>();
-  /** oldest first */
+  /** The connections, oldest first. */
   readonly #unauthenticated = new Set<ClientConnection>();
   readonly #watches = new Map<string, TenantWatch>();
   readonly #unsubscribe: () => void;
@@ -221,7 +221,7 @@ class Worker implements ProxyWorker, ConnectionHost {
     return watch;
   }
 
-  /** Clients that connect for each request would start a new watch each time, so one outlives its last session. */
+  /** A watch outlives its last session, because some clients connect for each request. */
   unwatch(watch: TenantWatch): void {
     if (watch.sessions.size > 0) return;
     watch.expiry?.cancel();

@@ -1,6 +1,6 @@
 /**
- * Runs the operation recorded in the role row, step by step, from where it stopped. A step runs the same way on the first
- * attempt, on resume after a crash, and on a repeated request from a remote site.
+ * Runs the operation recorded in the role row, step by step, from where it stopped. A step runs the same way
+ * on the first attempt, on resume after a crash, and on a repeated request from a remote site.
  */
 import { assert } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';

@@ -1,4 +1,4 @@
-/** Connects to a node and performs the handshake. The node is not trusted until it proves that it has the cluster secret. */
+/** Connects to a node, which is not trusted until its handshake proves the cluster secret. */
 import type { NetAddress } from '../base/address.ts';
 import { must } from '../base/assert.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
@@ -29,8 +29,8 @@ export interface DialOptions {
 export const shownAddress = (address: NetAddress): string => `${address.host}:${address.port}`;
 
 /**
- * Resolves with the result of `adopt`, which receives the authenticated channel. It must call `handTo` before it
- * returns, because the next message may already have arrived.
+ * Resolves with the result of `adopt`, which receives the authenticated channel. It must call `handTo` before
+ * it returns, because the next message may already have arrived.
  *
  * Throws OBS_NODE_UNREACHABLE, OBS_NODE_CLOSED, and the errors of the handshake.
  */

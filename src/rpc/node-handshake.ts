@@ -1,9 +1,10 @@
 /**
- * The handshake between two nodes of a cluster. Each proves that it has the cluster secret with a MAC over every byte of the
- * hello and the challenge, so that neither can be altered or replayed. The dialer proves first, so merely connecting reveals
- * nothing derived from the secret. Pure.
+ * The handshake between two nodes of a cluster. Each proves that it has the cluster secret with a MAC over
+ * every byte of the hello and the challenge, so that neither can be altered or replayed. The dialer proves
+ * first, so merely connecting reveals nothing derived from the secret. Pure.
  *
- * Afterwards both ends have one key per direction for the following frames. Confidentiality comes from TLS, if configured.
+ * Afterwards both ends have one key per direction for the following frames. Confidentiality comes from TLS,
+ * if configured.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ObError } from '../base/errors.ts';

@@ -38,7 +38,7 @@ export interface MysqlFrontEndOptions extends ServicePorts {
   /** Without it, root@sys cannot log in while it has no password. */
   readonly owner?: DirectoryOwner;
   readonly operations: ServerOperations;
-  /** `operations` with audit records */
+  /** `operations` with audit records. */
   readonly operationsFor?: (caller: Caller) => ServerOperations;
   readonly services: StatementServices;
   readonly limits?: Partial<FrontEndLimits>;

@@ -25,7 +25,7 @@ export type StatementClass =
   | 'ddl'
   /** SAVEPOINT, RELEASE or ROLLBACK TO. Outside a transaction the first is a no-op and the others fail. */
   | 'savepoint'
-  /** SHOW, EXPLAIN and the like over the tenant's own schema: any logged-in user */
+  /** Any user may run SHOW, EXPLAIN and the like on the tenant's own schema. */
   | 'show';
 
 export type PlanParameter =
@@ -111,13 +111,13 @@ export interface LockPlan {
 }
 
 export interface Assignment {
-  /** `transaction`: for the next one alone */
+  /** The scope `transaction` applies only to the next transaction. */
   readonly scope: 'session' | 'global' | 'user' | 'transaction';
   /** The name in lower case, without `@`. */
   readonly name: string;
   readonly value: Cell;
   readonly column?: number;
-  /** `= DEFAULT`, for a variable whose default means more than its value */
+  /** `= DEFAULT`, for a variable whose default means more than its value. */
   readonly unsets?: true;
 }
 
@@ -147,7 +147,7 @@ export type UserStatement =
       readonly kind: 'alter';
       /** The privileges required besides DDL. */
       readonly alsoNeeds?: readonly Privilege[];
-      /** `name` null: the current user; absent fields stay as they are */
+      /** A null `name` is the current user. Absent fields stay as they are. */
       readonly users: readonly {
         readonly name: string | null;
         readonly password?: string;
@@ -161,7 +161,7 @@ export type UserStatement =
       readonly privileges: readonly Privilege[];
       readonly names: readonly string[];
     }
-  /** `name` null: the current user */
+  /** A null `name` is the current user. */
   | { readonly kind: 'show-grants'; readonly name: string | null };
 
 export interface RowsAnswer {
@@ -187,9 +187,9 @@ export interface BeginPlan {
   readonly readOnly: boolean;
   /** READ WRITE was specified, so the transaction may write regardless of the session's default. */
   readonly writes?: boolean;
-  /** SQLite's IMMEDIATE or EXCLUSIVE: it takes the writer at once, at every isolation level */
+  /** SQLite's IMMEDIATE or EXCLUSIVE: it takes the writer at once, at every isolation level. */
   readonly immediate?: boolean;
-  /** LOCK TABLES … READ: it ends with UNLOCK TABLES */
+  /** LOCK TABLES … READ: it ends with UNLOCK TABLES. */
   readonly locksTables?: boolean;
   /** The transaction must see one consistent snapshot. Without `writes` it is read-only. */
   readonly snapshot?: boolean;
@@ -201,7 +201,7 @@ export interface DatabasePlan {
   /** The default collation of new tables. */
   readonly collation?: string;
   readonly name: string;
-  /** IF NOT EXISTS, or IF EXISTS */
+  /** The statement has IF NOT EXISTS or IF EXISTS. */
   readonly conditional: boolean;
 }
 
@@ -232,7 +232,7 @@ type Action =
    * sets `locksAgain`.
    */
   | { readonly kind: 'unlock'; readonly locksAgain?: boolean }
-  /** `chain`: begin again at once */
+  /** With `chain`, the next transaction begins at once. */
   | { readonly kind: 'commit' | 'rollback'; readonly chain?: boolean }
   /** `values`: the query that computes the values of the assignments that have a `column` */
   | { readonly kind: 'set'; readonly assignments: readonly Assignment[]; readonly values?: EnginePlan }
@@ -248,9 +248,9 @@ type Action =
   | { readonly kind: 'admin'; readonly statement: AdminStatement }
   | { readonly kind: 'procedure'; readonly name: ProcedureName }
   | { readonly kind: 'user'; readonly statement: UserStatement }
-  /** SHOW WARNINGS, SHOW ERRORS: the session's own */
+  /** SHOW WARNINGS, SHOW ERRORS: the session's own. */
   | { readonly kind: 'warnings'; readonly errorsOnly: boolean; readonly countOnly: boolean }
-  /** KILL [CONNECTION | QUERY] n */
+  /** KILL [CONNECTION | QUERY] n. */
   | { readonly kind: 'kill'; readonly connectionId: number; readonly query: boolean }
   /** The session must load these tables (if none, the database's stored name) and translate again. */
   | { readonly kind: 'tables'; readonly names: readonly string[] }
@@ -273,7 +273,7 @@ export interface TableColumn {
   readonly notNull: boolean;
   readonly defaultSql: string | null;
   readonly autoIncrement: boolean;
-  /** GENERATED ALWAYS AS */
+  /** The column is GENERATED ALWAYS AS. */
   readonly generated: boolean;
 }
 
@@ -282,7 +282,7 @@ export interface TableKey {
   readonly name: string;
   readonly unique: boolean;
   readonly fullText?: true;
-  /** `name` null: an expression */
+  /** An expression has a null `name`. */
   readonly columns: readonly { readonly name: string | null; readonly descending: boolean }[];
 }
 
@@ -323,16 +323,16 @@ export interface DialectContext {
   readonly sys: boolean;
   /** The database that the client selected, or null. */
   readonly schema: string | null;
-  /** `name@host` as USER() shows it */
+  /** `name@host` as USER() shows it. */
   readonly user: string;
   readonly connectionId: number;
-  /** NO_BACKSLASH_ESCAPES in sql_mode */
+  /** NO_BACKSLASH_ESCAPES in sql_mode. */
   readonly noBackslashEscapes: boolean;
   /** The `_client_name` of the client's driver, which indicates how it escapes values. */
   readonly clientName?: string | undefined;
-  /** ANSI_QUOTES in sql_mode: "x" is an identifier */
+  /** ANSI_QUOTES in sql_mode: "x" is an identifier. */
   readonly ansiQuotes: boolean;
-  /** PIPES_AS_CONCAT in sql_mode: `||` joins texts, else it is OR */
+  /** PIPES_AS_CONCAT in sql_mode: `||` joins texts, else it is OR. */
   readonly pipesAsConcat: boolean;
   /** NO_AUTO_VALUE_ON_ZERO in sql_mode, used to restore dumps: 0 is a normal id; only NULL generates one. */
   readonly noAutoValueOnZero: boolean;

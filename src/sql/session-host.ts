@@ -18,7 +18,7 @@ export interface SessionHost {
   /** Whether a server of the cluster runs a release that lacks the functions of collations. */
   readonly hasOlderServer?: (() => boolean) | undefined;
   sessions(): readonly SessionRow[];
-  /** undefined: there is no such connection that this tenant may end */
+  /** Undefined if there is no such connection that this tenant may end. */
   connection(connectionId: number, tenant: string): KillableConnection | undefined;
 }
 

@@ -57,7 +57,7 @@ export class SessionState implements DialectContext {
   textIsBytes = false;
   parameterKinds: readonly ParameterKind[] = [];
   lastInsertId: number | bigint = 0;
-  /** -1 after a statement with rows and after an error, as ROW_COUNT() has it */
+  /** -1 after a statement with rows and after an error, as ROW_COUNT() has it. */
   rowCount = 0;
   foundRows = 0;
   /** The number of rows that the session has changed on this server. */

@@ -54,7 +54,7 @@ export class SessionTransaction {
   isReadOnly = false;
   /** The client chose READ ONLY for the open transaction. A snapshot or standby also makes it read-only. */
   #chosenReadOnly = false;
-  /** LOCK TABLES holds: UNLOCK TABLES commits */
+  /** LOCK TABLES is in effect, so UNLOCK TABLES commits. */
   locksTables = false;
   readonly #foreignKeys = new ForeignKeyChecks();
   /** The open transaction has changed the schema, so the shapes that it reads are its own. */

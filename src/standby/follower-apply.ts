@@ -1,7 +1,8 @@
 /**
- * Applies a replica's local log to its engine while the engine is a follower, whether the log comes from other cluster
- * members or from a remote site. Stopped before the engine is promoted and restarted after it is demoted. An error stops
- * applying until the next restart; a broken invariant or a disk failure is fatal to the process (D2, D3).
+ * Applies a replica's local log to its engine while the engine is a follower, whether the log comes from
+ * other cluster members or from a remote site. Stopped before the engine is promoted and restarted after it
+ * is demoted. An error stops applying until the next restart; a broken invariant or a disk failure is fatal
+ * to the process (D2, D3).
  */
 import { isFatal, isObError } from '../base/errors.ts';
 import type { LogReader, LogTailReader } from '../base/log-access.ts';
@@ -16,7 +17,7 @@ export interface LocalApply {
   readonly applied: AppliedPosition;
   /** The error that stopped applying, or null. */
   readonly problem: unknown;
-  /** The next log waits for the other members of the tenant's group. Listeners are also called when that begins. */
+  /** Replay waits for the other members of the group. Listeners are also called when that begins. */
   readonly isLimited?: boolean;
   /** Sets the minimum age of log to apply. 0 releases the log that was held back. */
   setDelay(delayMs: number): void;
@@ -140,7 +141,7 @@ export class FollowerApply implements LocalApply {
     });
   }
 
-  /** Stops a delayed standby at its current position. If it had caught up, it keeps serving strong reads from there. */
+  /** Stops a delayed standby where it is. If it had caught up, it keeps serving strong reads. */
   async freeze(): Promise<void> {
     const isAtRest = this.#loop?.isAtRest ?? this.#isFrozen;
     const stopping = this.stop();

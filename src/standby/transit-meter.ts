@@ -3,7 +3,8 @@
  * that is seconds old, so dating it by its arrival would hide that much lag. Pure.
  *
  * A source's closed SCN follows its clock, so a message is as late as its SCN is behind that of the quickest
- * one. The two sites' clocks need not agree. Round trips correct for drift, and for a clock that was set back.
+ * one. The two sites' clocks need not agree. Round trips correct for drift, and for a clock that was set
+ * back.
  */
 import { transitIgnoredMs } from './limits.ts';
 

@@ -121,8 +121,8 @@ export async function unmarkGroups({ query, run }: Statements): Promise<void> {
 }
 
 /**
- * The key is (operation, site, step). A repeat overwrites its entry in place. The oldest operations are deleted, unless all
- * entries belong to the `running` one.
+ * The key is (operation, site, step). A repeat overwrites its entry in place. The oldest operations are
+ * deleted, unless all entries belong to the `running` one.
  */
 async function writeEntries(
   { run }: Statements,

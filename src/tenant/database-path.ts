@@ -1,5 +1,6 @@
 /**
- * The path of a tenant's database file in its directory, shared by the main thread, the worker and code that copies the file.
+ * The path of a tenant's database file in its directory, shared by the main thread, the worker and code that
+ * copies the file.
  */
 import { join } from 'node:path';
 

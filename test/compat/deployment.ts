@@ -1,4 +1,7 @@
-/** Runs the servers of any checkout from configuration files in a directory. Shared by the fixture writer and the tests. */
+/**
+ * Runs the servers of any checkout from configuration files in a directory. Shared by the fixture writer and
+ * the tests.
+ */
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';

@@ -1,4 +1,7 @@
-/** This checkout opens what each release stored, and continues from it. `write-fixtures.ts` describes the data. */
+/**
+ * This checkout opens what each release stored, and continues from it. `write-fixtures.ts` describes the
+ * data.
+ */
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,7 @@
-/** Lists the public names of a checkout, one per line. Routes, operations and metrics come from a running process of each kind. */
+/**
+ * Lists the public names of a checkout, one per line. Routes, operations and metrics come from a running
+ * process of each kind.
+ */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

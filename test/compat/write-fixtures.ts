@@ -1,5 +1,6 @@
 /**
- * Records what a release stores and which names it makes public. Run it once per release and commit `fixtures/VERSION`:
+ * Records what a release stores and which names it makes public. Run it once per release and commit
+ * `fixtures/VERSION`:
  *
  *     node test/compat/write-fixtures.ts CHECKOUT VERSION
  *
@@ -7,16 +8,19 @@
  *
  * `sites.tar.gz` has a single server and a cluster of three, killed with log after their last checkpoint:
  * - `notes` is a primary on the single server, and `stock` is a primary on the cluster;
- * - `orders` began on the cluster and was switched over, so the cluster is now the standby of the single server.
+ * - `orders` began on the cluster and was switched over, so the cluster is now the standby of the single
+ *   server.
  *
- * `archive.tar.gz` has a base backup and later log. Each file includes `expected.json`, the rows as the release returned them.
+ * `archive.tar.gz` has a base backup and later log. Each file includes `expected.json`, the rows as the
+ * release returned them.
  *
- * From 0.2.0 on, the cluster also has a token, a job schedule and run, a proxy fleet, a pairing and events, and `orders` is in maximum
- * availability. `encrypted.tar.gz` is an encrypted archive of a tenant that went idle, with its key and watermark.
+ * From 0.2.0 on, the cluster also has a token, a job schedule and run, a proxy fleet, a pairing and events,
+ * and `orders` is in maximum availability. `encrypted.tar.gz` is an encrypted archive of a tenant that went
+ * idle, with its key and watermark.
  *
- * From 0.3.0 on, `pair.tar.gz` has two paired sites and their observer. `single` was killed, and does not know
- * that a tenant group then failed over to `remote` automatically. `orders` has collations, a FULLTEXT key and a
- * libSQL token. `notes` gave up its synchronous mode before that, which left a waiver.
+ * From 0.3.0 on, `pair.tar.gz` has two paired sites and their observer. `single` was killed, and does not
+ * know that a tenant group then failed over to `remote` automatically. `orders` has collations, a FULLTEXT
+ * key and a libSQL token. `notes` gave up its synchronous mode before that, which left a waiver.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

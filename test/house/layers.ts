@@ -1,8 +1,11 @@
-/** The layer table: what each folder of `src` may import. docs/internals/architecture.md shows it, and `layers.test.ts` enforces it. */
+/**
+ * The layer table: what each folder of `src` may import. docs/internals/architecture.md shows it, and
+ * `layers.test.ts` enforces it.
+ */
 
 export interface Layer {
   readonly imports: readonly string[];
-  /** folders that may be imported with `import type` only */
+  /** Folders that may be imported with `import type` only. */
   readonly types?: readonly string[];
 }
 

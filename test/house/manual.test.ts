@@ -1,4 +1,6 @@
-/** The manual agrees with the repository: its links and paths exist, and it lists every layer and invariant. */
+/**
+ * The manual agrees with the repository: its links and paths exist, and it lists every layer and invariant.
+ */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -1,4 +1,7 @@
-/** Generates the pages of docs/reference from the command tree, the configuration schemas and the error catalogue. */
+/**
+ * Generates the pages of docs/reference from the command tree, the configuration schemas and the error
+ * catalogue.
+ */
 import type { Command } from 'commander';
 import { catalogue } from '../../src/base/catalogue.ts';
 import type { CatalogueRow, ErrorKind } from '../../src/base/error-kind.ts';

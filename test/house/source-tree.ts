@@ -29,7 +29,7 @@ export interface LayerEdge {
   readonly from: string;
   readonly to: string;
   readonly file: string;
-  /** `import type`: loads nothing at run time */
+  /** `import type`: loads nothing at run time. */
   readonly isTypeOnly: boolean;
 }
 

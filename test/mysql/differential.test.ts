@@ -1,4 +1,7 @@
-/** 20,000 generated statements give the results and the metadata of a real MySQL server, except as the manual lists. */
+/**
+ * 20,000 generated statements give the results and the metadata of a real MySQL server, except as the manual
+ * lists.
+ */
 // @module-tag sharded
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

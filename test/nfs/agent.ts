@@ -1,4 +1,7 @@
-/** Runs in the guest. Executes the host's calls on the real directory store, as the media process does for a server. */
+/**
+ * Runs in the guest. Executes the host's calls on the real directory store, as the media process does for a
+ * server.
+ */
 import { createReadStream, createWriteStream, existsSync, openSync } from 'node:fs';
 import { fileStoreError } from '../../src/archive/file/errno.ts';
 import { FrameReader, writeFrame } from '../../src/archive/file/media-frames.ts';

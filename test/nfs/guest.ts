@@ -1,4 +1,7 @@
-/** Boots a Debian kernel under QEMU, without a network device, and gives access to archive directories on its NFS mounts. */
+/**
+ * Boots a Debian kernel under QEMU, without a network device, and gives access to archive directories on its
+ * NFS mounts.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

@@ -1,4 +1,7 @@
-/** The archive on Linux's NFS server, through two mounts with separate caches. It runs if `OBSTANDBY_NFS_KERNEL` names a kernel. */
+/**
+ * The archive on Linux's NFS server, through two mounts with separate caches. It runs if
+ * `OBSTANDBY_NFS_KERNEL` names a kernel.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

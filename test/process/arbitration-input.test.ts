@@ -1,4 +1,7 @@
-/** The arbiter's process and the commands of the arbitration service, given what they are not for: each says what to do, and nothing changes. */
+/**
+ * The arbiter's process and the commands of the arbitration service, given what they are not for: each says
+ * what to do, and nothing changes.
+ */
 import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';

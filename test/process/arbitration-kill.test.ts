@@ -1,6 +1,7 @@
 /**
- * Two replicas and an arbiter, and four of them, as real processes: whatever half is killed, what is left goes on after a degrade, who
- * comes back counts again, and nothing that was acknowledged is missing. The arbiter's own death costs nothing while both replicas live.
+ * Two replicas and an arbiter, and four of them, as real processes: whatever half is killed, what is left
+ * goes on after a degrade, who comes back counts again, and nothing that was acknowledged is missing. The
+ * arbiter's own death costs nothing while both replicas live.
  */
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

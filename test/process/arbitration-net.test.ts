@@ -1,4 +1,7 @@
-/** The network of two replicas and an arbiter: connections that are TLS, and a leader that is to let go where the root service is not. */
+/**
+ * The network of two replicas and an arbiter: connections that are TLS, and a leader that is to let go where
+ * the root service is not.
+ */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';

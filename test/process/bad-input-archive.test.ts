@@ -1,6 +1,6 @@
 /**
- * Damaged, foreign and forked sources before a real standby: its status names what is wrong, it shows no byte of it, and
- * goes on when the source is repaired.
+ * Damaged, foreign and forked sources before a real standby: its status names what is wrong, it shows no byte
+ * of it, and goes on when the source is repaired.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

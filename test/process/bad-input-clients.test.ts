@@ -1,4 +1,7 @@
-/** Clients that are wrong, greedy, impatient or hostile, before a real server: each gets its error, and everybody else is served. */
+/**
+ * Clients that are wrong, greedy, impatient or hostile, before a real server: each gets its error, and
+ * everybody else is served.
+ */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect as connectTcp } from 'node:net';
@@ -138,14 +141,14 @@ test('hostile and truncated bytes at every door end their connection and nothing
   const { sqlAddress, peerAddress, httpAddress } = site.addresses;
   const text = (value: string): Uint8Array => Buffer.from(value);
   const hostile: Uint8Array[] = [
-    // MySQL: a login cut short, a packet of the largest length, one of length 0, a wrong packet number
+    // MySQL: a login cut short, a packet of the largest length, one of length 0, a wrong packet number.
     Uint8Array.from([0x20, 0, 0, 1, 0x8d, 0xa6]),
     Uint8Array.from([0xff, 0xff, 0xff, 1, ...noise(500, 1)]),
     Uint8Array.from([0, 0, 0, 1]),
     Uint8Array.from([1, 0, 0, 77, 0x0e]),
-    // peers: lengths of all kinds before the first proof
+    // Peers: lengths of all kinds before the first proof.
     Uint8Array.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]),
-    // HTTP: a request cut short, one that is none, headers without end, smuggled lengths
+    // HTTP: a request cut short, one that is none, headers without end, smuggled lengths.
     text('POST /api/v1/tenant-list HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n{'),
     text('GET / HTTP/9.9\r\n\r\n'),
     text(`GET /health HTTP/1.1\r\nX: ${'y'.repeat(200_000)}`),

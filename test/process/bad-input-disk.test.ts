@@ -1,6 +1,6 @@
 /**
- * A full disk under a real server: writes are refused by a row of the catalogue, or the server ends in order. What was
- * acknowledged before, during and after it is there, and with room again writes go on.
+ * A full disk under a real server: writes are refused by a row of the catalogue, or the server ends in order.
+ * What was acknowledged before, during and after it is there, and with room again writes go on.
  *
  * The disk is a small file system in memory, which takes the right to mount.
  */
@@ -46,17 +46,17 @@ async function siteOnSmallDisk(settings: Record<string, object>): Promise<LocalS
 /** Takes every byte that is left; the result gives them back. */
 const fill = (site: LocalSite): (() => void) => fillDisk(join(site.dataDirectory, 'tenants'));
 
-/** longer than any write takes that does not wait for room */
+/** Only a write that waits for free space takes this long. */
 const patienceMs = 5_000;
 
 /** Writes one row after the other; what was acknowledged is noted, however late. */
 class Writer {
   readonly acknowledged: number[] = [];
-  /** what the server answered to the others */
+  /** What the server answered to the others. */
   readonly refusals: { errno: number | undefined; message: string }[] = [];
-  /** the connection is gone: nothing was answered, nor will be */
+  /** The connection closed without a response. */
   isCutOff = false;
-  /** resolves when the last write was answered, or its connection cut */
+  /** Resolves when the last write was answered, or its connection cut. */
   settled: Promise<void> = Promise.resolve();
   #next = 1;
   readonly #connection: Connection;
@@ -102,7 +102,7 @@ async function writerAt(site: LocalSite): Promise<Writer> {
 async function expectOrderly(site: LocalSite, writer: Writer): Promise<void> {
   for (const { errno, message } of writer.refusals) expect(knownNumbers, message).toContain(errno);
   if (!writer.isCutOff) return;
-  // a client may hear of the end before this process does
+  // A client may hear of the end before this process does.
   await until(
     'the server that cut its client off has ended',
     async () => site.isRunning,

@@ -1,7 +1,7 @@
 /**
- * Damaged and foreign tenant logs before a real server. What was never acknowledged may go with a torn tail; whatever can
- * be proven to have been durable is reported as damage, never as "never had". A damaged tenant stays closed, with its
- * error in the listing, and every other tenant serves.
+ * Damaged and foreign tenant logs before a real server. What was never acknowledged may go with a torn tail;
+ * whatever can be proven to have been durable is reported as damage, never as "never had". A damaged tenant
+ * stays closed, with its error in the listing, and every other tenant serves.
  *
  * One server for all: each tenant has its own damage, done while the power was off.
  */
@@ -42,13 +42,13 @@ interface Block {
   readonly first: GroupPlace;
   readonly middle: GroupPlace;
   readonly last: GroupPlace;
-  /** where in the file an LSN lies */
+  /** Where in the file an LSN lies. */
   at(lsn: number): number;
 }
 
 let site: LocalSite;
 const blocks = new Map<Tenant, Block>();
-/** the flipped tenant's block as it was, and as it was damaged */
+/** The flipped tenant's block as it was, and as it was damaged. */
 let whole: Buffer;
 let damaged: Buffer;
 

@@ -1,6 +1,6 @@
 /**
- * S3 stores that are down, slow, wrong or unreliable, before a real server: what cannot be trusted is refused by name;
- * what fails for a while is told, holds no client up, and loses nothing.
+ * S3 stores that are down, slow, wrong or unreliable, before a real server: what cannot be trusted is refused
+ * by name; what fails for a while is told, holds no client up, and loses nothing.
  */
 import { afterEach, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';

@@ -1,6 +1,6 @@
 /**
- * What keeps a server from starting: each is one line of the catalogue with what to do next, an exit code, and nothing
- * left running or changed.
+ * What keeps a server from starting: each is one line of the catalogue with what to do next, an exit code,
+ * and nothing left running or changed.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,4 +1,6 @@
-/** Running servers and a running arbiter whose certificates are renewed under the same file names, or expire. */
+/**
+ * Running servers and a running arbiter whose certificates are renewed under the same file names, or expire.
+ */
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * Increments without a key of their own, through the client library in both modes, while leaders are killed and sites exchange
- * roles. `OBSTANDBY_CLIENT_FAULTS=50,10` sets the numbers of kills and switchovers. The tests share the sites and run in order.
+ * Increments without a key of their own, through the client library in both modes, while leaders are killed
+ * and sites exchange roles. `OBSTANDBY_CLIENT_FAULTS=50,10` sets the numbers of kills and switchovers. The
+ * tests share the sites and run in order.
  */
 // @module-tag shard1
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -15,7 +15,7 @@ import { settled } from '../support/settled.ts';
 
 let directory: string;
 let cluster: LocalCluster;
-/** in zone4; waits when the first test begins */
+/** This server is in zone4, and waits to join when the first test begins. */
 let fourth: LocalSite;
 let fourthAddress: string;
 

@@ -11,7 +11,9 @@ import { deadlineMs } from '../support/wait.ts';
 
 afterEach(endAll);
 
-/** Writes without retries until the returned function is called, which checks that every row is there once. */
+/**
+ * Writes without retries until the returned function is called, which checks that every row is there once.
+ */
 async function startWriter(port: number, tenant: string): Promise<() => Promise<void>> {
   const client = await createConnection({ host: '127.0.0.1', port, user: `root@${tenant}`, password });
   atEnd(() => client.destroy());

@@ -1,4 +1,6 @@
-/** Servers that become a cluster, or are refused: what is wrong is said by name, and nothing is changed by it. */
+/**
+ * Servers that become a cluster, or are refused: what is wrong is said by name, and nothing is changed by it.
+ */
 import { chmodSync, cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';

@@ -1,7 +1,7 @@
 /**
- * Stock clients before a cluster: what a follower tells them, what it reads for them, and what becomes of their connections when roles
- * move; a leader that two operators move at once; servers whose clocks are an hour apart, or jump by one; a standby that is a
- * cluster too.
+ * Stock clients before a cluster: what a follower tells them, what it reads for them, and what becomes of
+ * their connections when roles move; a leader that two operators move at once; servers whose clocks are an
+ * hour apart, or jump by one; a standby that is a cluster too.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -163,7 +163,10 @@ const jumpsToldBy = ({ directory }: LocalSite): string[] =>
     .split('\n')
     .filter(line => line.includes('OBS_SERVER_CLOCK_JUMPED'));
 
-/** The wall clock as the process sees it: off by the first of these before anything reads it, by the next at each SIGUSR2. */
+/**
+ * The wall clock as the process sees it: off by the first of these before anything reads it, by the next at
+ * each SIGUSR2.
+ */
 const shiftedClock = (...offsetsMs: number[]): string => {
   const code = `const now = Date.now, offsets = [${offsetsMs.join()}];
     Date.now = () => now() + offsets[0];

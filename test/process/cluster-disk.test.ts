@@ -1,6 +1,6 @@
 /**
- * One server of a cluster whose disk fills up, fails to flush, or is lost: it ends in order or refuses, the others go on, and when its
- * disk is sound again it has everything.
+ * One server of a cluster whose disk fills up, fails to flush, or is lost: it ends in order or refuses, the
+ * others go on, and when its disk is sound again it has everything.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * Servers of a cluster killed and stopped at random moments under load. Another replica leads, what was acknowledged is there, no
- * read is of the past, and in the end all replicas hold the same database, page by page.
+ * Servers of a cluster killed and stopped at random moments under load. Another replica leads, what was
+ * acknowledged is there, no read is of the past, and in the end all replicas hold the same database, page by
+ * page.
  */
 import { expect, test } from 'vitest';
 import { attention } from '../../src/api/status/tenant-attention.ts';

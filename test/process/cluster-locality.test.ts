@@ -1,4 +1,7 @@
-/** Replicas that move from server to server under load, while servers are killed: nothing that was acknowledged is lost, and all replicas are equal. */
+/**
+ * Replicas that move from server to server under load, while servers are killed: nothing that was
+ * acknowledged is lost, and all replicas are equal.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';

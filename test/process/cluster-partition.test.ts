@@ -1,6 +1,6 @@
 /**
- * Real servers whose network loses its way, one way or both: whoever is cut off from the majority stops being the leader before another
- * one begins, and when the network heals all come together again.
+ * Real servers whose network loses its way, one way or both: whoever is cut off from the majority stops being
+ * the leader before another one begins, and when the network heals all come together again.
  */
 import { expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';

@@ -1,4 +1,7 @@
-/** Columnstore replicas at a primary and a standby site of real servers. The tests share the sites and run in order. */
+/**
+ * Columnstore replicas at a primary and a standby site of real servers. The tests share the sites and run in
+ * order.
+ */
 // @module-tag shard2
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

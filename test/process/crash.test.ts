@@ -1,6 +1,6 @@
 /**
- * SIGKILL of real servers at random moments under load. What was acknowledged is there, what was refused is not, and
- * both sites hold the same database, page by page.
+ * SIGKILL of real servers at random moments under load. What was acknowledged is there, what was refused is
+ * not, and both sites hold the same database, page by page.
  */
 // @module-tag sharded
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,7 @@
-/** The dashboard in a real browser, on two real sites. The tests run in order, on one page at the standby's site. */
+/**
+ * The dashboard in a real browser, on two real sites. The tests run in order, on one page at the standby's
+ * site.
+ */
 // @module-tag shard1
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -134,7 +137,8 @@ describe.runIf(isPresent('the dashboard test', ['chromium']))('the dashboard', (
       (await sites.b.api.tenantDetail(tenant, '1h')).lag.series.transport.filter(lag => lag !== null);
     const before = await samples();
     expect(before).not.toEqual([]);
-    // Until the old primary follows, the page says that there is no safe copy, and keeps that when it is stale.
+    // Until the old primary follows, the page says that there is no safe copy, and keeps that when it is
+    // stale.
     await shows(/Data at risk\s*\d/);
     await sites.b.stop();
     await shows('No data from this server');

@@ -1,6 +1,6 @@
 /**
- * Several tenants archive to one disk, and it does not answer for a while: commits go on, and later the archives too. One
- * that is Mandatory fills the log disk instead, and operators see that nothing is written.
+ * Several tenants archive to one disk, and it does not answer for a while: commits go on, and later the
+ * archives too. One that is Mandatory fills the log disk instead, and operators see that nothing is written.
  */
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';

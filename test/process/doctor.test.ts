@@ -1,4 +1,7 @@
-/** `obstandby doctor` before a server's first start, beside it, and after it was killed. The tests run in order. */
+/**
+ * `obstandby doctor` before a server's first start, beside it, and after it was killed. The tests run in
+ * order.
+ */
 import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';

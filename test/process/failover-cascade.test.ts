@@ -1,6 +1,6 @@
 /**
- * Three real sites: after a switchover the third one still follows the old primary. A failover there, beside the new primary,
- * must end with one that takes writes as soon as the sites reach each other.
+ * Three real sites: after a switchover the third one still follows the old primary. A failover there, beside
+ * the new primary, must end with one that takes writes as soon as the sites reach each other.
  */
 import { expect, test } from 'vitest';
 import { LocalSite } from '../../src/lab/local-site.ts';

@@ -1,6 +1,7 @@
 /**
- * Failover on real servers: what refuses it, what is lost by it, and that the certificate counts exactly that. An old
- * primary that comes back — restarted, or woken from a stop — is fenced, and killed failovers are continued.
+ * Failover on real servers: what refuses it, what is lost by it, and that the certificate counts exactly
+ * that. An old primary that comes back — restarted, or woken from a stop — is fenced, and killed failovers
+ * are continued.
  */
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';

@@ -23,7 +23,10 @@ async function blocksOf(page: string) {
   };
 }
 
-/** Runs the blocks in one shell. `failures` has each command that failed outside a condition, as `EXIT-CODE COMMAND`. */
+/**
+ * Runs the blocks in one shell. `failures` has each command that failed outside a condition, as `EXIT-CODE
+ * COMMAND`.
+ */
 async function run(page: string) {
   const { ports, blocks } = await blocksOf(page);
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-manual-'));
@@ -65,7 +68,8 @@ describe.skipIf(!isPresent('the examples of the manual', ['bash']))('the manual'
     tags: 'shard1',
   }, async () => {
     const { ports, failures, outputOf } = await run('docs/start/getting-started.md');
-    // A status command exits with 4 while work is in progress. The only other failure is the strong read at a follower.
+    // A status command exits with 4 while work is in progress. The only other failure is the strong read at a
+    // follower.
     expect(failures.filter(line => !/^4 obstandby (cluster )?status /.test(line))).toEqual([
       `1 obstandby sql orders --address 127.0.0.1:${ports.get('2281')} -e "SELECT * FROM t"`,
     ]);

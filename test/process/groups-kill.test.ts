@@ -1,4 +1,7 @@
-/** Two sites take turns to be killed while orders and their payments are committed in different members of a group. */
+/**
+ * Two sites take turns to be killed while orders and their payments are committed in different members of a
+ * group.
+ */
 // @module-tag shard4
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -44,7 +47,8 @@ test(`no payment survives without its order in ${kills} kills of the primary sit
       () => idsIn(at(standby), payments),
       ids => ids.includes(shop.paid[before]),
     );
-    // In every other pair of rounds the orders fall behind, so that a failover of single tenants would break the rule.
+    // In every other pair of rounds the orders fall behind, so that a failover of single tenants would break
+    // the rule.
     const isHeld = round % 4 >= 2;
     if (isHeld) await standby.api.call('standby-recover', { name: orders, until: 'cancel' });
     const target = shop.paid.length + 10;

@@ -1,4 +1,7 @@
-/** A group between a cluster of three and a single server, through an operator's work. The tests share the sites and run in order. */
+/**
+ * A group between a cluster of three and a single server, through an operator's work. The tests share the
+ * sites and run in order.
+ */
 // @module-tag shard3
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

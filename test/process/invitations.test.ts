@@ -32,7 +32,10 @@ import { until } from '../support/wait.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-invitations-'));
 
-/** An empty directory in which `obstandby join` runs. Its peer port is behind a relay that sees how each connection begins. */
+/**
+ * An empty directory in which `obstandby join` runs. Its peer port is behind a relay that sees how each
+ * connection begins.
+ */
 class Machine extends LocalProcess {
   readonly home = join(directory, this.name);
   readonly configFile = join(this.home, 'obstandby.yaml');

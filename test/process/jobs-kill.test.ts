@@ -1,6 +1,7 @@
 /**
- * Jobs every two seconds on a cluster of three, while the server that runs the scheduler is killed and Redis is restarted with
- * all its keys lost. OBSTANDBY_JOBS_SECONDS sets how long that goes on; there is always one round.
+ * Jobs every two seconds on a cluster of three, while the server that runs the scheduler is killed and Redis
+ * is restarted with all its keys lost. OBSTANDBY_JOBS_SECONDS sets how long that goes on; there is always one
+ * round.
  */
 // @module-tag shard4
 import { readFileSync } from 'node:fs';

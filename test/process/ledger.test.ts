@@ -1,4 +1,6 @@
-/** The ledger measures how long clients were without a leader: it must not take an old answer for a new one. */
+/**
+ * The ledger measures how long clients were without a leader: it must not take an old answer for a new one.
+ */
 import { expect, test } from 'vitest';
 import { withTwoSites } from '../support/two-sites.ts';
 import { deadlineMs } from '../support/wait.ts';

@@ -1,4 +1,7 @@
-/** A real Prometheus runs the shipped configuration against two real sites; the dashboard, the alerts and the manual must match. */
+/**
+ * A real Prometheus runs the shipped configuration against two real sites; the dashboard, the alerts and the
+ * manual must match.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFileSync, globSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,7 @@
-/** Sites that restart at new addresses, and what `status` says of them. The tests share the sites and run in order. */
+/**
+ * Sites that restart at new addresses, and what `status` says of them. The tests share the sites and run in
+ * order.
+ */
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Pairing and the default archive on real servers, through the command line. The tests share the sites and run in order. */
+/**
+ * Pairing and the default archive on real servers, through the command line. The tests share the sites and
+ * run in order.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

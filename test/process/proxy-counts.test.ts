@@ -1,6 +1,6 @@
 /**
- * What clients see through a real proxy while a cluster of three and a single server exchange roles, change leaders and fail.
- * The tests share the sites and run in order.
+ * What clients see through a real proxy while a cluster of three and a single server exchange roles, change
+ * leaders and fail. The tests share the sites and run in order.
  */
 // @module-tag sharded
 import { type ChildProcess, spawn } from 'node:child_process';

@@ -1,6 +1,7 @@
 /**
- * `reinstate` on a disk that is full, and with a crash before any change of the disk. Each trial starts from a copy of the same
- * diverged site. OBS_REINSTATE_SEED selects the crash points, and OBS_REINSTATE_STRIDE=1 tries all of them.
+ * `reinstate` on a disk that is full, and with a crash before any change of the disk. Each trial starts from
+ * a copy of the same diverged site. OBS_REINSTATE_SEED selects the crash points, and OBS_REINSTATE_STRIDE=1
+ * tries all of them.
  */
 // @module-tag shard2
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -56,7 +57,10 @@ async function startDiverged() {
   await until('the plan', () => old.api.call('reinstate', { name, planOnly: true }));
 }
 
-/** Whatever happened before, the command ends with one standby, the lost row in the saved files, and nothing left over. */
+/**
+ * Whatever happened before, the command ends with one standby, the lost row in the saved files, and nothing
+ * left over.
+ */
 async function expectReinstated() {
   expect(await isWritable(old)).toBe(false);
   await until('reinstate', () => old.api.call('reinstate', { name }));

@@ -1,4 +1,6 @@
-/** Base backup and restore through a directory archive, on real servers: to the end, and to an SCN in between. */
+/**
+ * Base backup and restore through a directory archive, on real servers: to the end, and to an SCN in between.
+ */
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { afterEach, expect, test } from 'vitest';

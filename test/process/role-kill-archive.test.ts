@@ -1,6 +1,6 @@
 /**
- * A switchover whose sites are joined by an archive directory alone: each half is a command on its own site. Killed at
- * every step that a site can stand at, then resumed by the same command, or rolled back.
+ * A switchover whose sites are joined by an archive directory alone: each half is a command on its own site.
+ * Killed at every step that a site can stand at, then resumed by the same command, or rolled back.
  */
 // @module-tag sharded
 import { test, vi } from 'vitest';

@@ -1,6 +1,6 @@
 /**
- * A switchover over TCP, killed at every step of it that a site can stand at, on the site that runs the step, then resumed
- * or rolled back; and rollbacks killed in turn. The steps come from the code.
+ * A switchover over TCP, killed at every step of it that a site can stand at, on the site that runs the step,
+ * then resumed or rolled back; and rollbacks killed in turn. The steps come from the code.
  */
 // @module-tag sharded
 import { expect, test, vi } from 'vitest';
@@ -34,7 +34,7 @@ const resume = (site: LocalSite): Promise<unknown> => site.api.call('resume', { 
 interface Case {
   readonly site: 'site-a' | 'site-b';
   readonly step: StepId;
-  /** the first command after the restart */
+  /** The first command after the restart. */
   readonly end: 'switchover' | 'resume' | 'rollback' | 'no command';
 }
 
@@ -42,7 +42,8 @@ const cases: Case[] = [
   ...stepsToKillAt('to-standby').map(step => ({ site: 'site-a' as const, step })),
   ...stepsToKillAt('switchover').map(step => ({ site: 'site-b' as const, step })),
 ].flatMap((one, index) => [
-  // Whichever step the primary dies at, the standby stands at T1: the two commands that go on from there take turns.
+  // Whichever step the primary dies at, the standby stands at T1: the two commands that go on from there take
+  // turns.
   { ...one, end: one.site === 'site-a' && index % 2 === 1 ? ('resume' as const) : ('switchover' as const) },
   { ...one, end: 'rollback' as const },
   ...(['S5', 'O4', 'O8'].includes(one.step) ? [{ ...one, end: 'no command' as const }] : []),
@@ -50,9 +51,11 @@ const cases: Case[] = [
 
 test('no row stands at the steps that are not killed at: they are checks, or part of the change that begins or decides', () => {
   const passed = Object.keys(roleSteps).filter(step => !resumableSteps.includes(step as StepId));
-  // The check that leaves no trace, and the record of the intent itself: the row appears at the step after them.
+  // The check that leaves no trace, and the record of the intent itself: the row appears at the step after
+  // them.
   const beginnings = ['S1', 'S2', 'O1', 'T0', 'R1', 'U1', 'F1'];
-  // The decision is one change of the row, made at the end of the claim: the row goes from O4 to O6, R2 to R4, F4 to F6.
+  // The decision is one change of the row, made at the end of the claim: the row goes from O4 to O6, R2 to
+  // R4, F4 to F6.
   const decisions = ['O5', 'R3', 'F5'];
   expect(passed.toSorted()).toEqual([...beginnings, ...decisions].toSorted());
   expect(cases.map(({ step }) => step)).toEqual(

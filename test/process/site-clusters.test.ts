@@ -1,4 +1,7 @@
-/** A cluster of three paired with another site, in both directions. The tests share the sites and run in order. */
+/**
+ * A cluster of three paired with another site, in both directions. The tests share the sites and run in
+ * order.
+ */
 // @module-tag shard3
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

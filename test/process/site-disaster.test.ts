@@ -1,6 +1,7 @@
 /**
- * Busy tenants behind the proxy through a whole disaster: an interrupted switchover of the site, the loss of the primary site,
- * a failover, its return, and a switchover back. One cycle runs; OBS_SITE_MINUTES repeats it for that long.
+ * Busy tenants behind the proxy through a whole disaster: an interrupted switchover of the site, the loss of
+ * the primary site, a failover, its return, and a switchover back. One cycle runs; OBS_SITE_MINUTES repeats
+ * it for that long.
  */
 // @module-tag shard4
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -24,7 +25,7 @@ const thinkMs = 200;
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-disaster-'));
 const proxy = new LocalProxy(directory, { workers: 1, logLevel: 'error' });
 const ledgers = new Map();
-/** by tenant: the rows that a failover lost and `reinstate` saved */
+/** The rows that a failover lost and `reinstate` saved, by tenant. */
 const savedRows = new Map();
 let sites, names, synchronous;
 
@@ -76,7 +77,9 @@ const untilPrimary = site =>
     all => all.length === tenantCount,
   );
 
-/** A tenant that is writable in one epoch before and after the other site was asked was writable meanwhile. */
+/**
+ * A tenant that is writable in one epoch before and after the other site was asked was writable meanwhile.
+ */
 async function twoPrimaries(signal) {
   const found = [];
   for (; !signal.aborted; await sleep(500)) {

@@ -1,4 +1,6 @@
-/** What a primary acknowledged just before it was killed is at its standby: commits leave before replies do. */
+/**
+ * What a primary acknowledged just before it was killed is at its standby: commits leave before replies do.
+ */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { afterEach, expect, test } from 'vitest';
@@ -49,8 +51,8 @@ test('a primary killed right after an acknowledgement has handed the commit to i
     child.stdin.write('go\n');
     let acknowledged = 0;
     for (let i = 0; i < acknowledgements; i += 1) acknowledged = Number((await lines.next()).value);
-    // From here on it does nothing. It is killed when all that it sent has come: a socket that is closed with bytes unread, here what
-    // the standby says, makes the other end forget what it has not read either.
+    // From here on it does nothing. It is killed when all that it sent has come: a socket that is closed with
+    // bytes unread, here what the standby says, makes the other end forget what it has not read either.
     child.kill('SIGSTOP');
     await standsStill(() => log.state().end.lsn);
     child.kill('SIGKILL');

@@ -1,4 +1,7 @@
-/** What a tenant's file may be like, through two real sites: FTS5, auto_vacuum, the smallest and the largest pages. */
+/**
+ * What a tenant's file may be like, through two real sites: FTS5, auto_vacuum, the smallest and the largest
+ * pages.
+ */
 import { statSync } from 'node:fs';
 import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';

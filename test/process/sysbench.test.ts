@@ -1,6 +1,6 @@
 /**
- * A stock OLTP load on the primary while a standby follows and is read: no client sees an error, every read of the standby
- * is of a whole prefix, and at the end both databases are the same, page by page.
+ * A stock OLTP load on the primary while a standby follows and is read: no client sees an error, every read
+ * of the standby is of a whole prefix, and at the end both databases are the same, page by page.
  */
 import { createConnection } from 'mysql2/promise';
 import { expect, test } from 'vitest';
@@ -16,11 +16,14 @@ const threads = 16;
 
 interface Reads {
   readonly count: number;
-  /** reads that differ from the one before: the standby moved on between them */
+  /** Reads that differ from the one before: the standby moved on between them. */
   readonly changes: number;
 }
 
-/** Reads the whole table again and again. Each transaction deletes a row and puts it back: a whole prefix has them all. */
+/**
+ * Reads the whole table again and again. Each transaction deletes a row and puts it back: a whole prefix has
+ * them all.
+ */
 async function readUntil(site: LocalSite, isOver: () => boolean): Promise<Reads> {
   const connection = await createConnection({ host: '127.0.0.1', port: site.sqlPort, ...credentials });
   let count = 0;

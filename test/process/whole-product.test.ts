@@ -1,4 +1,7 @@
-/** The whole product in real processes, under seeded faults and commands, judged by what a user sees. See docs/internals/testing.md. */
+/**
+ * The whole product in real processes, under seeded faults and commands, judged by what a user sees. See
+ * docs/internals/testing.md.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

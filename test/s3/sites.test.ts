@@ -1,6 +1,7 @@
 /**
- * Two real sites that nothing joins but a bucket on a real S3 server: the standby is made from it and follows, the roles are changed
- * over it, and when the new primary dies the other one goes on with what is there.
+ * Two real sites that nothing joins but a bucket on a real S3 server: the standby is made from it and
+ * follows, the roles are changed over it, and when the new primary dies the other one goes on with what is
+ * there.
  */
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * Pieces of archive simulations: a tenant's log, archivers that live and die on a shared simulated medium, and the
- * audit that says whether the archive is what the log was.
+ * Pieces of archive simulations: a tenant's log, archivers that live and die on a shared simulated medium,
+ * and the audit that says whether the archive is what the log was.
  */
 import type { ArchiverOptions } from '../../src/archive/archiver/contract.ts';
 import { Archiver } from '../../src/archive/archiver/driver.ts';

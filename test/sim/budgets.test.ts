@@ -1,4 +1,6 @@
-/** What each operation on one small tenant may cost, at both sites together and with the work that follows it. */
+/**
+ * What each operation on one small tenant may cost, at both sites together and with the work that follows it.
+ */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import { FileObjectStore } from '../../src/archive/file/object-store.ts';

@@ -44,7 +44,10 @@ const namesAt = async (world: SiteRoles, site: Site) =>
   (await world.call<TenantInfo[]>(site, 'tenant-list')).flatMap(({ name }) => (name === 'sys' ? [] : name));
 const archivePath = (world: SiteRoles): string => world.archive.location.replace('file://', '');
 
-/** The paths at both sites and in the archive that belong to the tenant or name it, other than the sys tenants'. */
+/**
+ * The paths at both sites and in the archive that belong to the tenant or name it, other than the sys
+ * tenants'.
+ */
 function traces(world: SiteRoles, { name, incarnation }: TenantInfo): string[] {
   return readdirSync(dirname(archivePath(world)), { recursive: true, withFileTypes: true }).flatMap(entry => {
     const path = join(entry.parentPath, entry.name);

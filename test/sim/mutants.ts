@@ -48,7 +48,10 @@ export const allMutants = [
   ...inSwarm('site-roles', siteRoleMutants),
 ];
 
-/** Tries the mutants of one swarm or of all, whose mistake contains `only`, and prints a table. False if one survives. */
+/**
+ * Tries the mutants of one swarm or of all, whose mistake contains `only`, and prints a table. False if one
+ * survives.
+ */
 export async function proveMutants(swarm: string | undefined, only = ''): Promise<boolean> {
   const chosen = allMutants.filter(
     mutant => mutant.swarm === (swarm ?? mutant.swarm) && mutant.mistake.includes(only),

@@ -3,24 +3,27 @@
  *
  *   npm run sim -- --seed 7            one seed, with the trace of what happens
  *   npm run sim -- --seeds 1..1000     or --hours 4 (from `--from`, default 1)
- *   npm run sim -- --mutants           tries the mutants: all, or those of `--swarm`, or whose name contains `--only`
+ *   npm run sim -- --mutants           tries all mutants, or those that `--swarm` or `--only` selects
  *   npm run sim -- --explore           all states of a small group with an arbiter (`explore/main.ts`)
  *   npm run sim -- --variant tiny …    the same program with other limits (`variants.ts`)
  *   npm run sim -- --unmuffled …       no messages are lost by their kind (`group/muffling.ts`)
  *   npm run sim -- --awake …           no stream goes quiet (`group/quiescence.ts`)
  *
- * Worlds: `group` (one log stream on several nodes), `arbitration` (the same with two or four replicas and an arbiter) and
- * `sites` (a primary and a standby with a log of one member each); all, by turns, unless `--swarm` names one. The role manager
- * on three sites has four more, which run only when named: `switchovers`, `failovers`, `overrides` and `protection`. So does `harsh`: the group with rare
- * faults and long ones (`group/harsh.ts`). And so does `clusters`: two whole sites, composed as the server composes them
+ * Worlds: `group` (one log stream on several nodes), `arbitration` (the same with two or four replicas and an
+ * arbiter) and `sites` (a primary and a standby with a log of one member each); all, by turns, unless
+ * `--swarm` names one. The role manager on three sites has four more, which run only when named:
+ * `switchovers`, `failovers`, `overrides` and `protection`. So does `harsh`: the group with rare faults and
+ * long ones (`group/harsh.ts`). And so does `clusters`: two whole sites, composed as the server composes them
  * (`clusters/world.ts`), and `planned`: their clean stops and switchovers (`clusters/planned.ts`).
  * `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
- * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams (`group/crowd.ts`).
+ * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams
+ * (`group/crowd.ts`).
  * `cold` is tenants that cool and wake under faults (`clusters/cold.ts`).
  * `survivor` is the last server of a cluster (`clusters/survivor.ts`).
  * `stalls` is a switchover that must end without another command (`role/stalls.ts`).
  * `absent` is a role change that a standby or a member of a group missed (`role/absent.ts`).
- * `observer` is automatic failover between two sites (`observer/world.ts`), and `manual` an operator's failovers beside it.
+ * `observer` is automatic failover between two sites (`observer/world.ts`), and `manual` an operator's
+ * failovers beside it.
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.
@@ -78,7 +81,7 @@ const swarms: readonly SwarmName[] =
 const jobs = Number(values.jobs);
 const variant =
   values.variant === undefined ? undefined : variants[chosen('--variant', values.variant, variants)];
-/** what a replay and a further process need too */
+/** What a replay and a further process need too. */
 const conditions = [
   ...(values.variant === undefined ? [] : ['--variant', values.variant]),
   ...(values.unmuffled ? ['--unmuffled'] : []),

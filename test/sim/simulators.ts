@@ -5,7 +5,7 @@ export type Counts = Readonly<Record<string, number>>;
 
 interface RunOptions {
   readonly trace?: ((line: string) => void) | undefined;
-  /** for the swarms of one log stream: what is to be other than the seed draws it */
+  /** Overrides what the seed draws, in the swarms of one log stream. */
   readonly alter?: Alteration | undefined;
 }
 
@@ -59,7 +59,10 @@ export const simulators = {
   quiet: async (seed, { trace } = {}) => new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run(),
   'idle-archives': async (seed, { trace } = {}) =>
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),
-  /** Needs a process of its own: it takes over the console, the exit code and all file archives, and watches every pending immediate. */
+  /**
+   * Needs a process of its own: it takes over the console, the exit code and all file archives, and watches
+   * every pending immediate.
+   */
   clusters: async (seed, { trace } = {}) =>
     new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).run(),
   /** Needs a process of its own, like `clusters`. */

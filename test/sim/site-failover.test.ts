@@ -1,4 +1,7 @@
-/** A failover of a whole site whose tenants are awake, with an archive so slow that the queue outlasts every lease. */
+/**
+ * A failover of a whole site whose tenants are awake, with an archive so slow that the queue outlasts every
+ * lease.
+ */
 import { expect, test } from 'vitest';
 import type { SiteInfo } from '../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';

@@ -1,4 +1,7 @@
-/** Log that a dead archive still lacks: kept for a Mandatory one, over restarts of all who have it; let go for an Optional one. */
+/**
+ * Log that a dead archive still lacks: kept for a Mandatory one, over restarts of all who have it; let go for
+ * an Optional one.
+ */
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';

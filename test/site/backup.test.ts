@@ -145,7 +145,8 @@ test('starting an archive and its first backup take a fixed number of requests',
   const { archive, log } = node.userTenant;
   onTestFinished(() => void vi.restoreAllMocks());
   await run(node, 'CREATE TABLE t (id INTEGER)');
-  // No timer may add a request: the log gets no more keep-alives, and without a closed SCN the archiver never goes quiet.
+  // No timer may add a request: the log gets no more keep-alives, and without a closed SCN the archiver never
+  // goes quiet.
   const { maxLsn: endLsn, maxScn: scn } = log.state();
   vi.spyOn(log, 'append').mockReturnValue({ endLsn, scn });
   vi.spyOn(log, 'closedScn').mockReturnValue(null);

@@ -1,4 +1,7 @@
-/** Clients that stay connected to a server while the replica behind it leads, follows, leads again, or is made anew. */
+/**
+ * Clients that stay connected to a server while the replica behind it leads, follows, leads again, or is made
+ * anew.
+ */
 import { createConnection, type Connection, type RowDataPacket } from 'mysql2/promise';
 import { afterEach, expect, test, vi } from 'vitest';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';

@@ -1,4 +1,6 @@
-/** A replica with a damaged database page: repaired from its peers, or refusing to serve where it has none. */
+/**
+ * A replica with a damaged database page: repaired from its peers, or refusing to serve where it has none.
+ */
 import { rmSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';

@@ -1,4 +1,7 @@
-/** The log knows what a database file may hold before the file does: a cut below that would leave pages that nobody can take out. */
+/**
+ * The log knows what a database file may hold before the file does: a cut below that would leave pages that
+ * nobody can take out.
+ */
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';

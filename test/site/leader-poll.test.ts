@@ -1,4 +1,7 @@
-/** What followers are told by their leader: the log that is kept for others, and how late a delayed standby shows it. */
+/**
+ * What followers are told by their leader: the log that is kept for others, and how late a delayed standby
+ * shows it.
+ */
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { ObError } from '../../src/base/errors.ts';

@@ -1,4 +1,7 @@
-/** A tenant with three replicas whose leader changes: what each replica answers, and what becomes of every write. */
+/**
+ * A tenant with three replicas whose leader changes: what each replica answers, and what becomes of every
+ * write.
+ */
 import { afterEach, expect, test } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { isObError } from '../../src/base/errors.ts';

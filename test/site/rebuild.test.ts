@@ -1,4 +1,7 @@
-/** A replica that needs log nobody has any more, or whose own files are damaged: copied from the leader while that works on. */
+/**
+ * A replica that needs log nobody has any more, or whose own files are damaged: copied from the leader while
+ * that works on.
+ */
 // @module-tag shard3
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -183,7 +186,10 @@ test('a rebuild that was begun is finished with another replica when the leader 
   expect(new Set(await cluster.digests()).size).toBe(1);
 });
 
-/** From now on nothing of what the log has goes into the engine that is open there now; it fails when it is told to. */
+/**
+ * From now on nothing of what the log has goes into the engine that is open there now; it fails when it is
+ * told to.
+ */
 function spoil(node: TenantNode, when: Promise<void> = Promise.resolve()): void {
   const { engine } = node.userTenant;
   const damage = new ObError('OBS_TENANT_REDO_CORRUPT', { path: 'a test', detail: 'it is made up' });

@@ -1,4 +1,7 @@
-/** The sys tenant's replica of a server over its starts: made once, removed as a whole, never begun anew by itself. */
+/**
+ * The sys tenant's replica of a server over its starts: made once, removed as a whole, never begun anew by
+ * itself.
+ */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

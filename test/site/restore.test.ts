@@ -1,6 +1,6 @@
 /**
- * Restores from an archive that a failover went on in, where what the old primary alone had is nobody's past, and from one
- * with a gap, or with damage.
+ * Restores from an archive that a failover went on in, where what the old primary alone had is nobody's past,
+ * and from one with a gap, or with damage.
  */
 // @module-tag shard1
 import { mkdtempSync, readdirSync, renameSync, rmSync, truncateSync } from 'node:fs';
@@ -64,7 +64,10 @@ async function headOfArchive(): Promise<ArchiveHead> {
   }
 }
 
-/** `onBegun` runs when the place where the log has to be read from is known, and nothing of the file has been read. */
+/**
+ * `onBegun` runs when the place where the log has to be read from is known, and nothing of the file has been
+ * read.
+ */
 async function backup({ host, userTenant }: TenantNode, onBegun = (): Promise<unknown> => Promise.resolve()) {
   const { clock, random, siteId } = host;
   const store = await openObjectStore(location, {
@@ -95,8 +98,8 @@ async function backup({ host, userTenant }: TenantNode, onBegun = (): Promise<un
 }
 
 /**
- * What the first rows of a tenant that was restored from the archive say. `onCopied` runs between its base backup and its
- * log.
+ * What the first rows of a tenant that was restored from the archive say. `onCopied` runs between its base
+ * backup and its log.
  */
 async function restored(
   onCopied = (): Promise<unknown> => Promise.resolve(),
@@ -138,15 +141,18 @@ async function restored(
   }
 }
 
-/** As RECOVER STANDBY CANCEL does. Without the bound in the role row, a failover would read the rest from the archive. */
+/**
+ * As RECOVER STANDBY CANCEL does. Without the bound in the role row, a failover would read the rest from the
+ * archive.
+ */
 async function cancelRecovery({ pull, role }): Promise<void> {
   await pull.cancelRecovery();
   await role.command({ kind: 'set-recovery-until', until: 'cancel' });
 }
 
 /**
- * An archive with a good backup, and a newer one with changes that the standby does not have. Returns the failover to that
- * standby: after it the archive's new log has passed the newer backup.
+ * An archive with a good backup, and a newer one with changes that the standby does not have. Returns the
+ * failover to that standby: after it the archive's new log has passed the newer backup.
  */
 async function forked(lost: 'while it was taken' | 'before it began'): Promise<() => Promise<void>> {
   const here = await start({ site: 'here' });

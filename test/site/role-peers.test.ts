@@ -81,7 +81,10 @@ test('many restart checks at once do not evict each other at a site', async () =
   expect(new Set(await Promise.all(checks))).toEqual(new Set(['OBS_PEER_BROKE_OFF']));
 });
 
-/** The restart checks of many tenants at one site, whose tenant `t7` was promoted, and where `t9` has another password. */
+/**
+ * The restart checks of many tenants at one site, whose tenant `t7` was promoted, and where `t9` has another
+ * password.
+ */
 async function manyTenants(wrap = (connection: Connection) => connection) {
   const names = Array.from({ length: 40 }, (_, n) => `t${n}`);
   const tenants = new Map(names.map(name => [name, { ...testTenant(null), name }]));

@@ -1,4 +1,7 @@
-/** Roles of a tenant with several replicas a site: what a new leader resumes, and what the other site sees of a change. */
+/**
+ * Roles of a tenant with several replicas a site: what a new leader resumes, and what the other site sees of
+ * a change.
+ */
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { addressText } from '../../src/base/address.ts';

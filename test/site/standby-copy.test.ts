@@ -1,4 +1,7 @@
-/** A tenant that is dropped while a server makes its copy: by an order, or by a root service that did not reach the server. */
+/**
+ * A tenant that is dropped while a server makes its copy: by an order, or by a root service that did not
+ * reach the server.
+ */
 import { existsSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { addressText } from '../../src/base/address.ts';
@@ -77,7 +80,7 @@ test('an order to drop the replica ends its copy, even one that stands still', a
   const { promise: begun, resolve: begin } = Promise.withResolvers<void>();
   const ended = copy(() => {
     proxy.stall();
-    // new connections too
+    // This affects new connections too.
     proxy.alter = bytes => {
       proxy.stall();
       return bytes;

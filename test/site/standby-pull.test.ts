@@ -1,4 +1,7 @@
-/** The pull of a standby whose archive is away, that is told to stop at what it has passed, or that did not become primary. */
+/**
+ * The pull of a standby whose archive is away, that is told to stop at what it has passed, or that did not
+ * become primary.
+ */
 import { expect, test, vi } from 'vitest';
 import { addressText } from '../../src/base/address.ts';
 import { ObError } from '../../src/base/errors.ts';
@@ -87,7 +90,8 @@ test('a switchover that was rolled back leaves a delayed standby delayed', async
   try {
     const { userTenant } = await there.led();
     const write = userTenant.log.rawWrite.bind(userTenant.log);
-    // The seal does not become durable here in time; what came before it did, or the switchover would not begin.
+    // The seal does not become durable here in time; what came before it did, or the switchover would not
+    // begin.
     vi.spyOn(userTenant.log, 'rawWrite').mockImplementation(async chunk => {
       if (userTenant.role.view().row.operation !== null) await disk.promise;
       return write(chunk);

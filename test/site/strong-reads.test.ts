@@ -1,4 +1,7 @@
-/** Strong reads on replicas whose own state is outdated, and what clients of a closed or newly elected primary are told. */
+/**
+ * Strong reads on replicas whose own state is outdated, and what clients of a closed or newly elected primary
+ * are told.
+ */
 import { afterEach, expect, test, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { heardLeaderMs } from '../../src/replica/limits.ts';

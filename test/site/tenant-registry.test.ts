@@ -1,6 +1,6 @@
 /**
- * The replicas of one server: two tenants of one name, the one that was dropped while the server was away and the one made since;
- * orders that come while others are opened or closed; and those that did not open.
+ * The replicas of one server: two tenants of one name, the one that was dropped while the server was away and
+ * the one made since; orders that come while others are opened or closed; and those that did not open.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -229,7 +229,9 @@ async function makeAlone(): Promise<void> {
   await make(old);
 }
 
-/** Another program reads the tenant's database now and then, and has it open in between; returns what ends it. */
+/**
+ * Another program reads the tenant's database now and then, and has it open in between; returns what ends it.
+ */
 async function readerOf(id: TenantId): Promise<() => Promise<void>> {
   const path = databasePath(tenantPaths(apart(), id).directory);
   const code = `const reader = new (require('better-sqlite3'))(${JSON.stringify(path)}, { readonly: true });
@@ -243,7 +245,9 @@ async function readerOf(id: TenantId): Promise<() => Promise<void>> {
   };
 }
 
-/** The registry of a server that starts again: the lines it logs, and the end of the pauses between its tries. */
+/**
+ * The registry of a server that starts again: the lines it logs, and the end of the pauses between its tries.
+ */
 async function startAgain(
   differences: Partial<Disk> = {},
 ): Promise<{ pass(ms: number): void; lines: string[] }> {

@@ -1,4 +1,7 @@
-/** `verify` on sites of real replicas: under writes, with damaged copies, and with copies that cannot take part. */
+/**
+ * `verify` on sites of real replicas: under writes, with damaged copies, and with copies that cannot take
+ * part.
+ */
 import { closeSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import type { CopyResult, Verification } from '../../src/api/verify-types.ts';

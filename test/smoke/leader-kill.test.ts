@@ -1,4 +1,7 @@
-/** The leader of a real cluster is killed under load: another replica takes over, and no acknowledged commit is lost. */
+/**
+ * The leader of a real cluster is killed under load: another replica takes over, and no acknowledged commit
+ * is lost.
+ */
 import { test } from 'vitest';
 import { expectNothingLost, withCluster } from '../support/test-cluster.ts';
 import { tenant } from '../support/two-sites.ts';

@@ -1,6 +1,6 @@
 /**
- * The statements that OceanBase's operators know, sent by a MySQL client to real servers: an archive is set and started, a standby is made
- * from it, the roles change, the new primary dies, and the archive stops.
+ * The statements that OceanBase's operators know, sent by a MySQL client to real servers: an archive is set
+ * and started, a standby is made from it, the roles change, the new primary dies, and the archive stops.
  */
 import { join } from 'node:path';
 import { createConnection, type ResultSetHeader } from 'mysql2/promise';

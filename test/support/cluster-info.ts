@@ -1,4 +1,7 @@
-/** The status of a cluster in which `sys` and the given tenants have a full replica on each server, led by the first. */
+/**
+ * The status of a cluster in which `sys` and the given tenants have a full replica on each server, led by the
+ * first.
+ */
 import type { ClusterInfo } from '../../src/api/cluster/cluster-types.ts';
 
 export function clusterInfo(serverCount: number, tenantIds: readonly number[] = [1002]): ClusterInfo {

@@ -1,6 +1,7 @@
 /**
- * Runs what a container would run as plain processes. Each container gets a loopback address of its own, which replaces its host name
- * and the addresses at which it listens, so the ports stay as written. A directory replaces each mount.
+ * Runs what a container would run as plain processes. Each container gets a loopback address of its own,
+ * which replaces its host name and the addresses at which it listens, so the ports stay as written. A
+ * directory replaces each mount.
  */
 import { spawn } from 'node:child_process';
 import { randomInt } from 'node:crypto';

@@ -1,4 +1,6 @@
-/** One client's session as the dialect sees it, over an in-memory SQLite database: translates, runs, answers. */
+/**
+ * One client's session as the dialect sees it, over an in-memory SQLite database: translates, runs, answers.
+ */
 import { takeExtraChanges, takeWarnings } from '../../src/builtins/functions/definition.ts';
 import Database from 'better-sqlite3';
 import type { Cell } from '../../src/base/cell.ts';

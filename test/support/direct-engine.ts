@@ -1,6 +1,6 @@
 /**
- * A tenant engine without a log: sessions straight on better-sqlite3, in this thread. For tests of the front-end alone,
- * and as the bare side of its measurements. Replies as soon as SQLite committed.
+ * A tenant engine without a log: sessions straight on better-sqlite3, in this thread. For tests of the
+ * front-end alone, and as the bare side of its measurements. Replies as soon as SQLite committed.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

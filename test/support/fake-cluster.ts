@@ -1,6 +1,6 @@
 /**
- * A cluster of servers without processes, disks or logs: the root service and the agents are the real ones, a log stream is a list of members that
- * elects whoever it can. Time passes only while somebody waits for it.
+ * A cluster of servers without processes, disks or logs: the root service and the agents are the real ones, a
+ * log stream is a list of members that elects whoever it can. Time passes only while somebody waits for it.
  */
 import { ObError } from '../../src/base/errors.ts';
 import { nodeJsonBytesMax } from '../../src/base/limits.ts';
@@ -75,7 +75,7 @@ class FakeStream {
   leader: NodeId | null = null;
   hasLed = false;
   end = 4096;
-  /** hand-overs from now on that the other does not hear of */
+  /** The number of coming transfers that their target does not receive. */
   handOversLost = 0;
 
   constructor(members: readonly NodeId[], learners: readonly NodeId[]) {
@@ -171,13 +171,13 @@ export class FakeServer implements LocalReplicas {
   node: NodeId;
   isUp = true;
   leaseMs = 1_200;
-  /** part of the cluster */
+  /** The server is part of the cluster. */
   isMember: boolean;
-  /** it sends the heartbeat of release 0.1.0 */
+  /** It sends the heartbeat of release 0.1.0. */
   isLegacy = false;
   sender = new HeartbeatSender(this);
   agent: NodeAgent;
-  /** for its next report */
+  /** The events for its next report. */
   readonly events: ServerEvent[] = [];
 
   constructor(cluster: FakeCluster, index: number, zone: string, isMember: boolean) {
@@ -341,8 +341,8 @@ export class FakeCluster {
   }
 
   /**
-   * One server in each zone named; the sys tenant's replicas are on the first `sysCount` of them. Nobody has led the root
-   * service yet.
+   * One server in each zone named; the sys tenant's replicas are on the first `sysCount` of them. Nobody has
+   * led the root service yet.
    */
   static async make(zones: readonly string[], sysCount = 3): Promise<FakeCluster> {
     const cluster = new FakeCluster();

@@ -1,6 +1,6 @@
 /**
- * A log whose commits a test can withhold, refuse or lose: a real log stream underneath, with a hand on what it tells.
- * What is withheld is in the log all the same, as it is when the majority answers late.
+ * A log whose commits a test can withhold, refuse or lose: a real log stream underneath, with a hand on what
+ * it tells. What is withheld is in the log all the same, as it is when the majority answers late.
  */
 import { ObError } from '../../src/base/errors.ts';
 import type {
@@ -24,14 +24,14 @@ interface Waiter {
 
 export class HeldLog implements LogAppender, LogReader {
   readonly real: LogAccess;
-  /** entries appended through this log */
+  /** Entries appended through this log. */
   readonly appended: NewEntry[] = [];
   readonly #listeners = new Set<(end: LogPosition) => void>();
   #heldAt: LogPosition | undefined;
   #waiters: Waiter[] = [];
   #refusal: (() => ObError | undefined) | undefined;
   #lost = false;
-  /** false: it leads, but may not claim that nobody else does */
+  /** False if it leads, but may not claim that nobody else does. */
   leased = true;
 
   constructor(real: LogAccess) {

@@ -1,6 +1,6 @@
 /**
- * A proxy worker in front of two servers of one site. Nothing is replicated between them, so the replica never catches up with a
- * write, and `SELECT name FROM server` shows which one answered.
+ * A proxy worker in front of two servers of one site. Nothing is replicated between them, so the replica
+ * never catches up with a write, and `SELECT name FROM server` shows which one answered.
  */
 import type { Connection } from 'mysql2/promise';
 import { expect, onTestFinished } from 'vitest';
@@ -85,7 +85,7 @@ export async function startProxyFor(
   const proxy = await startWorker();
   return {
     ...proxy,
-    /** in front of `a` */
+    /** The relay is in front of `a`. */
     relay,
     startWorker,
     publish(tenants: Record<string, string>): void {

@@ -1,4 +1,7 @@
-/** Nodes of a cluster for tests of the transport between them: the real one over loopback sockets, with nothing behind it. */
+/**
+ * Nodes of a cluster for tests of the transport between them: the real one over loopback sockets, with
+ * nothing behind it.
+ */
 import type { NetAddress } from '../../src/base/address.ts';
 import { type NodeId, logStreamId, nodeId, tenantId } from '../../src/base/scalars.ts';
 import { nodeClock } from '../../src/platform/clock.ts';
@@ -34,7 +37,7 @@ export interface TestNode {
   readonly id: NodeId;
   readonly links: NodeLinks;
   readonly address: NetAddress;
-  /** texts that came for `oneKey`, as `sender:text` */
+  /** Texts that came for `oneKey`, as `sender:text`. */
   readonly received: string[];
   readonly fatal: unknown[];
 }

@@ -1,4 +1,7 @@
-/** Passes a socket as Node does between processes: the receiver gets a new socket for the handle, and the sender's is closed. */
+/**
+ * Passes a socket as Node does between processes: the receiver gets a new socket for the handle, and the
+ * sender's is closed.
+ */
 import { Socket } from 'node:net';
 
 export function passedSocket(socket: Socket): Socket {

@@ -1,4 +1,7 @@
-/** An archiver on the real clock, in a hurry: of a first primary whose archive is Mandatory, unless a test says otherwise. */
+/**
+ * An archiver on the real clock, in a hurry: of a first primary whose archive is Mandatory, unless a test
+ * says otherwise.
+ */
 import type { ArchiverOptions } from '../../src/archive/archiver/contract.ts';
 import { Archiver } from '../../src/archive/archiver/driver.ts';
 import { roleEpoch } from '../../src/base/scalars.ts';

@@ -1,7 +1,7 @@
 /**
- * What every interrupted role change is held to, whoever was killed in it: the victim died at the step that was named,
- * one site at most takes writes at any time, and in the end one does, with everything that was acknowledged, and the
- * other follows it.
+ * What every interrupted role change is held to, whoever was killed in it: the victim died at the step that
+ * was named, one site at most takes writes at any time, and in the end one does, with everything that was
+ * acknowledged, and the other follows it.
  */
 import { expect } from 'vitest';
 import { isObError } from '../../src/base/errors.ts';
@@ -15,14 +15,20 @@ const killAt = 'OBSTANDBY_KILL_AT';
 
 export const killVariables = (step: StepId): NodeJS.ProcessEnv => ({ [killAt]: `role:${step}` });
 
-/** The steps of an operation that a row can stand at; the others are passed inside the change of the row that begins or decides it. */
+/**
+ * The steps of an operation that a row can stand at; the others are passed inside the change of the row that
+ * begins or decides it.
+ */
 export const stepsToKillAt = (kind: OperationKind): StepId[] =>
   operationSteps[kind].filter(step => resumableSteps.includes(step));
 
 /** True when `rollback` at that step is refused: the decision is durable there. */
 export const isDecided = (step: StepId): boolean => roleSteps[step].rollback === 'refused';
 
-/** Gives a command that the victim does not survive. The kill point fires at its step alone, so a death proves the step. */
+/**
+ * Gives a command that the victim does not survive. The kill point fires at its step alone, so a death proves
+ * the step.
+ */
 export async function killedBy(victim: LocalSite, command: () => Promise<unknown>): Promise<void> {
   const pid = victim.pid;
   const failure = await command().then(
@@ -59,7 +65,8 @@ export async function expectRefused(command: Promise<unknown>, codes: readonly s
 }
 
 /**
- * The role change is over: `primary` alone serves, has every acknowledged row, and the other site becomes its equal.
+ * The role change is over: `primary` alone serves, has every acknowledged row, and the other site becomes its
+ * equal.
  * `from` was primary before; what it acknowledged, it was sent before the other one acknowledged anything.
  */
 export async function expectOnePrimary(

@@ -7,10 +7,10 @@ export type Alter = (bytes: Buffer, direction: 'to server' | 'to client') => Buf
 
 export class TcpProxy {
   address: NetAddress = { host: '127.0.0.1', port: 0 };
-  /** connections accepted so far */
+  /** Connections accepted so far. */
   accepted = 0;
   alter: Alter = bytes => bytes;
-  /** what a connection carries to the server before it stands still */
+  /** The bytes that a connection carries to the server before it stalls. */
   bytesMax = Number.POSITIVE_INFINITY;
   /** A new connection waits one round trip more, as for TCP's handshake. */
   roundTripMs = 0;

@@ -1,6 +1,7 @@
 /**
- * A few nodes of one cluster in this process, each with its own directory and workers and a replica of one tenant. Real logs,
- * real engines, real roles; between the nodes a network that a test can cut, and one store for the rows of the sys tenant.
+ * A few nodes of one cluster in this process, each with its own directory and workers and a replica of one
+ * tenant. Real logs, real engines, real roles; between the nodes a network that a test can cut, and one store
+ * for the rows of the sys tenant.
  */
 
 import { createHash } from 'node:crypto';
@@ -54,7 +55,7 @@ import { deadlineMs } from './wait.ts';
 import { borrowPool, type BorrowedPool } from './spare-pools.ts';
 
 const blockBytes = 65_536;
-/** long enough that a busy machine changes no leader by itself */
+/** The lease is long enough that a busy machine changes no leader by itself. */
 const timing = { leaseMs: 900, renewMs: 150, canvassMs: 20, quiesceAfterMs: 300 };
 
 type Handler = (from: NodeId, payload: Uint8Array) => void;
@@ -64,7 +65,7 @@ class Mesh {
   readonly #handlers = new Map<string, Handler>();
   readonly #cuts = new Set<string>();
   readonly nodes: Map<NodeId, TenantNode>;
-  /** so many of the next copies end when they have begun */
+  /** The number of coming copies that fail after they have begun. */
   copiesToLose = 0;
 
   constructor(nodes: Map<NodeId, TenantNode>) {
@@ -184,16 +185,16 @@ function copyOf(source: TenantNode, reader: NodeId, body: unknown, isCut: () => 
 
 export interface NodesOptions {
   readonly count?: number;
-  /** one node that knows of no cluster */
+  /** One node that knows of no cluster. */
   readonly isAlone?: boolean;
   readonly settings?: Partial<TenantSettings>;
-  /** learners, by number; default none */
+  /** Learners, by number; default none. */
   readonly learners?: readonly number[];
-  /** a standby of that cluster's tenant, from its first byte on; default: a new primary */
+  /** A standby of that cluster's tenant, from its first byte on; default: a new primary. */
   readonly standbyOf?: TenantNodes;
-  /** how old log must be for that standby to show it; default 0 */
+  /** How old log must be for that standby to show it; default 0. */
   readonly delayMs?: number;
-  /** its site, told to the sites it talks to */
+  /** Its site, told to the sites it talks to. */
   readonly site?: string;
 }
 
@@ -209,9 +210,9 @@ export class TenantNode {
   readonly fatal: unknown[] = [];
   readonly server: LogServer;
   readonly verifier: Verifier;
-  /** the door for clients, if it has one, is told */
+  /** Notifies the SQL listener, if there is one. */
   engineClosed: (tenantName: string) => void = () => {};
-  /** where other sites reach it */
+  /** Where other sites reach it. */
   address: NetAddress | null = null;
   #userTenant: UserTenant | null = null;
 
@@ -292,9 +293,9 @@ export class TenantNodes {
   readonly #engine = new DirectEngine();
   #store: SysStore | null = null;
   record!: StoredTenant;
-  /** of the tenant's user, with whom other sites log in here */
+  /** The password with which other sites log in here. */
   password = 'correct horse';
-  /** told of each step of a role change that has become durable here, as `role:S3` */
+  /** Called with each durable step of a role change, such as `role:S3`. */
   reached: (point: string) => void = () => {};
 
   private constructor(options: NodesOptions) {
@@ -401,7 +402,10 @@ export class TenantNodes {
     );
   }
 
-  /** The tenant takes writes at that node; a leadership that was handed over may come back, and is handed over again. */
+  /**
+   * The tenant takes writes at that node; a leadership that was handed over may come back, and is handed over
+   * again.
+   */
   async leadAt(node: TenantNode): Promise<void> {
     const deadline = nodeClock.now() + deadlineMs;
     while (!node.isWritable) {

@@ -1,4 +1,6 @@
-/** A tenant as a server has it: a directory, a real log stream, workers, an engine. For tests and benchmarks. */
+/**
+ * A tenant as a server has it: a directory, a real log stream, workers, an engine. For tests and benchmarks.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,7 +21,7 @@ import { HeldLog } from './held-log.ts';
 import { borrowPool, type BorrowedPool } from './spare-pools.ts';
 
 export interface SiteOptions {
-  /** shared with other sites, and closed by the caller */
+  /** Shared with other sites, and closed by the caller. */
   readonly pool?: WorkerPool;
   readonly directory?: string;
   readonly mode?: 'leader' | 'follower';

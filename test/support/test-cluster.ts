@@ -1,6 +1,7 @@
 /**
- * A real cluster of three servers on loopback with one tenant that has a full replica on each, clients that keep writing and a book of
- * what they were told. Everything is in a temporary directory and ends with the test, whatever happens.
+ * A real cluster of three servers on loopback with one tenant that has a full replica on each, clients that
+ * keep writing and a book of what they were told. Everything is in a temporary directory and ends with the
+ * test, whatever happens.
  */
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
@@ -28,14 +29,14 @@ export interface TestCluster {
   readonly relays: NodeRelays;
   readonly ledger: Ledger;
   readonly registers: RegisterClients;
-  /** of a cluster with an arbiter */
+  /** Null unless the cluster has an arbiter. */
   readonly arbitrated: ArbitratedCluster | null;
 }
 
 export interface TestClusterOptions extends LocalClusterOptions {
-  /** before anything is started */
+  /** Runs before anything is started. */
   readonly prepare?: (servers: readonly LocalSite[]) => void;
-  /** with an arbiter: 2 or 4 servers, each with a full replica */
+  /** With an arbiter: 2 or 4 servers, each with a full replica. */
   readonly shape?: ArbitratedShape;
 }
 
@@ -86,8 +87,9 @@ export async function withCluster(
 }
 
 /**
- * What every disturbed cluster is held to in the end, all its servers running and connected: every acknowledged row is there, no row that
- * was refused, each register's history is linearizable, and all replicas hold the same database, page by page.
+ * What every disturbed cluster is held to in the end, all its servers running and connected: every
+ * acknowledged row is there, no row that was refused, each register's history is linearizable, and all
+ * replicas hold the same database, page by page.
  */
 export async function expectNothingLost(test: TestCluster): Promise<void> {
   const { cluster, ledger, registers } = test;
@@ -128,7 +130,10 @@ function databaseDigest(server: LocalSite): string {
   }
 }
 
-/** Runs statements as the tenant's root on one connection to one server; resolves with the rows of the last one. */
+/**
+ * Runs statements as the tenant's root on one connection to one server; resolves with the rows of the last
+ * one.
+ */
 export async function queryAt(
   server: LocalSite,
   ...statements: readonly string[]

@@ -10,10 +10,10 @@ import type { ProxySettings } from '../../src/proxy/settings.ts';
 import { type ProxyWorkerOptions, startProxyWorker } from '../../src/proxy/worker.ts';
 
 export interface SiteSketch {
-  /** also its id */
+  /** The cluster's name is also its id. */
   readonly cluster: string;
   readonly addresses: readonly string[];
-  /** identities, by name */
+  /** Identities, by name. */
   readonly tenants: Readonly<Record<string, string>>;
   readonly epoch?: number;
   readonly stopped?: readonly string[];
@@ -89,7 +89,7 @@ export async function startTestProxy(
   return {
     worker,
     port,
-    /** at level error */
+    /** The records at level error. */
     logged,
     async connect(user: string, password: string, more: ConnectionOptions = {}): Promise<Connection> {
       const target = { host: '127.0.0.1', port, user, password, connectTimeout: 120_000 };

@@ -1,6 +1,7 @@
 /**
- * Two real sites on loopback with one tenant between them: site a primary, site b its standby, over TCP or over an
- * archive directory alone. Everything is in a temporary directory and ends with the test, whatever happens.
+ * Two real sites on loopback with one tenant between them: site a primary, site b its standby, over TCP or
+ * over an archive directory alone. Everything is in a temporary directory and ends with the test, whatever
+ * happens.
  */
 import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -30,20 +31,20 @@ export interface TwoSites {
   readonly a: LocalSite;
   readonly b: LocalSite;
   readonly ledger: Ledger;
-  /** LOG_RESTORE_SOURCE text towards a site, or to the archive where that is what joins them */
+  /** LOG_RESTORE_SOURCE text towards a site, or to the archive where that is what joins them. */
   sourceTo(site: LocalSite): string;
   close(): Promise<void>;
 }
 
 export interface TwoSitesOptions {
-  /** configuration sections of both sites */
+  /** Configuration sections of both sites. */
   readonly settings?: Readonly<Record<string, object | string>>;
   readonly environmentOf?: (name: string) => NodeJS.ProcessEnv;
-  /** without a standby, only site a has the tenant */
+  /** Without a standby, only site a has the tenant. */
   readonly withoutStandby?: boolean;
-  /** default: tcp */
+  /** The default is TCP. */
   readonly transport?: Transport;
-  /** of an archive that joins them (default: a directory beside theirs) */
+  /** The archive that connects the sites; by default, a directory beside theirs. */
   readonly archiveUri?: string;
 }
 
@@ -150,8 +151,9 @@ const databaseDigest = (site: LocalSite): string =>
     .digest('hex');
 
 /**
- * Resolves when both sites have applied and checkpointed all that the first one's log held at the call, and their files are
- * equal. Nobody may write meanwhile; entries that only tell the time change no page, so the ends need not meet.
+ * Resolves when both sites have applied and checkpointed all that the first one's log held at the call, and
+ * their files are equal. Nobody may write meanwhile; entries that only tell the time change no page, so the
+ * ends need not meet.
  */
 export async function expectEqualDatabases(one: LocalSite, two: LocalSite): Promise<void> {
   const { endLsn } = (await infoOf(one)).log;

@@ -15,7 +15,7 @@ import { TenantSite } from './tenant-site.ts';
 export interface WholeFrontEnd extends TestFrontEnd {
   readonly site: TenantSite;
   readonly tenant: TenantAccess;
-  /** what probes are told; a test may change it */
+  /** What probes are told; a test may change it. */
   readonly report: ReplicaReport;
 }
 

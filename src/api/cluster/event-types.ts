@@ -5,7 +5,7 @@ export const eventModules = ['AUDIT', 'ROLE', 'ELECTION', 'ARBITRATION', 'SERVER
 export type EventModule = (typeof eventModules)[number];
 
 export interface ClusterEvent extends ServerEventInfo {
-  /** The tenant's name. If the event is not about one tenant, this is null and `tenantId` is the sys tenant's. */
+  /** Null if the event is not about one tenant. `tenantId` is then the sys tenant's. */
   readonly tenant: string | null;
 }
 
@@ -13,14 +13,14 @@ export interface ClusterEvent extends ServerEventInfo {
 export interface EventFilter {
   readonly module: EventModule | null;
   readonly tenant: string | null;
-  /** the number of events, counted from the newest */
+  /** The number of events, counted from the newest. */
   readonly limit: number;
 }
 
 export interface Caller {
   readonly via: 'token' | 'dashboard' | 'sql' | 'peer';
-  /** the name of the token, user@tenant, an invitation or a paired site */
+  /** The name of the token, user@tenant, an invitation or a paired site. */
   readonly name: string;
-  /** the IP address that the request came from */
+  /** The IP address that the request came from. */
   readonly from: string;
 }

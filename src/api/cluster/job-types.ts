@@ -1,4 +1,4 @@
-/** Types of the background jobs and of the archive operations that they call. Times are microseconds since the Unix epoch. */
+/** Types of the background jobs and their archive operations. Times are microseconds since 1970. */
 import { z } from 'zod';
 import type { Lsn, Scn, WallMicros } from '../../base/scalars.ts';
 
@@ -18,13 +18,13 @@ export const jobOutcomes = ['succeeded', 'failed', 'skipped'] as const;
 export type JobOutcome = (typeof jobOutcomes)[number];
 
 export interface JobSchedule {
-  /** an interval such as `6h`, a cron expression, or `off` */
+  /** An interval such as `6h`, a cron expression, or `off`. */
   readonly when: string;
-  /** of a cron expression */
+  /** The time zone of a cron expression. */
   readonly timeZone: string;
   /** Each tenant's runs are delayed by a fixed fraction of this. */
   readonly jitterMs: number;
-  /** the retention window; null for other kinds */
+  /** The retention window; null for other kinds. */
   readonly keepMs: number | null;
 }
 
@@ -42,15 +42,15 @@ export interface JobRun {
   readonly state: 'queued' | 'running' | JobOutcome;
   readonly dueTime: WallMicros;
   readonly queueTime: WallMicros;
-  /** of the last attempt */
+  /** The start of the last attempt. */
   readonly startTime: WallMicros | null;
   readonly endTime: WallMicros | null;
   readonly attempts: number;
-  /** the cluster address of the server that made the last attempt */
+  /** The cluster address of the server that made the last attempt. */
   readonly worker: string | null;
-  /** what it did, or why it was skipped */
+  /** What it did, or why it was skipped. */
   readonly detail: string;
-  /** why it failed; for an unfinished run, why its previous attempt did */
+  /** Why it failed; for an unfinished run, why its previous attempt did. */
   readonly error: JobError | null;
 }
 
@@ -64,7 +64,7 @@ export interface JobInfo {
   readonly failed: boolean;
   /** A run has not finished although the next one is due. Never true while paused. */
   readonly overdue: boolean;
-  /** null if it is paused or off; in the past while it waits for its turn */
+  /** Null if it is paused or off; in the past while it waits for its turn. */
   readonly nextTime: WallMicros | null;
   readonly activeRun: JobRun | null;
   readonly lastRun: JobRun | null;
@@ -79,10 +79,10 @@ export interface JobFilter {
 export interface JobList {
   readonly queue: {
     readonly backend: 'embedded' | 'bullmq';
-    /** why the queue accepts no runs */
+    /** Why the queue accepts no runs. */
     readonly problem: JobError | null;
   };
-  /** what applies to a tenant without a schedule of its own */
+  /** The schedules of a tenant that has none of its own. */
   readonly defaults: readonly Pick<JobInfo, 'kind' | 'schedule' | 'scheduleSource' | 'paused'>[];
   readonly jobs: readonly JobInfo[];
   /** With `problemsOnly`: when a restore test last succeeded, by tenant id. Absent before release 0.3.0. */
@@ -112,7 +112,7 @@ export const jobInputs = {
   history: z.strictObject({
     tenant,
     kind: kind.nullable().default(null),
-    /** only runs with a lower id */
+    /** Selects only runs with a lower id. */
     before: z.int().min(1).nullable().default(null),
     limit: z.int().min(1).max(200).default(20),
   }),
@@ -123,9 +123,9 @@ export const jobInputs = {
 
 /** The conditions under which `backup` returns an existing backup instead of taking one. */
 export interface BackupReuse {
-  /** any backup completed at or after this time */
+  /** Reuses any backup completed at or after this time. */
   readonly since: WallMicros;
-  /** a standby site's backup completed after this time */
+  /** Reuses a standby site's backup completed after this time. */
   readonly standbySince: WallMicros | null;
 }
 
@@ -133,36 +133,36 @@ export interface BackupOutcome {
   readonly backupId: string;
   readonly startLsn: Lsn;
   readonly minimumScn: Scn;
-  /** present if no backup was taken: the site that took the returned one */
+  /** Present if no backup was taken: the site that took the returned one. */
   readonly reusedFrom?: 'this-site' | 'other-site';
 }
 
 export interface ArchiveListing {
   readonly dest: string;
-  /** oldest first */
+  /** The backups, oldest first. */
   readonly backups: readonly {
     readonly backupId: string;
     readonly time: WallMicros;
     readonly site: string;
     readonly fileBytes: number;
     readonly storedBytes: number;
-    /** the earliest SCN to which it can be restored */
+    /** The earliest SCN to which it can be restored. */
     readonly minimumScn: Scn;
-    /** false if the archive lacks its log, or a failover discarded that log */
+    /** False if the archive lacks its log, or a failover discarded that log. */
     readonly restorable: boolean;
   }[];
-  /** older backups that are left out of a very long list */
+  /** Older backups that are left out of a very long list. */
   readonly omittedBackups: number;
-  /** oldest first; an SCN is also a time */
+  /** The restorable ranges, oldest first. An SCN is also a time. */
   readonly ranges: readonly { readonly fromScn: Scn; readonly toScn: Scn }[];
 }
 
 export interface RestoreTestOutcome {
-  /** null if the whole log was replayed into an empty database */
+  /** Null if the whole log was replayed into an empty database. */
   readonly backupId: string | null;
   readonly restoredScn: Scn;
   readonly databaseBytes: number;
-  /** from the first archive request until the log was applied */
+  /** The time from the first archive request until the log was applied. */
   readonly restoreMs: number;
   readonly checkMs: number;
 }

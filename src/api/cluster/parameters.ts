@@ -1,6 +1,6 @@
 /** Names of the cluster parameters and arbitration states that the API and the views expose. */
 
-/** As DBA_OB_TENANTS shows it. ENABLING, DISABLING: a change is in progress, driven by the root service leader. */
+/** The states of DBA_OB_TENANTS. The root service drives ENABLING and DISABLING to their end. */
 export const arbitrationStates = ['DISABLED', 'ENABLING', 'ENABLED', 'DISABLING'] as const;
 
 export type ArbitrationState = (typeof arbitrationStates)[number];

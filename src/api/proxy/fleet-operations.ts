@@ -1,4 +1,4 @@
-/** The rows of the operations table that manage proxy fleets. Each runs at the root service and takes its request body as it is. */
+/** The operations on proxy fleets. Each runs at the root service and takes its request body as it is. */
 import { z } from 'zod';
 import { checkLoginSchema } from './fleet-protocol.ts';
 import type {
@@ -18,7 +18,7 @@ export const trafficMinutesMax = 60;
 const fleet = z.string().regex(/^\w[\w.-]{0,63}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"');
 export const proxyName = z.string().regex(/^[\w[][\w.:[\]-]{0,299}$/, 'must be a name or host:port');
 const flag = z.boolean().default(false);
-/** null: every proxy of the fleet */
+/** Null selects every proxy of the fleet. */
 const proxyOrAll = proxyName.nullable().default(null);
 /** The gate of a rolling operation also logs in as this user. */
 const login = checkLoginSchema.nullable().default(null);
@@ -79,7 +79,7 @@ export const fleetOperations = {
   ),
   'proxy-set': change('setProxyParameter', 'Set a parameter on all proxies of a fleet.', {
     parameter: z.enum(proxyParameterNames),
-    /** JSON text */
+    /** The value as JSON text. */
     value: z.string().min(1).max(2_000),
   }),
   'proxy-refresh': change('refreshProxies', 'Give proxies all parameters of their fleet.', {

@@ -1,6 +1,7 @@
 /**
- * The messages between a proxy's supervisor and the site that manages it. The proxy makes every request: it reports its status,
- * and the response, which waits for news, has its configuration and commands. Unknown fields are ignored.
+ * The messages between a proxy's supervisor and the site that manages it. The proxy makes every request: it
+ * reports its status, and the response, which waits for news, has its configuration and commands. Unknown
+ * fields are ignored.
  *
  * A sealed text is encrypted with the site's proxy key. No message carries code or a path.
  */
@@ -31,14 +32,14 @@ export type ClusterAccess = z.output<typeof clusterAccessSchema>;
 const connectableSchema = z.object({
   id: text,
   name: text,
-  /** a sealed `ClusterAccess`; null if the proxies have it in their files */
+  /** A sealed `ClusterAccess`; null if the proxies have it in their files. */
   access: z.string().nullable(),
 });
 export type ConnectableCluster = z.output<typeof connectableSchema>;
 
 /** What a fleet sets in place of the proxy's file. */
 export const assignmentSchema = z.object({
-  /** changes whenever the rest does */
+  /** The tag changes whenever another field does. */
   tag: text,
   parameters,
   clusters: z.array(connectableSchema).max(fleetClustersMax),
@@ -64,19 +65,19 @@ const statusSchema = z.object({
   installed: z.array(text).max(proxyVersionsMax),
   workers: count,
   sessions: count,
-  /** the values in effect */
+  /** The values in effect. */
   parameters,
   clusters: z.array(connectableSchema.omit({ access: true })).max(fleetClustersMax),
-  /** of the assignment in effect */
+  /** The tag of the assignment in effect. */
   tag: text.nullable(),
 });
 export type ProxyStatus = z.output<typeof statusSchema>;
 
 export const syncRequestSchema = z.object({
-  /** the proxy's name, sealed */
+  /** The proxy's name, sealed. */
   proof: z.string().max(2_000),
   status: statusSchema,
-  /** the ids of the commands that it is running */
+  /** The ids of the commands that it is running. */
   running: z.array(text).max(proxyCommandsMax),
   results: z
     .array(z.object({ id: text, value: z.unknown(), error: z.string().nullable() }))
@@ -85,9 +86,9 @@ export const syncRequestSchema = z.object({
 export type SyncRequest = z.output<typeof syncRequestSchema>;
 
 export const syncResponseSchema = z.object({
-  /** null: the proxy is in no fleet */
+  /** Null if the proxy is in no fleet. */
   assignment: assignmentSchema.nullable(),
-  /** repeated until the proxy names them in a request */
+  /** Commands are repeated until the proxy names them in a request. */
   commands: z.array(z.object({ id: text, command: commandSchema })),
 });
 export type SyncResponse = z.output<typeof syncResponseSchema>;

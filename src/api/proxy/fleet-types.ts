@@ -4,23 +4,23 @@ import type { LoadPoint, Traffic } from './proxy-traffic.ts';
 
 export interface ProxyInfo {
   readonly name: string;
-  /** JOINING: it has not used its join token */
+  /** A JOINING proxy has not used its join token. */
   readonly state: 'RUNNING' | 'JOINING' | 'UNREACHABLE';
-  /** this field and the next are null unless it is running */
+  /** This field and the next are null unless it is running. */
   readonly address: string | null;
   readonly version: string | null;
   readonly installed: readonly string[];
   readonly sessions: number;
-  /** each difference from its fleet's configuration */
+  /** Each difference from its fleet's configuration. */
   readonly drift: readonly string[];
 }
 
 export interface FleetInfo {
   readonly name: string;
-  /** the names of its connectable clusters */
+  /** The names of its connectable clusters. */
   readonly clusters: readonly string[];
   readonly proxies: readonly ProxyInfo[];
-  /** the operation that is changing it */
+  /** The operation that is changing it. */
   readonly operation: string | null;
 }
 
@@ -33,13 +33,13 @@ export interface FleetChange {
   readonly planned: boolean;
   readonly steps: readonly string[];
   readonly unconfirmed: readonly string[];
-  /** from `proxy-add`; a secret that is shown once */
+  /** A secret that only `proxy-add` shows. */
   readonly joinToken?: string;
 }
 
 /** Values are JSON texts. */
 export interface ParameterChange {
-  /** microseconds since 1970 */
+  /** Microseconds since 1970. */
   readonly time: number;
   readonly parameter: ProxyParameterName;
   readonly before: string;
@@ -54,7 +54,7 @@ export interface FleetParameters {
     readonly range: string;
     readonly description: string;
   }[];
-  /** newest first */
+  /** The changes, newest first. */
   readonly history: readonly ParameterChange[];
 }
 
@@ -70,9 +70,9 @@ export interface LoadSummary {
 export interface FleetPerformance {
   readonly total: LoadSummary;
   readonly proxies: readonly (LoadSummary & { readonly name: string })[];
-  /** summed over the proxies */
+  /** The load, summed over the proxies. */
   readonly minutes: readonly LoadPoint[];
-  /** proxies whose figures are missing */
+  /** Proxies whose figures are missing. */
   readonly unreachable: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** The settings that a running proxy can change. They are keys of its configuration file and parameters of a fleet. */
+/** The settings that a running proxy can change, both as configuration keys and as fleet parameters. */
 import { z } from 'zod';
 
 const whole = (min: number, max: number, byDefault: number, description: string) =>

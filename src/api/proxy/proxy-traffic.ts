@@ -1,4 +1,4 @@
-/** What proxies record about their traffic, and how records of several workers, minutes or proxies are added up. Pure. */
+/** The traffic records of proxies, and their sums over workers, minutes or proxies. Pure. */
 import { z } from 'zod';
 
 export const trafficEntriesMax = 200;
@@ -9,7 +9,7 @@ const list = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.object(sha
 
 /** Times are milliseconds since 1970. A tenant is empty if the client had not logged in. */
 export const trafficSchema = z.object({
-  /** by total time, highest first */
+  /** The statements by total time, highest first. */
   digests: list({
     tenant: text,
     digest: text,
@@ -19,7 +19,7 @@ export const trafficSchema = z.object({
     totalMs: amount,
     maxMs: amount,
   }),
-  /** the slow and the failed ones, newest first; `error` is a MySQL error number */
+  /** The slow and the failed ones, newest first; `error` is a MySQL error number. */
   requests: list({
     time: amount,
     proxy: text,
@@ -30,9 +30,9 @@ export const trafficSchema = z.object({
     ms: amount,
     error: amount.nullable(),
   }),
-  /** of all disconnects, most frequent first */
+  /** The reasons of all disconnects, most frequent first. */
   reasons: list({ tenant: text, reason: text, count: amount }),
-  /** newest first, without the clients that quit */
+  /** The disconnects, newest first, without the clients that quit. */
   disconnects: list({
     time: amount,
     proxy: text,
@@ -48,7 +48,7 @@ const loadSchema = z.object({
   statements: amount,
   failed: amount,
   slow: amount,
-  /** from receiving each statement to the end of its response */
+  /** The time from receiving each statement to the end of its response. */
   totalMs: amount,
   connections: amount,
 });

@@ -1,8 +1,9 @@
 /**
  * The routes of one site, as a config server or a watcher knows them. Pure.
  *
- * A record is replaced only by a newer one, so the result does not depend on the order in which changes arrive. Tenant ids are
- * never reused, and the newest catalog says which exist: a late record of a dropped tenant is ignored, without tombstones.
+ * A record is replaced only by a newer one, so the result does not depend on the order in which changes
+ * arrive. Tenant ids are never reused, and the newest catalog says which exist: a late record of a dropped
+ * tenant is ignored, without tombstones.
  */
 import { type CatalogDelta, linksPerTenantMax, type RouteChanges, type RouteLink } from './route-protocol.ts';
 import type { SiteRecord, TenantRoute } from './route-types.ts';
@@ -35,14 +36,14 @@ const linkKey = ({ site, route }: RouteLink): string => JSON.stringify([site.id,
 export class SiteRoutes {
   #site: Versioned<SiteRecord> | null = null;
   readonly #live = new Set<number>();
-  /** the changes of `#live` after the version `#deltasFrom`, oldest first */
+  /** The changes of `#live` after the version `#deltasFrom`, oldest first. */
   readonly #deltas: Versioned<Pick<CatalogDelta, 'added' | 'removed'>>[] = [];
   #deltasFrom = 0;
-  /** no link expires before this time */
+  /** No link expires before this time. */
   #firstExpiry = Number.POSITIVE_INFINITY;
   readonly #routes = new Map<number, Versioned<TenantRoute>>();
   readonly #links = new Map<number, Map<string, Versioned<RouteLink>>>();
-  /** the records in order of version, with replaced ones until the next compaction */
+  /** The records in order of version, with replaced ones until the next compaction. */
   #log: Versioned<TenantRoute | RouteLink>[] = [];
   #compactedLength = 0;
   #version = 0;
@@ -72,8 +73,8 @@ export class SiteRoutes {
   }
 
   /**
-   * A record must come with or after a catalog that lists its tenant. Returns false, with nothing merged, if a catalog delta does
-   * not lead to the sender's catalog; the whole one is needed then.
+   * A record must come with or after a catalog that lists its tenant. Returns false, with nothing merged, if
+   * a catalog delta does not lead to the sender's catalog; the whole one is needed then.
    */
   merge({ catalog = null, catalogDelta, tenants = [], links = [] }: Partial<Changes>): boolean {
     if (catalog !== null) this.#mergeCatalog(catalog);
@@ -187,8 +188,8 @@ export class SiteRoutes {
   }
 
   /**
-   * This catalog may be newer than the one that the delta starts from. It can then have a tenant that was created and dropped
-   * between two catalogs of the sender, which the count reveals.
+   * This catalog may be newer than the one that the delta starts from. It can then have a tenant that was
+   * created and dropped between two catalogs of the sender, which the count reveals.
    */
   #mergeDelta(delta: CatalogDelta): boolean {
     const { site } = this;

@@ -127,7 +127,7 @@ export const proxyReportSchema = z.object({
   held: count,
   /** The tenants for which two sites claim to be primary. */
   twoPrimaries: z.array(text).max(reportEntriesMax),
-  /** `tenant` is null if the entry applies to all */
+  /** `tenant` is null if the entry applies to all. */
   blocklist: z
     .array(z.object({ cluster: text, address: text, tenant: text.nullable(), reason: text }))
     .max(reportEntriesMax),

@@ -36,7 +36,7 @@ export interface TenantSummary {
   readonly archiveLag: Lag | null;
   /** The age of the newest base backup. Null if there is none, or this site knows of none. */
   readonly backupAgeSeconds: number | null;
-  /** `atRisk.seconds` over the last five minutes, oldest first */
+  /** `atRisk.seconds` over the last five minutes, oldest first. */
   readonly trend: readonly (number | null)[];
 }
 
@@ -116,7 +116,7 @@ export interface ServerLoad {
     readonly statementsPerSecond: number;
     /** The mean commit time. Null if there were no commits. */
     readonly commitMs: number | null;
-    /** 100 is one core */
+    /** One busy core counts as 100. */
     readonly cpuPercent: number;
   }[];
   readonly cores: number;

@@ -1,4 +1,4 @@
-/** Whether tenants survive three kinds of accident, as `status` and the dashboard report it. Times are microseconds since 1970. */
+/** Whether tenants survive three kinds of accident. Times are microseconds since 1970. */
 
 export const questions = ['server', 'site', 'mistake'] as const;
 export type Question = (typeof questions)[number];
@@ -9,21 +9,21 @@ export const questionText: Readonly<Record<Question, string>> = {
   mistake: 'a mistaken DELETE',
 };
 
-/** Worst first. `partly`: a copy of the data survives, but it lags, or it needs more than the usual step to serve again. */
+/** Worst first. With `partly`, a copy survives, but it lags or needs extra steps to serve again. */
 export const verdicts = ['no', 'unknown', 'partly', 'yes'] as const;
 export type Verdict = (typeof verdicts)[number];
 
 export interface Answer {
   readonly verdict: Verdict;
-  /** one sentence; the same for all tenants in the same situation */
+  /** One sentence; the same for all tenants in the same situation. */
   readonly reason: string;
-  /** names a command; null only if the verdict is `yes` */
+  /** The fix names a command. It is null only if the verdict is `yes`. */
   readonly fix: string | null;
-  /** how far the standby or the archive is behind */
+  /** How far the standby or the archive is behind. */
   readonly lossSeconds?: number;
   /** It can be restored to any time from this one on. */
   readonly restorableFrom?: number;
-  /** when a restore test last succeeded at this site; null if none has, absent if that is unknown */
+  /** When a restore test last succeeded at this site; null if none has, absent if that is unknown. */
   readonly testedTime?: number | null;
 }
 

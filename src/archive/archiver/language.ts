@@ -57,7 +57,7 @@ export interface ArchiverSettings {
   readonly idleMs: number;
   /** The archiver goes quiet once the log has been idle for this long. By default it never does. */
   readonly quietMs?: number;
-  /** Optional: how much log to keep for a slow archive */
+  /** How much log to keep for a slow archive whose binding is Optional. */
   readonly optionalHoldBytes: number;
 }
 
@@ -93,7 +93,7 @@ export type ActivityResult =
   | { readonly kind: 'manifestLost' }
   | { readonly kind: 'segmentsMerged'; readonly by: SegmentRecord }
   | { readonly kind: 'inspected'; readonly found: Inspection }
-  /** `by` is null if the log is gone */
+  /** `by` is null if the log is gone. */
   | { readonly kind: 'rebuilt'; readonly by: SegmentRecord | null }
   | { readonly kind: 'objectsDeleted' }
   | { readonly kind: 'wentQuiet' }

@@ -24,7 +24,7 @@ import { archiveEpochsMax, archiveRoundsMax, forkedSegmentsMax, manifestMileston
 /** The newest manifest seen, and the state of the chain up to it. */
 export interface ChainHead {
   readonly state: ArchiveState;
-  /** SHA-256 of manifest `state.number`, or zeros before the first */
+  /** SHA-256 of manifest `state.number`, or zeros before the first. */
   readonly hash: string;
   /** The newest manifest with a full state, or 0 before the first. */
   readonly fullAt: number;

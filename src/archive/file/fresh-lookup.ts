@@ -42,7 +42,7 @@ export class FreshLookup {
 
   /** The result of `access`, or undefined if the server lacks `path`. Throws if the client cannot tell. */
   async find<T>(path: string, access: () => Promise<T>): Promise<T | undefined> {
-    // ESTALE: another client replaced or deleted the file after it was opened
+    // ESTALE: another client replaced or deleted the file after it was opened.
     const attempt = (): Promise<T | undefined> =>
       access()
         .catch((error: unknown) => (codeOf(error) === 'ESTALE' ? access() : Promise.reject(error)))

@@ -1,10 +1,12 @@
 /**
- * Access to archive file systems through child processes, one per mount. A call to a dead NFS mount never returns and blocks
- * its thread, which in the server would be one of the few that also write the log. A child process can be killed.
+ * Access to archive file systems through child processes, one per mount. A call to a dead NFS mount never
+ * returns and blocks its thread, which in the server would be one of the few that also write the log. A child
+ * process can be killed.
  *
- * A mount counts as unresponsive when a call times out and no other call has completed since it started. Its process is then
- * killed and pending calls fail. One call at a time probes the mount until one completes; all others fail immediately.
- * Callers therefore never block on a dead mount, the resources held for it are bounded, and work resumes when it comes back.
+ * A mount counts as unresponsive when a call times out and no other call has completed since it started. Its
+ * process is then killed and pending calls fail. One call at a time probes the mount until one completes; all
+ * others fail immediately. Callers therefore never block on a dead mount, the resources held for it are
+ * bounded, and work resumes when it comes back.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
@@ -23,14 +25,14 @@ import {
 import { mountPointOf } from './mount-point.ts';
 
 export interface MediaCall {
-  /** absolute */
+  /** An absolute path. */
   readonly directory: string;
   readonly mode?: number | undefined;
   readonly call: DirectoryCall;
-  /** without the bytes */
+  /** The arguments other than the bytes. */
   readonly parameters: readonly unknown[];
   readonly bytes: Uint8Array | undefined;
-  /** the store and the operation, for messages */
+  /** The store and the operation, for messages. */
   readonly dest: string;
   readonly what: string;
   readonly withinMs: number;
@@ -57,10 +59,10 @@ export class Media {
 
   #process: ChildProcess | null = null;
   #isReady = false;
-  /** no call was answered since a process had to be ended */
+  /** No call has completed since an unresponsive process was killed. */
   #isSilent = false;
   #nextId = 1;
-  /** counted, so that a call can tell whether there was one since it began */
+  /** Counts responses, so that a call can tell whether one arrived since it began. */
   #answers = 0;
   readonly #waiting = new Map<number, Pending>();
   /** Bytes of each call that the process has, given up or not: each may hold one of its threads. */
@@ -131,7 +133,7 @@ export class Media {
     this.#isReady = false;
     const module = fileURLToPath(moduleBeside('./media-process', import.meta.url));
     const started: ChildProcess = spawn(process.execPath, [module], {
-      // not on the media: it could not be unmounted
+      // A working directory on the mount would prevent unmounting.
       cwd: '/',
       env: { ...process.env, UV_THREADPOOL_SIZE: String(mediaCallsMax) },
       stdio: ['pipe', 'pipe', 'ignore'],
@@ -190,7 +192,7 @@ export class Media {
     }
   }
 
-  /** Until the process is gone, which a disk may put off for long, there is no other: dead media cost one process. */
+  /** No new process starts until this one has exited, so a dead mount costs only one process. */
   #endSilent(): void {
     this.#isSilent = true;
     this.#process?.kill('SIGKILL');

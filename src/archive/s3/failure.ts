@@ -4,17 +4,17 @@ import { messageOf } from '../../base/errors.ts';
 
 export interface S3Failure {
   /**
-   * `doubt`: it may have happened, or may work later. `refused`: it did not happen and will not without somebody's
-   * help (credentials, bucket, a method the store does not have).
+   * `doubt`: it may have happened, or may work later. `refused`: it did not happen and will not without
+   * somebody's help (credentials, bucket, a method the store does not have).
    */
   readonly kind: 'doubt' | 'refused';
   readonly cause: 'full' | 'region' | 'clock' | 'credentials' | 'permission' | 'other';
-  /** HTTP status; 0 if there was no answer */
+  /** HTTP status; 0 if there was no answer. */
   readonly status: number;
   readonly name: string;
-  /** the store's own answer */
+  /** The store's own answer. */
   readonly why: string;
-  /** where the store says that the bucket is */
+  /** Where the store says that the bucket is. */
   readonly region: string | null;
 }
 
@@ -39,7 +39,7 @@ export function s3Failure(error: unknown): S3Failure {
   const region = /^[a-z0-9-]+$/.exec($response?.headers['x-amz-bucket-region'] ?? Region ?? '')?.[0] ?? null;
   const cause = causeOf(name, status, message);
   const serverSide = status >= 500 && status !== 501;
-  // a success status with an error is a body that broke off
+  // An error with a success status means that the body was truncated.
   const doubt = retryable.has(status) || serverSide || status < 300 || name === 'RequestTimeout';
   const why = status === 0 ? message : `${name} (${status})${message === name ? '' : `: ${message}`}`;
   const kind = doubt && cause === 'other' ? 'doubt' : 'refused';

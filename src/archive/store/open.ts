@@ -14,7 +14,7 @@ import { parseStoreLocation, type StoreAccess, type StoreLocation } from './loca
 export interface StoreEnvironment {
   readonly clock: Clock;
   readonly random: Random;
-  /** AWS_* variables */
+  /** The AWS_* environment variables. */
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** The server's data directory, which no archive may share. Null if there is no server. */
   readonly dataDirectory: string | null;

@@ -42,7 +42,7 @@ export const stringOperations: FunctionTable = {
   first_bytes: strict((value, count) =>
     new TextDecoder().decode(asBytes(value).subarray(0, Number(count)), { stream: true }),
   ),
-  // TRIM of a whole string, where SQLite's removes any of its characters
+  // MySQL's TRIM removes a whole string, while SQLite's removes any of its characters.
   trim: strict((value, removed, side) => {
     const [text, part] = [characters(value).join(''), characters(removed).join('')];
     if (part === '') return value;

@@ -15,43 +15,43 @@ import { canonicalDatetime, comparableDatetime, comparableTime, timeRange } from
 import { toLocal, toUtc } from './time-zones.ts';
 import { valueType } from './value-type.ts';
 
-/** `(value, type, column, roundsToEven?)`: the value as the column stores it, or the error of strict mode */
+/** `(value, type, column, roundsToEven?)`: the value as stored, or the error of strict mode. */
 export const storeFunction = `${functionPrefix}store`;
 /** Like `storeFunction`, but for IGNORE: the nearest valid value and a warning replace the error. */
 export const adjustFunction = `${functionPrefix}adjust`;
-/** `(column)`: fails, because the column takes no NULL */
+/** `(column)`: fails, because the column takes no NULL. */
 export const nullErrorFunction = `${functionPrefix}null_error`;
-/** `()`: fails, because a subquery has several rows */
+/** `()`: fails, because a subquery has several rows. */
 export const manyRowsFunction = `${functionPrefix}many_rows`;
-/** `(rows)`: adds to the statement's affected rows, and is true */
+/** `(rows)`: adds to the statement's affected rows, and is true. */
 export const countFunction = `${functionPrefix}count_changes`;
-/** `(value)`: the same value, with a warning if it is zero */
+/** `(value)`: the same value, with a warning if it is zero. */
 export const divisorFunction = `${functionPrefix}divisor`;
-/** `(value)`: a text as a number, with a warning if it is none */
+/** `(value)`: a text as a number, with a warning if it is none. */
 export const numberFunction = `${functionPrefix}number`;
-/** `(value, scale)`: a number as MySQL writes it; without a scale, as a DOUBLE */
+/** `(value, scale)`: a number as MySQL writes it; without a scale, as a DOUBLE. */
 export const textFunction = `${functionPrefix}text`;
 /**
  * `(value, isUnsigned)`: the result of integer arithmetic. Fails if SQLite overflowed into floating point, or
  * if an unsigned result is negative.
  */
 export const integerFunction = `${functionPrefix}integer`;
-/** `(value)`: the same value, with a warning if it is negative where MySQL's is unsigned */
+/** `(value)`: the same value, with a warning if it is negative where MySQL's is unsigned. */
 export const unsignedFunction = `${functionPrefix}unsigned`;
-/** `(value, digits)`: ROUND of a DOUBLE, which takes a half to the even neighbour */
+/** `(value, digits)`: ROUND of a DOUBLE, which takes a half to the even neighbour. */
 export const roundEvenFunction = `${functionPrefix}round_even`;
-/** `(value, length)`: the value for a comparison with stored datetimes of that length */
+/** `(value, length)`: the value for a comparison with stored datetimes of that length. */
 export const momentFunction = `${functionPrefix}moment`;
-/** `(value, digits)`: the value for equality with stored times of so many fraction digits */
+/** `(value, digits)`: the value for equality with stored times of so many fraction digits. */
 export const timeFunction = `${functionPrefix}stored_time`;
 /** `(side, low, high)`: the first or the second text of `timeRange` */
 export const timeBoundFunction = `${functionPrefix}time_bound`;
 
-/** `(value)`: any value as one that JSON keeps exactly, and back */
+/** `(value)`: any value as one that JSON keeps exactly, and back. */
 export const packFunction = `${functionPrefix}pack`;
 export const unpackFunction = `${functionPrefix}unpack`;
 
-/** `(datetime, zone)`: from UTC to the zone, and back */
+/** `(datetime, zone)`: from UTC to the zone, and back. */
 export const localFunction = `${functionPrefix}local`;
 export const utcFunction = `${functionPrefix}utc`;
 /**

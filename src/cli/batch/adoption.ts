@@ -1,4 +1,4 @@
-/** Adopts many files, several at a time, and reports the outcome of each. A file that is refused does not stop the others. */
+/** Adopts many files concurrently and reports each outcome. A refused file does not stop the others. */
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { type ActionResult, runBatch } from '../../api/tenant-batch.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -17,7 +17,7 @@ export interface AdoptOptions extends TenantPlacement {
 }
 
 export interface AdoptionRules {
-  /** What to do if a tenant has the file's name. `compare` skips it if it was adopted from this file, and refuses it otherwise. */
+  /** Applies if the tenant exists. `compare` skips one adopted from this file, and refuses any other. */
   readonly ifExists: 'refuse' | 'skip' | 'compare';
   readonly parallel: number;
   /** Only reports the names. */

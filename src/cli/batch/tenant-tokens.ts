@@ -1,4 +1,4 @@
-/** Runs a `token` command on the tenants that its options select, and prints the results in a form for scripts. */
+/** Runs a `token` command on the selected tenants, and prints the results in a form for scripts. */
 import type { ErrorCode } from '../../base/catalogue.ts';
 import { isObError } from '../../base/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
@@ -24,8 +24,8 @@ export const addTenantOptions = <Target extends CliCommand>(command: Target): Ta
     .option('--all-tenants', 'the same for every tenant; each line starts with the tenant and a tab');
 
 /**
- * Returns the exit code, or undefined if the options select no tenant. With all tenants, one that fails does not stop the others, and
- * one that reports `isDone` needs no change, so the command can be repeated.
+ * Returns the exit code, or undefined if the options select no tenant. With all tenants, one that fails does
+ * not stop the others, and one that reports `isDone` needs no change, so the command can be repeated.
  */
 export async function forTenants(
   { api, output }: { readonly api: ApiClient; readonly output: Output },

@@ -40,7 +40,7 @@ interface Options extends CommonOptions {
 
 interface Call extends CommandContext {
   readonly options: Options;
-  /** the command's arguments, the first of which is the fleet */
+  /** The command's arguments, the first of which is the fleet. */
   readonly words: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** `obstandby proxy`: writes a proxy's configuration, and runs the proxy in the foreground. `proxy-fleet.ts` has the rest. */
+/** `obstandby proxy`: configures and runs a proxy. The fleet commands are in `proxy-fleet.ts`. */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** `obstandby standby follow|credential|unfollow` and `obstandby archive default`: protection for every tenant of a site. */
+/** `standby follow|credential|unfollow` and `archive default`, which protect every tenant of a site. */
 import { readFileSync } from 'node:fs';
 import { countText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';

@@ -1,8 +1,8 @@
 /**
- * The main demo. Runs two sites on loopback, each a cluster of three servers, with a sample database under write load.
- * Kills the leader, switches over and back, kills a whole site, then checks the loss certificate against the clients' own
- * ledger. Over TCP the failover is automatic; through an archive it takes a command. One more client, which never retries, goes
- * through the proxy. Takes about a minute.
+ * The main demo. Runs two sites on loopback, each a cluster of three servers, with a sample database under
+ * write load. Kills the leader, switches over and back, kills a whole site, then checks the loss certificate
+ * against the clients' own ledger. Over TCP the failover is automatic; through an archive it takes a command.
+ * One more client, which never retries, goes through the proxy. Takes about a minute.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ export interface DemoOptions {
   readonly transport: TransportKind;
   readonly small: boolean;
   readonly keep: boolean;
-  /** the user's own SQLite file, instead of the sample */
+  /** The user's own SQLite file, instead of the sample. */
   readonly database?: string | undefined;
 }
 
@@ -73,7 +73,7 @@ interface Clients {
 }
 
 interface Outage {
-  /** the ledger's longest time without a commit */
+  /** The ledger's longest time without a commit. */
   readonly gapMs: number;
   readonly plain: ClientView;
 }
@@ -283,7 +283,7 @@ async function measure(
   return { gapMs, plain: view };
 }
 
-/** Kills the tenant's leader under load. A single server is restarted; a larger cluster elects a new leader. */
+/** Kills the tenant's leader under load. A single server is restarted; a cluster elects a new leader. */
 async function killLeader(
   clients: Clients,
   output: Output,

@@ -1,6 +1,7 @@
 /**
- * Rules for option values that hold in every command. Commander keeps only the last of a repeated option, which would silently drop an
- * address or a location. The placeholder in an option's flags says what kind of value it takes.
+ * Rules for option values that hold in every command. Commander keeps only the last of a repeated option,
+ * which would silently drop an address or a location. The placeholder in an option's flags says what kind of
+ * value it takes.
  */
 import { resolve } from 'node:path';
 import type { Command, Option } from 'commander';
@@ -37,6 +38,6 @@ function combined(command: Command, option: Option, previous: string, value: str
   return command.error(`error: ${option.long} was given twice with different values; give it once`);
 }
 
-/** Only the command line has a working directory, so a relative path is resolved here. Other text is left for the server to judge. */
+/** Resolves a relative path against the working directory. The server validates any other text. */
 const locationValue = (text: string): string =>
   locationUri(/^\.\.?(\/|$)/.test(text) ? resolve(text) : text) ?? text;

@@ -1,4 +1,4 @@
-/** The options of the commands that run a server, an arbiter, an observer or a proxy, and the rule by which they find their configuration. */
+/** The options and the configuration lookup of a server, an arbiter, an observer and a proxy. */
 import { existsSync } from 'node:fs';
 import type { Environment } from '../../server/config/file.ts';
 import { type Program, prefixes, variableOf } from '../../server/config/variables.ts';
@@ -59,7 +59,7 @@ export function configPath(options: ProgramOptions, program: Program): string | 
   );
 }
 
-/** This process's variables. Unknown ones get a warning in the form of a log record, because the log goes to the same place. */
+/** Unknown variables get a warning in the form of a log record, since the log shares standard error. */
 export const processEnvironment: Environment = {
   variables: process.env,
   onUnknown: variables =>

@@ -18,7 +18,7 @@ export interface UntilOptions {
   readonly untilTime?: string;
 }
 
-/** The bound of a recovery as an SCN, which is microseconds since 1970; undefined without one. Throws OBS_CLI_USAGE. */
+/** The bound of a recovery as an SCN, or undefined without one. Throws OBS_CLI_USAGE. */
 export function untilScnOf({ untilScn, untilTime }: UntilOptions): number | undefined {
   if (untilScn !== undefined && untilTime !== undefined)
     throw usageError('specify --until-scn or --until-time, not both');
@@ -30,7 +30,7 @@ export function untilScnOf({ untilScn, untilTime }: UntilOptions): number | unde
   return untilTime === undefined ? undefined : timeMicros(untilTime);
 }
 
-/** A time without a zone may have been read from the tenant, which uses UTC, or from a local clock. The two must agree. */
+/** A time without a zone may mean UTC, as in the tenant, or local time. The two must agree. */
 function timeMicros(text: string): number {
   // A date alone could mean the start or the end of that day.
   const moment = text.includes(':') ? parseMoment(text) : null;

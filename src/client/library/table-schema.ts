@@ -31,7 +31,7 @@ export interface Family {
   /** The quoted name of the SQL table. */
   readonly sqlName: string;
   readonly maxVersions: number;
-  /** 0: none */
+  /** With 0, rows do not expire. */
   readonly ttlSeconds: number;
 }
 

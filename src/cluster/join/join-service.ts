@@ -1,6 +1,7 @@
 /**
- * The requests by which a server joins a cluster: describe itself, prepare, and become a member. It also runs the bootstrap
- * when an operator requests it. The prepared state is stored in `join.json` in the data directory.
+ * The requests by which a server joins a cluster: describe itself, prepare, and become a member. It also runs
+ * the bootstrap when an operator requests it. The prepared state is stored in `join.json` in the data
+ * directory.
  */
 import { z } from 'zod';
 import type { BootstrapReport } from '../../api/cluster/cluster-types.ts';

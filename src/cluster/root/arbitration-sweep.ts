@@ -1,11 +1,11 @@
 /**
- * Reconciles each log stream with the arbiter that its tenant should have: inspects the stream through its leader, and has the
- * leader set or remove the arbiter, one step at a time. Each step is derived from the tenant's row and the stream's state, so
- * the next root service leader can continue.
+ * Reconciles each log stream with the arbiter that its tenant should have: inspects the stream through its
+ * leader, and has the leader set or remove the arbiter, one step at a time. Each step is derived from the
+ * tenant's row and the stream's state, so the next root service leader can continue.
  *
- * Must never mark a tenant ENABLED before its leader's agreed record contains the arbiter, or DISABLED before it contains
- * none. Must leave a stream alone while a task changes its replicas. Must never let the servers forget an arbiter whose vote a
- * stream may still count.
+ * Must never mark a tenant ENABLED before its leader's agreed record contains the arbiter, or DISABLED before
+ * it contains none. Must leave a stream alone while a task changes its replicas. Must never let the servers
+ * forget an arbiter whose vote a stream may still count.
  */
 import type { ArbitrationState } from '../../api/cluster/parameters.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
@@ -47,7 +47,7 @@ export class ArbitrationSweep {
   readonly #busy = new Set<TenantId>();
   /** The tenants that may need a step. */
   readonly #marked: Set<TenantId>;
-  /** The inputs that all tenants share, as of the last look: the arbiter, and the servers whose reports count. */
+  /** The last inputs that all tenants share: the arbiter, and the servers whose reports count. */
   #shared = '';
 
   constructor(context: RootContext) {

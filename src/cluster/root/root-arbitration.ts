@@ -1,9 +1,11 @@
 /**
- * Operator commands for the arbitration service. Each command durably stores the desired state and waits until it is reached.
- * `arbitration-sweep.ts` does the work, on whichever server leads the root service. Repeating a command resumes it.
+ * Operator commands for the arbitration service. Each command durably stores the desired state and waits
+ * until it is reached.
+ * `arbitration-sweep.ts` does the work, on whichever server leads the root service. Repeating a command
+ * resumes it.
  *
- * Must never let a tenant rely on an arbiter that was not adopted, or release an arbiter whose vote a log stream may still
- * count.
+ * Must never let a tenant rely on an arbiter that was not adopted, or release an arbiter whose vote a log
+ * stream may still count.
  */
 import type { ArbitrationRecords } from '../../api/cluster/cluster-types.ts';
 import type { ArbitrationState, ParameterName } from '../../api/cluster/parameters.ts';
@@ -38,11 +40,15 @@ export class RootArbitration {
     this.#context = context;
   }
 
-  /** Throws OBS_ARBITRATION_EXISTS, OBS_ARBITRATION_UNREACHABLE, OBS_ARBITRATION_NOT_ARBITER, OBS_ARBITER_OTHER_CLUSTER. */
+  /**
+   * Throws OBS_ARBITRATION_EXISTS, OBS_ARBITRATION_UNREACHABLE, OBS_ARBITRATION_NOT_ARBITER,
+   * OBS_ARBITER_OTHER_CLUSTER.
+   */
   async add(address: string, progress: Progress = silent): Promise<void> {
     const { rootState, options } = this.#context;
     const known = rootState.arbitration;
-    // Without an arbiter, one server's failure would stop the root service, which all tenants need to change leaders.
+    // Without an arbiter, one server's failure would stop the root service, which all tenants need to change
+    // leaders.
     const isForSys = isArbitrable(this.#fullReplicas(sysTenant.id)) && !this.#isBusy(sysTenant.id);
     const goesOn =
       known?.address === address && isForSys && rootState.arbitrationOf(sysTenant.id) !== 'ENABLED';
@@ -54,8 +60,9 @@ export class RootArbitration {
   }
 
   /**
-   * Sets the new arbiter wherever the old one was, and releases the old one when no stream uses it. Until then all
-   * servers keep its address, because a stream with a degraded replica needs its vote until that replica returns.
+   * Sets the new arbiter wherever the old one was, and releases the old one when no stream uses it. Until
+   * then all servers keep its address, because a stream with a degraded replica needs its vote until that
+   * replica returns.
    */
   async replace(old: string, address: string, progress: Progress = silent): Promise<string | null> {
     const { rootState, options } = this.#context;
@@ -239,8 +246,8 @@ export class RootArbitration {
   // --- the arbiter ---
 
   /**
-   * Asks the arbiter to forget a dropped tenant. An unreachable one keeps about 1 KiB, harmless since ids are not
-   * reused.
+   * Asks the arbiter to forget a dropped tenant. An unreachable one keeps about 1 KiB, harmless since ids are
+   * not reused.
    */
   async forget(tenant: TenantId): Promise<void> {
     const service = this.#context.rootState.arbitration;
@@ -254,7 +261,7 @@ export class RootArbitration {
     }
   }
 
-  /** @param current the arbiter in use. If it, or one that it replaced, has lost its promises, it is refused. */
+  /** Refuses the `current` arbiter, or one that it replaced, if that has lost its promises. */
   async #adopt(address: string, current: ArbitrationService | null): Promise<DescribedArbiter> {
     const { options, rootState } = this.#context;
     const { clusterId, leaseMs } = options;
@@ -265,7 +272,7 @@ export class RootArbitration {
     return this.#ask(address, 'arbiter.adopt', { clusterId, leaseMs });
   }
 
-  /** Tells the arbiter that this cluster no longer uses it. Returns the remaining manual step on failure, or null. */
+  /** Tells the arbiter that it is no longer used. Returns null, or the manual step after a failure. */
   async #release(address: string): Promise<string | null> {
     const { calls, clusterId } = this.#context.options;
     try {
@@ -278,8 +285,8 @@ export class RootArbitration {
   }
 
   /**
-   * Like `#release`, for the service's old address. The current arbiter may still be reachable there and would forget
-   * its promises, so only one that reports a different id is released.
+   * Like `#release`, for the service's old address. The current arbiter may still be reachable there and
+   * would forget its promises, so only one that reports a different id is released.
    */
   async #releaseOther(address: string, used: NodeId): Promise<string | null> {
     try {
@@ -328,7 +335,7 @@ export class RootArbitration {
     throw new ObError('OBS_ARBITRATION_NONE', { what });
   }
 
-  /** Returns the arbiter for a tenant to use. Throws OBS_ARBITRATION_NONE if there is none or it is being removed. */
+  /** The arbiter for a tenant. Throws OBS_ARBITRATION_NONE if there is none or it is being removed. */
   #lasting(): ArbitrationService {
     const service = this.#context.rootState.arbitration;
     if (service !== null && this.#removals === 0) return service;

@@ -1,4 +1,4 @@
-/** State shared by the components of the root service: its rows, server liveness, calls to servers, and its lifetime. */
+/** The shared state of the root service: its rows, server liveness, calls to servers, and lifetime. */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -97,7 +97,7 @@ export class RootContext {
     return this.#over;
   }
 
-  /** Returns a set that gains each tenant whose rows or reports change. A sweep removes those that need no more work. */
+  /** The set gains each tenant whose rows or reports change. A sweep removes those that it finishes. */
   markedTenants(): Set<TenantId> {
     const marked = new Set<TenantId>();
     this.#markedSets.push(marked);
@@ -114,7 +114,7 @@ export class RootContext {
     await this.until(serverSilenceMs, () => this.rootState.heardFromAll());
   }
 
-  /** Runs one item of a sweep. A failure is logged and retried by the next sweep, so that it blocks no other item. */
+  /** Runs one item of a sweep. A failure is logged and left to the next sweep, so it blocks no other. */
   async attempt(of: Readonly<Record<string, string | number>>, work: () => Promise<void>): Promise<void> {
     try {
       await work();
@@ -125,7 +125,7 @@ export class RootContext {
     }
   }
 
-  /** Polls `isTrue`, and returns false on timeout. Throws OBS_CLUSTER_NOT_LEADER if the term ends meanwhile. */
+  /** Polls `isTrue`, and returns false on timeout. Throws OBS_CLUSTER_NOT_LEADER if the term ends. */
   async until(ms: number, isTrue: () => boolean | Promise<boolean>): Promise<boolean> {
     const { clock, self } = this.options;
     const deadline = monoMs(clock.now() + ms);

@@ -1,9 +1,9 @@
 /**
- * The running tasks of the root service, at most one per tenant. Each has a driver, which makes its observations and sends its
- * commands through this module.
+ * The running tasks of the root service, at most one per tenant. Each has a driver, which makes its
+ * observations and sends its commands through this module.
  *
- * Must never start a task while a server that has not reported yet may be alive: the task would treat it as dead, choose other
- * servers, and orphan its replicas.
+ * Must never start a task while a server that has not reported yet may be alive: the task would treat it as
+ * dead, choose other servers, and orphan its replicas.
  */
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, rootOrderMs } from '../../base/limits.ts';
@@ -44,7 +44,7 @@ export class RootTasks {
     this.#options = options;
   }
 
-  /** Starts the stored tasks that are not running. Does nothing until every server is known to be alive or dead. */
+  /** Starts the stored tasks that are not running, once every server is known to be alive or dead. */
   run(jobs: readonly RootJob[]): void {
     const { rootState } = this.#options;
     if (!rootState.heardFromAll()) return;

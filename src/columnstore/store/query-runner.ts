@@ -1,6 +1,7 @@
 /**
- * Runs the queries of one columnstore, each in a read-only transaction on a connection of its own. It interrupts those that are
- * cancelled or take too much memory, and ends the process if that does not stop them. The next process resumes from the file.
+ * Runs the queries of one columnstore, each in a read-only transaction on a connection of its own. It
+ * interrupts those that are cancelled or take too much memory, and ends the process if that does not stop
+ * them. The next process resumes from the file.
  */
 import { serialize } from 'node:v8';
 import { blobValue, DOUBLE, type DuckDBConnection, type DuckDBInstance } from '@duckdb/node-api';

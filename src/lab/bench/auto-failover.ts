@@ -1,4 +1,4 @@
-/** Full load on a site with automatic failover, which must cause none, and then the time from the site's death until writes resume. */
+/** Shows that full load causes no automatic failover, then times one from the site's death to a write. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isAutoFailoverReady } from '../../api/site/auto-failover-types.ts';
 import { must } from '../../base/assert.ts';

@@ -1,10 +1,10 @@
 /**
- * One cluster served by an arbiter: the links to its servers, and a core for each log stream that has requested a vote. The
- * cluster is identified by name until its root service adopts this arbiter, and by id afterwards, so that another cluster with
- * the same name, or a recreated one, gets no vote (A2).
+ * One cluster served by an arbiter: the links to its servers, and a core for each log stream that has
+ * requested a vote. The cluster is identified by name until its root service adopts this arbiter, and by id
+ * afterwards, so that another cluster with the same name, or a recreated one, gets no vote (A2).
  *
- * Must never: send a core's promise before the journal holds it, start a core from anything but the journal's contents, or
- * write state for a stream after it was forgotten.
+ * Must never: send a core's promise before the journal holds it, start a core from anything but the journal's
+ * contents, or write state for a stream after it was forgotten.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
@@ -187,8 +187,9 @@ export class ArbiterCluster {
   }
 
   /**
-   * Stops voting, because the cluster has another arbiter or none. The streams' state is kept: the cluster may adopt
-   * this arbiter again, and a replica that was down meanwhile would request a vote with an outdated member list.
+   * Stops voting, because the cluster has another arbiter or none. The streams' state is kept: the cluster
+   * may adopt this arbiter again, and a replica that was down meanwhile would request a vote with an outdated
+   * member list.
    */
   async #release(clusterId: string): Promise<object> {
     this.#mustBeOf(clusterId);
@@ -272,7 +273,8 @@ export class ArbiterCluster {
     const { id, image, thenSend } = effect;
     const text = Buffer.from(encodeArbiterImage(image)).toString();
     this.#options.journal.put(stream.journalKey, text, () => {
-      // The stream was forgotten meanwhile. A new image would follow its deletion, and a restart would lose a promise.
+      // The stream was forgotten meanwhile. A new image would follow its deletion, and a restart would lose a
+      // promise.
       if (this.#streams.get(nameOf(stream.key.tenantId, stream.key.stream)) !== stream) return;
       this.#step(stream, { kind: 'persisted', id });
       for (const { to, message } of thenSend) this.#send(stream, to, message);

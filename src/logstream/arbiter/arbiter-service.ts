@@ -1,6 +1,7 @@
 /**
- * The arbiter service: votes without a log for many clusters, with one process, one listener and one journal. It makes no
- * outgoing connections: its node id sorts after those of all servers, and the node with the lower id connects.
+ * The arbiter service: votes without a log for many clusters, with one process, one listener and one journal.
+ * It makes no outgoing connections: its node id sorts after those of all servers, and the node with the lower
+ * id connects.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';
@@ -99,7 +100,7 @@ export class ArbiterService {
     return new ArbiterService(options, journal, nodeId(self));
   }
 
-  /** Deletes a cluster from a stopped arbiter's journal. Returns false if it was unknown. Throws as `open` does. */
+  /** Deletes a cluster from a stopped arbiter's journal; false if unknown. Throws as `open` does. */
   static async forget(
     { disk, directory }: Pick<ArbiterServiceOptions, 'disk' | 'directory'>,
     name: string,

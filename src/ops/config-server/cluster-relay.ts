@@ -1,6 +1,7 @@
 /**
- * Requests between the config servers of one cluster. Each watches all the others, so any of them serves the whole
- * table, with or without a root service. A server of an older version rejects the requests and is asked again.
+ * Requests between the config servers of one cluster. Each watches all the others, so any of them serves the
+ * whole table, with or without a root service. A server of an older version rejects the requests and is asked
+ * again.
  */
 import { z } from 'zod';
 import { watchRequestSchema, watchResponseSchema } from '../../api/proxy/route-protocol.ts';
@@ -34,7 +35,7 @@ export class ClusterRelay {
   readonly #stops: readonly (() => void)[];
   #servers: ReadonlySet<NodeId> = new Set();
   readonly #watched = new Set<NodeId>();
-  /** by server, then by tenant */
+  /** The lag by server, then by tenant. */
   readonly #lagMs = new Map<string, Map<number, number>>();
 
   constructor(options: ClusterRelayOptions) {

@@ -1,4 +1,4 @@
-/** The config server's HTTP routes: watching the route table, proxies' reports and fleet requests, and ob-configserver's root-service query. */
+/** The config server's routes: the route table, proxy reports, fleets and ob-configserver's query. */
 import { crc32 } from 'node:zlib';
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';

@@ -31,8 +31,8 @@ export const relayWaitMs = 10_000;
 export const relayRetryMsMin = 50;
 export const relayRetryMsMax = 500;
 /**
- * A tenant registers with its source at every change and at an interval that grows with the number of tenants, because each
- * registration is a login, which opens the source's database.
+ * A tenant registers with its source at every change and at an interval that grows with the number of
+ * tenants, because each registration is a login, which opens the source's database.
  */
 export const registerMsMin = 600_000;
 export const registerMsMax = 43_200_000;
@@ -43,12 +43,12 @@ export const registerTimeoutMs = 3_000;
 /** Concurrent registrations with one source. */
 export const registrationsAtOnceMax = 4;
 /**
- * If more registrations wait, each is followed by a pause: the source is busy taking over the tenants of a failed
- * server.
+ * If more registrations wait, each is followed by a pause: the source is busy taking over the tenants of a
+ * failed server.
  */
 export const registrationsUnpacedMax = 16;
 export const registrationPauseMs = 200;
-/** A link expires between one and two such periods after its last registration. Rounding keeps an idle table unchanged. */
+/** A link expires one to two periods after its last registration, so an idle table stays unchanged. */
 export const linkPeriodMs = 86_400_000;
 /** The most proxies that are listed, and how long one may be silent before it is marked and then removed. */
 export const proxiesMax = 256;

@@ -9,7 +9,7 @@ import { changeBurst, changeGapMs, changesBytesMax, watchersMax } from './limits
 export class RouteFeed {
   readonly routes = new SiteRoutes();
   readonly #clock: Clock;
-  /** distinguishes this process's cursors from those of its predecessor */
+  /** Distinguishes this process's cursors from those of its predecessor. */
   readonly #boot: string;
   readonly #waiting = new Sleepers();
   readonly #pacer = new Pacer(changeBurst * changeGapMs);
@@ -37,7 +37,7 @@ export class RouteFeed {
     return isMerged;
   }
 
-  /** Responds as soon as there is a change after the cursor. `only` limits it to some tenants. Throws OBS_ROUTES_BUSY. */
+  /** Responds at the first change after the cursor. `only` selects tenants. Throws OBS_ROUTES_BUSY. */
   async watch(
     { cursor, waitMs, deltas }: WatchRequest,
     only: ReadonlySet<number> | null = null,

@@ -1,7 +1,7 @@
 /**
- * Registration between sites. The leader of a tenant that has a network source sends that source its links, and receives the
- * source's in return. Sites share no credential but a tenant's users, so a link covers one tenant, and its ticket lets a proxy
- * watch that one route at a site for which it has no token.
+ * Registration between sites. The leader of a tenant that has a network source sends that source its links,
+ * and receives the source's in return. Sites share no credential but a tenant's users, so a link covers one
+ * tenant, and its ticket lets a proxy watch that one route at a site for which it has no token.
  *
  * The sys tenant stores the source and its credentials. The links themselves are kept in memory and renewed.
  */
@@ -38,19 +38,19 @@ const messageSchema = z.object({
 
 /** The network source of a tenant that this server leads. */
 export interface LinkSource {
-  /** its configured addresses; tenants that have the same share a queue */
+  /** The source's configured addresses. Tenants with the same addresses share a queue. */
   readonly site: string;
-  /** changes when the source may have lost its links: it is another one, or it was unreachable */
+  /** Changes when the source may have lost its links: it is another one, or it was unreachable. */
   readonly state: string;
   exchange(message: object): Promise<unknown>;
 }
 
 export interface SiteLinksOptions extends ServicePorts {
   readonly feed: RouteFeed;
-  /** the same on every server of the cluster */
+  /** The key is the same on every server of the cluster. */
   readonly key: Uint8Array;
   readonly proxyKeys: {
-    /** this site's key for one tenant */
+    /** This site's key for one tenant. */
     issue(identity: string): string;
     seal(identity: string, key: string): string;
     open(identity: string, sealed: string): string | null;
@@ -59,21 +59,21 @@ export interface SiteLinksOptions extends ServicePorts {
 }
 
 interface Registration {
-  /** what was last sent, apart from lag */
+  /** What was last sent, apart from lag. */
   state: string;
   servers: string;
-  /** how many of the tenant's links the source has been sent, or has sent itself */
+  /** How many of the tenant's links the source has been sent, or has sent itself. */
   links: number;
   dueAt: number;
   failures: number;
-  /** set while it waits or runs */
+  /** Set while it waits or runs. */
   queue: SourceQueue | null;
 }
 
-/** The registrations with one source. Each source has its own queue, so that one that hangs delays no other. */
+/** Each source has its own queue of registrations, so that one that hangs delays no other. */
 interface SourceQueue {
   readonly site: string;
-  /** by tenant id, oldest first */
+  /** The registrations by tenant id, oldest first. */
   readonly waiting: Map<number, () => Promise<void>>;
   running: number;
 }
@@ -82,7 +82,7 @@ export class SiteLinks {
   readonly #options: SiteLinksOptions;
   readonly #registrations = new Map<number, Registration>();
   readonly #queues = new Map<string, SourceQueue>();
-  /** by tenant id; a proxy presents thousands with each request */
+  /** Tickets are cached by tenant id, because a proxy presents thousands with each request. */
   readonly #tickets = new Map<number, string>();
   #prunedAt = 0;
   #described: { readonly site: SiteRecord | null; readonly servers: string } = { site: null, servers: '' };
@@ -101,7 +101,7 @@ export class SiteLinks {
     return new Set(valid.map(({ tenantId }) => tenantId));
   }
 
-  /** This site's own link for a tenant, and those that it has received, so that cascaded sites learn of each other. */
+  /** This site's own and received links for a tenant, so that cascaded sites learn of each other. */
   message(tenantId: number, withKeys: boolean): { readonly links: readonly RouteLink[] } {
     const { feed, proxyKeys } = this.#options;
     const { routes } = feed;
@@ -209,7 +209,8 @@ export class SiteLinks {
       if (source !== null) this.receive(tenantId, response);
       const links = feed.routes.linksOf(tenantId);
       registration.links += links.length - before;
-      // A server that has only just started has not reported its address, and the source does not announce it later.
+      // A server that has only just started has not reported its address, and the source does not announce it
+      // later.
       if (links.some(({ site }) => site.servers.some(({ sqlAddress }) => sqlAddress === null)))
         delayMs = backoffMs(registration.failures++, registerRetryMsMin, registerRetryMsMax);
       else registration.failures = 0;
@@ -224,7 +225,7 @@ export class SiteLinks {
     registration.queue = null;
   }
 
-  /** The part of the site record that matters to a remote proxy. The revision also changes with every new tenant. */
+  /** The part of the site record that a remote proxy needs. The revision changes with every tenant. */
   #servers(): string {
     const { site } = this.#options.feed.routes;
     if (site !== this.#described.site)

@@ -1,6 +1,7 @@
 /**
- * The lag of each tenant over the last 24 hours, in rings of fixed size at three resolutions (12 KiB per tenant). A step keeps the
- * largest lag that was seen in it, so a short peak survives downsampling. Pure: the caller passes the time.
+ * The lag of each tenant over the last 24 hours, in rings of fixed size at three resolutions (12 KiB per
+ * tenant). A step keeps the largest lag that was seen in it, so a short peak survives downsampling. Pure: the
+ * caller passes the time.
  */
 import { z } from 'zod';
 import {
@@ -15,7 +16,7 @@ import { sampleMsWithoutViewers } from '../limits.ts';
 interface Ring {
   readonly stepMs: number;
   readonly steps: number;
-  /** the ring's first step in a tenant's array */
+  /** The ring's first step in a tenant's array. */
   readonly offset: number;
 }
 
@@ -37,7 +38,7 @@ const indexOf = ({ steps, offset }: Ring, step: number): number =>
 
 export class LagHistory {
   #tenants = new Map<string, Float32Array>();
-  /** the time of the latest sample */
+  /** The time of the latest sample. */
   #time = 0;
 
   /**
@@ -53,7 +54,8 @@ export class LagHistory {
       if (cold?.has(tenant) === true && (known === undefined || !this.#showsIncident(tenant))) continue;
       const values = known ?? new Float32Array(valuesPerTenant).fill(Number.NaN);
       next.set(tenant, values);
-      // A sample stands for the time since the previous one, unless the server was down meanwhile or the clock jumped.
+      // A sample stands for the time since the previous one, unless the server was down meanwhile or the
+      // clock jumped.
       const isContinuous = known !== undefined && time >= this.#time && time - this.#time <= holdMs;
       const seconds = lagSeries.map(series => lags[series]?.seconds ?? Number.NaN);
       for (const ring of allRings) {

@@ -23,7 +23,7 @@ export interface LoadMeterOptions {
   /** The CPU time that this process has used so far. */
   readonly cpuMs: () => number;
   readonly cores: number;
-  /** NaN if the disk does not respond */
+  /** NaN if the disk does not respond. */
   readonly freeBytes: () => Promise<number>;
   readonly servers: () => readonly NodeId[];
   readonly calls: NodeCalls;

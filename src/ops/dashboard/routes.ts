@@ -1,4 +1,4 @@
-/** The dashboard's HTTP routes. The page itself is public and holds no data; the data needs a session or the API token. */
+/** The dashboard's routes. The page is public; its data needs a session or the API token. */
 import { PassThrough } from 'node:stream';
 import { constants, createGzip } from 'node:zlib';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -22,7 +22,7 @@ const pageHeaders = {
 
 const login = z.strictObject({
   code: z.string().max(128),
-  /** under which the browser sees the page */
+  /** The path under which the browser sees the page. */
   path: z
     .string()
     .max(512)
@@ -87,7 +87,7 @@ export function addDashboardRoutes(app: FastifyInstance, access: HttpAccess, mon
   });
 }
 
-/** Server-sent events. A slow reader misses overviews instead of queueing them, and the stream ends with its session. */
+/** Sends server-sent events until the session ends. A slow reader misses overviews; none are queued. */
 function streamOverviews(
   monitor: Monitor,
   access: HttpAccess,

@@ -1,6 +1,7 @@
 /**
- * Records this server's events and reads the cluster's. `record` writes a log line and queues the event; a background task stores
- * the queue in the sys tenant and retries until it can. Recording must never wait or fail: a failover runs when things are broken.
+ * Records this server's events and reads the cluster's. `record` writes a log line and queues the event; a
+ * background task stores the queue in the sys tenant and retries until it can. Recording must never wait or
+ * fail: a failover runs when things are broken.
  */
 import type { ServerEventInfo } from '../../api/cluster/cluster-types.ts';
 import type { ClusterEvent, EventFilter, EventModule } from '../../api/cluster/event-types.ts';
@@ -26,7 +27,7 @@ export interface NewEvent extends Pick<ClusterEvent, 'tenant' | 'event' | 'detai
 }
 
 export interface EventLogOptions extends ServicePorts {
-  /** this server's cluster address */
+  /** This server's cluster address. */
   readonly address: string;
   readonly store: Pick<SysStore, 'addHistory' | 'history' | 'degrades'>;
   readonly topology: () => Pick<Topology, 'servers' | 'tenants'> | null;
@@ -40,7 +41,7 @@ export class EventLog {
   readonly #options: EventLogOptions;
   #queue: (HistoryEvent & { readonly number: number })[] = [];
   #recorded = 0;
-  /** identifies this run of the server; null unless it is started */
+  /** Identifies this run of the server; null unless it is started. */
   #runId: string | null = null;
   #storing: Promise<void> | null = null;
   #retry: Timer | null = null;

@@ -1,4 +1,4 @@
-/** Prometheus metrics of automatic failover. Every server reports its lease, and the leader of the sys tenant the rest. */
+/** Metrics of automatic failover. Every server reports its lease, and the leader of `sys` the rest. */
 import { Gauge, type Registry } from 'prom-client';
 import {
   autoFailoverState,

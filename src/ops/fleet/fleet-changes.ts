@@ -1,6 +1,6 @@
 /**
- * The operations that change a fleet. Each checks its request and returns a plan; `planOnly` differs from a real call only in
- * that the plan is not run.
+ * The operations that change a fleet. Each checks its request and returns a plan; `planOnly` differs from a
+ * real call only in that the plan is not run.
  */
 import type { FleetInput } from '../../api/proxy/fleet-operations.ts';
 import {
@@ -46,7 +46,7 @@ export interface FleetChangesOptions {
   readonly clusterId: string;
   readonly clusterName: string;
   readonly tokens: Pick<ApiTokens, 'create' | 'revoke'>;
-  /** encrypts a text for the holders of this site's proxy key */
+  /** Encrypts a text for the holders of this site's proxy key. */
   readonly seal: (text: string) => string;
   readonly findCluster: (url: string, adminToken: string) => Promise<RemoteCluster>;
   readonly clock: Clock;

@@ -1,8 +1,9 @@
 /**
  * The stored state of a proxy fleet, and the rules for changing it. Pure.
  *
- * Each member has the parameters that were pushed to it. A proxy that was taken over has none, so it keeps the values of its file
- * until a refresh. Drift is a difference between what a proxy reports and what its fleet has.
+ * Each member has the parameters that were pushed to it. A proxy that was taken over has none, so it keeps
+ * the values of its file until a refresh. Drift is a difference between what a proxy reports and what its
+ * fleet has.
  */
 import { z } from 'zod';
 import type { ConnectableCluster, ProxyStatus } from '../../api/proxy/fleet-protocol.ts';
@@ -20,21 +21,21 @@ import { parameterHistoryMax, proxiesMax } from './limits.ts';
 export interface Member {
   readonly name: string;
   readonly parameters: Partial<ProxyParameters>;
-  /** its unused join token; `expires` is in microseconds since 1970 */
+  /** Its unused join token; `expires` is in microseconds since 1970. */
   readonly invitation: { readonly hash: string; readonly expires: number } | null;
-  /** the read token that it got when it joined */
+  /** The read token that it got when it joined. */
   readonly tokenName: string | null;
-  /** The token from `proxy init` that it used when it was taken over. Copies of its file have the same one. */
+  /** The token from `proxy init` that it had when it was taken over. Copies of its file share it. */
   readonly fileToken?: string | undefined;
 }
 
 export interface Fleet {
   readonly name: string;
-  /** may lack the parameters of a later release */
+  /** A stored fleet may lack the parameters of a later release. */
   readonly parameters: Partial<ProxyParameters>;
   readonly clusters: readonly ConnectableCluster[];
   readonly members: readonly Member[];
-  /** newest first */
+  /** The changes, newest first. */
   readonly history: readonly ParameterChange[];
 }
 

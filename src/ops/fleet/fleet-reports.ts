@@ -1,4 +1,4 @@
-/** The operations that only read a fleet. Performance and requests are fetched from the proxies, which keep them. */
+/** The operations that only read a fleet. Performance and requests are fetched from the proxies. */
 import { z } from 'zod';
 import type { FleetInput } from '../../api/proxy/fleet-operations.ts';
 import type { ProxyCommand } from '../../api/proxy/fleet-protocol.ts';
@@ -21,7 +21,7 @@ import type { ProxyLinks } from './proxy-links.ts';
 export interface FleetTerm {
   readonly store: FleetStore;
   readonly links: ProxyLinks;
-  /** the running operation, by fleet */
+  /** The running operation, by fleet. */
   readonly busy: Map<string, string>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Proxy fleets at one server. Any server accepts a proxy's requests and forwards them to the leader of the root service, which
- * keeps the fleets and runs the operations, one change per fleet at a time.
+ * Proxy fleets at one server. Any server accepts a proxy's requests and forwards them to the leader of the
+ * root service, which keeps the fleets and runs the operations, one change per fleet at a time.
  */
 import { z } from 'zod';
 import type { FleetOperations } from '../../api/proxy/fleet-operations.ts';
@@ -32,7 +32,7 @@ export interface FleetServiceOptions extends FleetChangesOptions {
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
   readonly proxyKey: string;
-  /** reverses `seal`; null if another key sealed the text */
+  /** Reverses `seal`; null if another key sealed the text. */
   readonly open: (sealed: string) => string | null;
 }
 
@@ -92,7 +92,7 @@ export class FleetService {
     });
   }
 
-  /** Serves until the returned function is called. The fleets are read on first use, so they never delay a new leader. */
+  /** Serves until the result is called. Fleets are read on first use, so they never delay a leader. */
   lead(session: SysSession): () => Promise<void> {
     const links = new ProxyLinks(this.#options.clock, this.#options.random);
     let term: Promise<FleetTerm> | undefined;
@@ -115,7 +115,7 @@ export class FleetService {
     };
   }
 
-  /** Proxies of every release report to every server with their token. One that was not made for a proxy is never revoked. */
+  /** All proxies report to every server with their token. Only one made for a proxy is ever revoked. */
   noteToken(proxy: string, tokenName: string): void {
     this.#reportedTokens.delete(proxy);
     if (/^proxy-[0-9a-f]{8}$/.test(tokenName)) this.#reportedTokens.set(proxy, tokenName);

@@ -1,6 +1,6 @@
 /**
- * The root service's end of the proxies' sync requests: their last status, and the commands that wait for them. All of it is in
- * memory; the proxies report to the next leader within seconds.
+ * The root service's end of the proxies' sync requests: their last status, and the commands that wait for
+ * them. All of it is in memory; the proxies report to the next leader within seconds.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -35,7 +35,7 @@ export class ProxyLinks {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #startedAt: number;
-  /** by name; the longest silent first */
+  /** The reports by proxy name, oldest first. */
   readonly #reports = new Map<string, { readonly status: ProxyStatus; readonly at: number }>();
   readonly #pending = new Map<string, Pending>();
   #change = Promise.withResolvers<void>();
@@ -124,7 +124,7 @@ export class ProxyLinks {
     }
   }
 
-  /** Resolves after `timeoutMs` at the latest. Throws OBS_CLUSTER_NOT_LEADER when the leadership has ended. */
+  /** Resolves within `timeoutMs`. Throws OBS_CLUSTER_NOT_LEADER when the leadership has ended. */
   async until(condition: () => boolean, timeoutMs: number): Promise<void> {
     const deadline = this.#clock.now() + timeoutMs;
     while (!condition() && this.#clock.now() < deadline) {

@@ -1,6 +1,7 @@
 /**
- * The background jobs of one server: its queue, its worker, and the scheduler while this server leads the sys tenant. A worker
- * asks the scheduler before it executes a run and reports to it afterwards, whichever server that is by then.
+ * The background jobs of one server: its queue, its worker, and the scheduler while this server leads the sys
+ * tenant. A worker asks the scheduler before it executes a run and reports to it afterwards, whichever server
+ * that is by then.
  *
  * Nothing else in the server waits for this service.
  */
@@ -52,7 +53,7 @@ const finishRequest = ofRun.extend({
 });
 
 export class JobService {
-  /** called on the scheduler's server when the end of a run is stored */
+  /** Called on the scheduler's server when the end of a run is stored. */
   onFinished: (run: JobRun) => void = () => {};
   readonly #options: JobServiceOptions;
   readonly #executing = new Set<number>();

@@ -132,7 +132,7 @@ interface Job {
   readonly kind: JobKind;
   /** The next occurrence, including jitter. Undefined until it is computed. */
   due: number | undefined;
-  /** `step` has nothing to do for the job before this time; 0 after a change */
+  /** `step` has nothing to do for the job before this time; 0 after a change. */
   wakeTime: number;
 }
 

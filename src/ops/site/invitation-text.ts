@@ -1,4 +1,4 @@
-/** The text of an invitation: where the inviting site is, the pin of its TLS key, and a secret. A checksum catches typing errors. */
+/** An invitation's text: the site's addresses, its TLS pin, a secret, and a checksum against typos. */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
 import { invitationKinds } from '../../api/site/invitation-types.ts';
@@ -14,11 +14,11 @@ const schema = z.object({
   id: hexDigits(16),
   secret: z.base64url(),
   pin: hexDigits(32),
-  /** the inviting site's name and peer addresses */
+  /** The inviting site's name and peer addresses. */
   site: name,
   addresses: z.string().regex(/^[\w.:;%[\]-]+$/),
   invitee: name,
-  /** microseconds since 1970; the inviting site's record decides */
+  /** Microseconds since 1970; the inviting site's record decides. */
   expireTime: z.coerce.number().int().min(0),
 });
 const fields = schema.keyof().options;

@@ -1,4 +1,4 @@
-/** A copy has its log before it has applied it. The command that creates it waits here until reads return the data. */
+/** Waits until a new copy has applied its log, so that reads return the data. */
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { admitPollMs } from '../../base/limits.ts';
@@ -10,8 +10,9 @@ import type { UserTenant } from '../user-tenant.ts';
 const progressMs = 1_000;
 
 /**
- * Resolves when readers see the copied log, and the source's log up to `sourceEnd` unless pulling it fails (`status` reports
- * that). Log that an apply delay holds back is not waited for. Throws what stopped the replay, and OBS_STANDBY_NOT_CAUGHT_UP.
+ * Resolves when readers see the copied log, and the source's log up to `sourceEnd` unless pulling it fails
+ * (`status` reports that). Log that an apply delay holds back is not waited for. Throws what stopped the
+ * replay, and OBS_STANDBY_NOT_CAUGHT_UP.
  */
 export async function untilReadable(
   clock: Clock,

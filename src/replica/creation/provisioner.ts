@@ -1,4 +1,4 @@
-/** The interface through which the root service creates or opens a tenant on a server, beyond managing its replica. */
+/** How the root service creates or opens a tenant on a server, beyond managing its replica. */
 import { z } from 'zod';
 import type { Progress } from '../../api/tenant-types.ts';
 import { type TenantId, wallMicros } from '../../base/scalars.ts';
@@ -52,7 +52,7 @@ export const finishOrderSchema = z.object({
 });
 
 export interface Provisioner {
-  /** Resolves when the tenant, which this server leads, accepts writes and has its users. The call is idempotent. */
+  /** Resolves when the tenant, which this server leads, accepts writes and has its users. Idempotent. */
   finish(tenant: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void>;
   /** Makes the one replica of a tenant from a copy, with its rows in the sys tenant. */
   copy(

@@ -20,7 +20,7 @@ export async function mustNotBeFull(
     throw noSpace(tenant, 'the file system has no free space');
 }
 
-/** Aborts `copy` before it fills the disk that other tenants write to. Throws OBS_RESTORE_NO_SPACE, and what `copy` throws. */
+/** Aborts `copy` with OBS_RESTORE_NO_SPACE before it fills the disk that other tenants write to. */
 export async function whileSpaceLasts<Value>(
   host: Pick<TenantHost, 'clock' | 'disk' | 'dataDirectory'>,
   tenant: string,

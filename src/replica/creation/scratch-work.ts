@@ -1,6 +1,7 @@
 /**
- * Temporary copies of a tenant, for restore tests, drills and `reinstate`. A scratch tenant has its own directory, log, worker
- * thread and reader process. It is registered nowhere, so no client, standby, archive or status report can see it.
+ * Temporary copies of a tenant, for restore tests, drills and `reinstate`. A scratch tenant has its own
+ * directory, log, worker thread and reader process. It is registered nowhere, so no client, standby, archive
+ * or status report can see it.
  *
  * Must never stop the server: a fatal error in a scratch tenant only aborts the work on it.
  */

@@ -1,6 +1,7 @@
 /**
- * Brings the closed SCNs of followers up to date, so that those of idle tenants follow the clock as their leaders' do. One request
- * to each leading server covers all followers before the metrics are collected, or those that clients and proxies ask about.
+ * Brings the closed SCNs of followers up to date, so that those of idle tenants follow the clock as their
+ * leaders' do. One request to each leading server covers all followers before the metrics are collected, or
+ * those that clients and proxies ask about.
  */
 import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';

@@ -1,7 +1,8 @@
 /**
- * What the leader polls of all replicas on a server share (`leader-poll.ts`): a limit on the requests in flight to each server,
- * so that thousands of followers do not crowd out other requests, and one timer for all leaders. That timer visits the leaders that
- * are awake or were touched lately, and a few of the quiet ones in rotation.
+ * What the leader polls of all replicas on a server share (`leader-poll.ts`): a limit on the requests in
+ * flight to each server, so that thousands of followers do not crowd out other requests, and one timer for
+ * all leaders. That timer visits the leaders that are awake or were touched lately, and a few of the quiet
+ * ones in rotation.
  */
 import { ChangeCursor } from '../../base/change-cursor.ts';
 import type { NodeId } from '../../base/scalars.ts';

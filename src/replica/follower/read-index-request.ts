@@ -1,6 +1,7 @@
 /**
- * A follower's request for a read index: the committed end of the log, as the leader sees it inside its lease after the read
- * began. No replica has shown log beyond it. Concurrent reads share requests, and at most one request is in flight.
+ * A follower's request for a read index: the committed end of the log, as the leader sees it inside its lease
+ * after the read began. No replica has shown log beyond it. Concurrent reads share requests, and at most one
+ * request is in flight.
  */
 import { z } from 'zod';
 import { isSurvivable } from '../../base/errors.ts';
@@ -23,7 +24,7 @@ export class ReadIndex {
     this.#options = options;
   }
 
-  /** Null if no leader with a lease responds. Never joins a request in flight: its response may be older than this call. */
+  /** Null if no leader with a lease responds. Never joins a request in flight, which may be too old. */
   request(): Promise<Lsn | null> {
     this.#next ??= this.#inFlight.then(() => {
       this.#next = null;
@@ -51,7 +52,7 @@ export class ReadIndex {
     }
   }
 
-  /** A leader of an earlier release sends no read index, but reports the same two values to the root service. */
+  /** An earlier release sends no read index, but reports the same two values to the root service. */
   async #look(leader: NodeId): Promise<Lsn | null> {
     const { links, tenant } = this.#options;
     const body = { tenantId: tenant.id };

@@ -1,6 +1,7 @@
 /**
- * Opens a tenant's archive store while this replica is leader. Unreachable storage may respond after a minute or never, so
- * closing does not wait for a pending open; a store that opens afterwards is released immediately.
+ * Opens a tenant's archive store while this replica is leader. Unreachable storage may respond after a minute
+ * or never, so closing does not wait for a pending open; a store that opens afterwards is released
+ * immediately.
  */
 import type { Destination } from '../../archive/destination-pool.ts';
 import { destinationsOf, type PoolHost } from '../sites/host-store.ts';

@@ -1,9 +1,10 @@
 /**
- * Decides the order and the pace in which a server opens its dormant replicas. Three lanes run side by side, so that a client never
- * waits behind other servers, nor those behind the background work.
+ * Decides the order and the pace in which a server opens its dormant replicas. Three lanes run side by side,
+ * so that a client never waits behind other servers, nor those behind the background work.
  *
- * The background lane opens one replica at a time, and then pauses for longer than that took. An open takes several turns of the
- * event loop, flushes and worker requests, so the lane slows down by itself when any of those is short.
+ * The background lane opens one replica at a time, and then pauses for longer than that took. An open takes
+ * several turns of the event loop, flushes and worker requests, so the lane slows down by itself when any of
+ * those is short.
  */
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
@@ -12,7 +13,8 @@ import { backgroundOpenPause, openingsAtOnce, openTurnMsMax } from '../limits.ts
 
 /**
  * - `client`: a client or an operator waits.
- * - `peer`: an election, a commit or another site waits. The newest request goes first, because older ones have timed out.
+ * - `peer`: an election, a commit or another site waits. The newest request goes first, because older ones
+ *   have timed out.
  * - `owed`: nobody waits yet, but the replica has work to do.
  */
 export type Demand = 'client' | 'peer' | 'owed';

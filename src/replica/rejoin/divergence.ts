@@ -1,4 +1,4 @@
-/** The first step of `reinstate`: finds the tenant's primary and compares the two logs. Changes nothing at this site. */
+/** The read-only first step of `reinstate`: finds the tenant's primary and compares the two logs. */
 import type { ReinstatePlan } from '../../api/site/rejoin-types.ts';
 import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -69,8 +69,9 @@ export async function findDivergence(
 }
 
 /**
- * Completes the primary's loss certificate before a rewind discards the count. A site that was switching over reports nothing,
- * because its target has all of its log and may have more. Throws OBS_ROLE_REINSTATE_REFUSED and OBS_PEER_*.
+ * Completes the primary's loss certificate before a rewind discards the count. A site that was switching over
+ * reports nothing, because its target has all of its log and may have more. Throws OBS_ROLE_REINSTATE_REFUSED
+ * and OBS_PEER_*.
  */
 export async function reportLoss(
   host: TenantHost,
@@ -128,7 +129,8 @@ async function connectPrimary(
   let failure: ObError | null = null;
   for (const route of routes) {
     try {
-      // The first route is the likeliest, and a new primary is busy right after a failover. The others are only probed.
+      // The first route is the likeliest, and a new primary is busy right after a failover. The others are
+      // only probed.
       const timeoutMs = route === routes[0] ? undefined : host.settings.probeMs;
       const connection = await link.connect(route, row.epoch, timeoutMs);
       const { role, switchoverStatus, roleEpoch, cluster } = connection.peer;
@@ -162,8 +164,9 @@ async function continuityAt(
 }
 
 /**
- * The primary lacks log that it wrote itself. Its restart check keeps it closed for as long as this standby has that log, so a
- * rewind would let it open without acknowledged commits. Once an operator has opened it, its SCN passes the standby's.
+ * The primary lacks log that it wrote itself. Its restart check keeps it closed for as long as this standby
+ * has that log, so a rewind would let it open without acknowledged commits. Once an operator has opened it,
+ * its SCN passes the standby's.
  */
 const isOlderCopy = (primary: SiteDescription, row: RoleRow, end: LogPosition): boolean =>
   row.openings.some(({ epoch, site }) => epoch === primary.epoch && site === primary.site) &&

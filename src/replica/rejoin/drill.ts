@@ -1,6 +1,6 @@
 /**
- * A failover drill: copies a running standby into a scratch tenant, opens that for writes, checks it and deletes it. The scratch
- * tenant has its own incarnation.
+ * A failover drill: copies a running standby into a scratch tenant, opens that for writes, checks it and
+ * deletes it. The scratch tenant has its own incarnation.
  *
  * Must never change the standby, or stop the server: a disk error only fails the drill.
  */

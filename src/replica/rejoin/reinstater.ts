@@ -1,9 +1,10 @@
 /**
- * The part of `reinstate` that runs on the tenant's leader. A rewind builds a second replica under a new tenant id, from the
- * saved database and the pages that differ at the primary. The root service then swaps the two in one transaction.
+ * The part of `reinstate` that runs on the tenant's leader. A rewind builds a second replica under a new
+ * tenant id, from the saved database and the pages that differ at the primary. The root service then swaps
+ * the two in one transaction.
  *
- * Must never change the diverged replica: until the swap, any failure leaves the tenant as it was. The new replica starts as an
- * ordinary new standby, so a rewind cannot create a primary.
+ * Must never change the diverged replica: until the swap, any failure leaves the tenant as it was. The new
+ * replica starts as an ordinary new standby, so a rewind cannot create a primary.
  */
 import { z } from 'zod';
 import type { ReinstateOutcome, ReinstatePlan } from '../../api/site/rejoin-types.ts';

@@ -1,6 +1,7 @@
 /**
- * Lists the row changes between two SQLite files as MySQL statements. Each UPDATE and DELETE also names the old values, so it
- * does nothing to a row that the new primary has changed since. Schema changes are listed as comments.
+ * Lists the row changes between two SQLite files as MySQL statements. Each UPDATE and DELETE also names the
+ * old values, so it does nothing to a row that the new primary has changed since. Schema changes are listed
+ * as comments.
  */
 import { backquoted } from '../../base/sqlite-script.ts';
 import Database from 'better-sqlite3';
@@ -11,7 +12,10 @@ type Row = readonly Value[];
 export interface ReportOrder {
   readonly before: string;
   readonly after: string;
-  /** False if `before` is not an ancestor of `after`: the statements could undo newer work, and are commented out. */
+  /**
+   * False if `before` is not an ancestor of `after`: the statements could undo newer work, and are commented
+   * out.
+   */
   readonly isExact: boolean;
 }
 

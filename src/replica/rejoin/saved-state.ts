@@ -1,6 +1,7 @@
 /**
- * The files that `reinstate` leaves for the operator: the diverged database, and a report of its lost changes. They are named
- * after the end of the diverged log, so a repeated attempt writes the same files. The server never deletes them.
+ * The files that `reinstate` leaves for the operator: the diverged database, and a report of its lost
+ * changes. They are named after the end of the diverged log, so a repeated attempt writes the same files. The
+ * server never deletes them.
  */
 import { once } from 'node:events';
 import { constants, copyFile } from 'node:fs/promises';
@@ -75,7 +76,7 @@ export async function saveDatabase(context: SaveContext): Promise<{ path: string
   return { path, end };
 }
 
-/** Reports the changes since `fork`. If that state cannot be rebuilt, compares with `copy`, the new primary's state. */
+/** Reports the changes since `fork` or, if that cannot be rebuilt, against the new primary's `copy`. */
 export async function saveReport(
   context: SaveContext,
   database: string,
@@ -102,8 +103,8 @@ export async function saveReport(
 }
 
 /**
- * Redo has no undo, so the state is rebuilt from an older one (the primary's last checkpoint, the start of the local log or a base
- * backup), or fetched from the copy that the primary keeps. False if there is none.
+ * Redo has no undo, so the state is rebuilt from an older one (the primary's last checkpoint, the start of
+ * the local log or a base backup), or fetched from the copy that the primary keeps. False if there is none.
  */
 async function writeForkState(
   context: SaveContext,
@@ -129,7 +130,7 @@ async function writeForkState(
   }
 }
 
-/** Starts from the diverged `database`, so that only the pages that the lost transactions changed are transferred. */
+/** Starts from the diverged `database`, so that only the lost transactions' pages are transferred. */
 async function writeKeptState(
   { host, tenant, primary, signal }: SaveContext,
   target: CopyTarget,

@@ -1,6 +1,6 @@
 /**
- * Display names of remote sites, learned at every incoming or outgoing login and shown next to the site ids. Must never be
- * used for a decision: two clusters may have the same name.
+ * Display names of remote sites, learned at every incoming or outgoing login and shown next to the site ids.
+ * Must never be used for a decision: two clusters may have the same name.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { isSameSite } from '../../standby/site-address.ts';

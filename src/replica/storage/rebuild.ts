@@ -1,10 +1,10 @@
 /**
- * Rebuilds a replica by copying the database from another cluster member. Used when the replica needs log that no member has
- * any more, or when its files are damaged. Like a base backup the copy is fuzzy: it is consistent only after enough of the
- * following log is applied.
+ * Rebuilds a replica by copying the database from another cluster member. Used when the replica needs log
+ * that no member has any more, or when its files are damaged. Like a base backup the copy is fuzzy: it is
+ * consistent only after enough of the following log is applied.
  *
- * The log durably marks the replica as not counting before the first byte of its database is removed, and clears the mark
- * only when the copy is in place (E8). A crash in between restarts the rebuild.
+ * The log durably marks the replica as not counting before the first byte of its database is removed, and
+ * clears the mark only when the copy is in place (E8). A crash in between restarts the rebuild.
  */
 import { z } from 'zod';
 import { must } from '../../base/assert.ts';
@@ -47,15 +47,15 @@ interface RebuildOptions {
   /** Resolves when the replica closes, which ends the copy. It begins again at the next start. */
   readonly closing: Promise<void>;
   /**
-   * The log is intact, and counts until the whole copy has arrived. The source may turn out to be damaged too, and two replicas
-   * that stopped voting at once could cost the majority.
+   * The log is intact, and counts until the whole copy has arrived. The source may turn out to be damaged
+   * too, and two replicas that stopped voting at once could cost the majority.
    */
   readonly keepsVoting: boolean;
 }
 
 /**
- * Replaces this replica's database and log. Its engine must be closed. Throws OBS_NODE_*, OBS_STANDBY_SNAPSHOT_BROKEN,
- * OBS_REPLICA_COPY_NO_ROOM.
+ * Replaces this replica's database and log. Its engine must be closed. Throws OBS_NODE_*,
+ * OBS_STANDBY_SNAPSHOT_BROKEN, OBS_REPLICA_COPY_NO_ROOM.
  */
 export async function rebuildFrom(
   host: ReplicaHost,

@@ -1,8 +1,9 @@
 /**
- * Lets another process follow a replica's database: collects the pages that replay changes, and pauses replay while that process
- * takes a snapshot, so that the snapshot has a known SCN.
+ * Lets another process follow a replica's database: collects the pages that replay changes, and pauses replay
+ * while that process takes a snapshot, so that the snapshot has a known SCN.
  *
- * Must never let that process have the database open while the engine recovers it or leads. A leader's WAL has uncommitted pages.
+ * Must never let that process have the database open while the engine recovers it or leads. A leader's WAL
+ * has uncommitted pages.
  */
 import { assert } from '../../base/assert.ts';
 import type { LogChunk } from '../../base/log-access.ts';
@@ -22,7 +23,7 @@ export interface PageWatch {
   readonly hasChanges: boolean;
   /** The engine is closing or about to lead. */
   readonly isEnded: boolean;
-  /** Runs `snapshot` while replay is paused, and takes the changes up to it. Null if it took too long, and its snapshot is useless. */
+  /** Pauses replay for `snapshot`, and takes the changes up to it. Null if it was too slow to be valid. */
   take(snapshot: () => Promise<unknown>): Promise<PageChanges | null>;
   close(): void;
 }
@@ -95,7 +96,8 @@ export class ReplayTap {
   }
 
   async #take(watcher: Watcher, snapshot: () => Promise<unknown>): Promise<PageChanges | null> {
-    // This reopens a database that was closed for being idle, and keeps it open. The other process must not be the first to open it.
+    // This reopens a database that was closed for being idle, and keeps it open. The other process must not
+    // be the first to open it.
     const session = this.#replica.engine.openSession({ internal: true, weak: true });
     try {
       await session.describe('SELECT 1');

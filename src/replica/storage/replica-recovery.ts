@@ -1,6 +1,6 @@
 /**
- * Recovers a replica from failures and damage: retries, reopens the engine, or transfers leadership and rebuilds the replica
- * from the new leader. The asynchronous methods are steps of the replica's serial queue.
+ * Recovers a replica from failures and damage: retries, reopens the engine, or transfers leadership and
+ * rebuilds the replica from the new leader. The asynchronous methods are steps of the replica's serial queue.
  */
 import type { ReplicaFailure } from '../../api/tenant-types.ts';
 import { isSurvivable, type ObError } from '../../base/errors.ts';
@@ -142,8 +142,8 @@ export class ReplicaRecovery {
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       if (this.#closed) return;
-      // The log repeats its request only while there is a leader, and an election may need this replica's vote. So a rebuild
-      // that has begun goes on with any member.
+      // The log repeats its request only while there is a leader, and an election may need this replica's
+      // vote. So a rebuild that has begun goes on with any member.
       if (!log.isBeingRebuilt) this.rebuildNeed = null;
       else if (this.rebuildNeed === need) this.rebuildNeed = { ...need, peer: this.#nextSource(need.peer) };
       this.problem = error;
@@ -159,7 +159,7 @@ export class ReplicaRecovery {
     return otherMembers[(otherMembers.indexOf(failed) + 1) % otherMembers.length] ?? failed;
   }
 
-  /** Starts with the member after this one, so that two damaged replicas do not pass leadership back and forth. */
+  /** Starts with the next member, so that two damaged replicas do not pass leadership back and forth. */
   async #transferLeadership(): Promise<void> {
     const { self } = this.#host;
     const { log } = this.#replica;

@@ -5,7 +5,7 @@ import { databasePath } from '../../tenant/database-path.ts';
 
 export interface TenantPaths {
   readonly directory: string;
-  /** Holds the SQLite database and its checkpoint record. The tenant's worker owns it once the engine is open. */
+  /** Holds the database and its checkpoint record. The worker owns it once the engine is open. */
   readonly database: string;
   readonly databaseFile: string;
   readonly log: string;

@@ -1,6 +1,7 @@
 /**
- * Creates the files of a primary tenant from an uploaded SQLite database. The upload becomes the database file. Its pages are
- * also written to the log as redo, so that the log is the tenant's whole history, as replicas and archives expect.
+ * Creates the files of a primary tenant from an uploaded SQLite database. The upload becomes the database
+ * file. Its pages are also written to the log as redo, so that the log is the tenant's whole history, as
+ * replicas and archives expect.
  */
 import { type FileHandle, open } from 'node:fs/promises';
 import { freeBuffer } from '../../base/buffer-pool.ts';

@@ -1,8 +1,8 @@
 /**
  * Rolls back a failover that has not reached its decision: the standby resumes pulling log from its source.
  *
- * Must never abandon an epoch that is claimed in the archive, except for a member of a group. The claim fences the old primary,
- * so no primary would remain.
+ * Must never abandon an epoch that is claimed in the archive, except for a member of a group. The claim
+ * fences the old primary, so no primary would remain.
  */
 import { ObError } from '../../base/errors.ts';
 import { isArchiveFailure } from '../archive-failure.ts';
@@ -27,8 +27,8 @@ export function* beginUndoActivate(context: RoleContext, operation: RoleOperatio
 }
 
 /**
- * An unusable archive does not prevent the rollback. If it has the claim after all, the old primary stops when it sees
- * it, and this site's next failover continues from that claim.
+ * An unusable archive does not prevent the rollback. If it has the claim after all, the old primary stops
+ * when it sees it, and this site's next failover continues from that claim.
  */
 function* refuseClaimed(context: RoleContext, operation: RoleOperation): Procedure<string | null> {
   const archive = yield* call('archive', 'configured');
@@ -49,7 +49,7 @@ function* refuseClaimed(context: RoleContext, operation: RoleOperation): Procedu
   }
 }
 
-/** Restores this site's own seal that a forced failover overrode, unless a newer epoch has ended the switchover. */
+/** Restores this site's seal that a forced failover overrode, unless a newer epoch ended the switchover. */
 const withSealBack = (row: RoleRow, { seal }: RoleOperation): RoleRow =>
   seal?.epoch === row.epoch
     ? { ...row, sealed: seal, cancelled: row.cancelled.filter(id => id !== seal.operationId) }

@@ -1,11 +1,11 @@
 /**
- * Fence notices: after a failover the new primary notifies the site that wrote the abandoned history, and may learn that it
- * is itself the one to be fenced. It knows only its former source, which may since have switched over. The notice is
- * therefore forwarded along the sites that continued the history, and the last one responds: only its log has all lost
- * commits.
+ * Fence notices: after a failover the new primary notifies the site that wrote the abandoned history, and may
+ * learn that it is itself the one to be fenced. It knows only its former source, which may since have
+ * switched over. The notice is therefore forwarded along the sites that continued the history, and the last
+ * one responds: only its log has all lost commits.
  *
- * Must never accept an older primary's loss count if another site continued its log, or send a notice as primary after
- * losing that role.
+ * Must never accept an older primary's loss count if another site continued its log, or send a notice as
+ * primary after losing that role.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { ControlReply, ControlRequest } from '../protocol/control-ops.ts';
@@ -22,8 +22,8 @@ export const owesNotice = (row: RoleRow): boolean =>
   row.fenced === null && row.unfenced !== null && row.unfenced.address !== null;
 
 /**
- * Returns the primary that the notice speaks for: this site while it is primary, otherwise the primary that it follows.
- * Returns null if a standby does not know its primary yet, or is in a role change.
+ * Returns the primary that the notice speaks for: this site while it is primary, otherwise the primary that
+ * it follows. Returns null if a standby does not know its primary yet, or is in a role change.
  */
 function openerOf(context: RoleContext, row: RoleRow): Pick<Notice, 'epoch' | 'site' | 'address'> | null {
   const { epoch, site, openings } = row;
@@ -34,8 +34,8 @@ function openerOf(context: RoleContext, row: RoleRow): Pick<Notice, 'epoch' | 's
 }
 
 /**
- * Repeats the fence notice until the old history has no primary. This continues after a later switchover, because the
- * loss certificate is stored here. Returns the sign of a primary that this site must yield to.
+ * Repeats the fence notice until the old history has no primary. This continues after a later switchover,
+ * because the loss certificate is stored here. Returns the sign of a primary that this site must yield to.
  */
 export function* notifyOldPrimary(context: RoleContext): Procedure<EpochSign | null> {
   for (;;) {
@@ -78,8 +78,9 @@ export function* notifyOldPrimary(context: RoleContext): Procedure<EpochSign | n
 }
 
 /**
- * Sends the notice to the old primary or, failing that, to this site's source. Returns null if neither responds. A site
- * that has reopened since its failover skips its source, which may belong to the new history.
+ * Sends the notice to the old primary or, failing that, to this site's source. Returns null if neither
+ * responds. A site that has reopened since its failover skips its source, which may belong to the new
+ * history.
  */
 function* tell(
   context: RoleContext,
@@ -103,15 +104,16 @@ export const asksTargetFirst = (row: RoleRow, notice: Pick<Notice, 'site'>): boo
   row.fenced === null && !holdsWrites(row) && handedTo(row, notice.site) !== null;
 
 /**
- * Replies `noted` if neither this site nor its successors wrote the old history. Throws if a site that may have
- * continued it does not respond.
+ * Replies `noted` if neither this site nor its successors wrote the old history. Throws if a site that may
+ * have continued it does not respond.
  */
 export function* answerNotice(context: RoleContext, notice: Notice): Procedure<ControlReply> {
   let row = yield* load(context);
   // The notice has returned to the primary that it speaks for, by way of one of its standbys.
   if (notice.site === row.site && notice.epoch === row.epoch) return { kind: 'noted' };
   if (notice.passed.some(({ site }) => site === row.site)) return { kind: 'noted' };
-  // A sealed primary waits for its switchover target's reply. If that site opened and prevails, this one follows it.
+  // A sealed primary waits for its switchover target's reply. If that site opened and prevails, this one
+  // follows it.
   const targetFirst = asksTargetFirst(row, notice);
   if (!targetFirst) row = yield* heedNotice(context, notice);
   if (holdsWrites(row)) return superseded(context, row);
@@ -131,8 +133,9 @@ export function* answerNotice(context: RoleContext, notice: Notice): Procedure<C
 }
 
 /**
- * Replies for a sealed primary of the sender's own epoch that could not yield. Its history may still be opened, here or
- * by its switchover target, so unless it wins the tie the sender must retry until that is decided.
+ * Replies for a sealed primary of the sender's own epoch that could not yield. Its history may still be
+ * opened, here or by its switchover target, so unless it wins the tie the sender must retry until that is
+ * decided.
  */
 function answerTie(context: RoleContext, row: RoleRow, notice: Notice): ControlReply {
   if (row.site > notice.site) return superseded(context, row);
@@ -157,8 +160,8 @@ const superseded = (context: RoleContext, { epoch, site, openings }: RoleRow): C
 });
 
 /**
- * Returns the address of the site, other than the sender, that continued this site's log: its switchover target, its
- * source, or the primary that it has yet to follow.
+ * Returns the address of the site, other than the sender, that continued this site's log: its switchover
+ * target, its source, or the primary that it has yet to follow.
  */
 function* nextOf(context: RoleContext, row: RoleRow, notice: Notice): Procedure<string | null> {
   const target = handedTo(row, notice.site);
@@ -189,7 +192,8 @@ function ownAnswer(row: RoleRow, notice: Notice, next: string | null): ControlRe
   const { opening } = row;
   const fenced = fenceOf(row);
   if (fenced !== null) return { kind: 'fenced', ownEpoch: fenced.ownEpoch, suffix: fenced.suffix };
-  // This may be the old epoch's primary, now a standby of the new one because its log did not pass the fork point.
+  // This may be the old epoch's primary, now a standby of the new one because its log did not pass the fork
+  // point.
   const cut = forkPoint(notice.openings, notice.oldEpoch);
   // A bypassed switchover target with nothing to report did not continue this log.
   const wentOn = next !== null && next !== row.passedOver?.address;

@@ -1,10 +1,11 @@
 /**
- * Recovers a standby's list of epoch starts. The standby drops the list when it learns of an epoch and cannot tell whether
- * its log passed that epoch's start, because the response was lost or the new log arrived first. Without the list, its own
- * failover could not report the fork point, and a primary restored from an older copy would not recognise it as its standby.
+ * Recovers a standby's list of epoch starts. The standby drops the list when it learns of an epoch and cannot
+ * tell whether its log passed that epoch's start, because the response was lost or the new log arrived first.
+ * Without the list, its own failover could not report the fork point, and a primary restored from an older
+ * copy would not recognise it as its standby.
  *
- * Must never accept a list from the source unverified. The local log must contain a position, checksum included, that was
- * written in the list's last epoch; a log that diverged earlier cannot (W6).
+ * Must never accept a list from the source unverified. The local log must contain a position, checksum
+ * included, that was written in the list's last epoch; a log that diverged earlier cannot (W6).
  */
 import { isObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
@@ -26,7 +27,8 @@ export const lacksLineage = (row: RoleRow): boolean =>
 
 /** Retries with backoff for as long as the list is missing. */
 export function* recoverLineage(context: RoleContext): Procedure<undefined> {
-  // A reply is kept until the local log reaches its end, since a busy standby always lags behind the newest one.
+  // A reply is kept until the local log reaches its end, since a busy standby always lags behind the newest
+  // one.
   let awaited: Lineage | null = null;
   for (let tries = 1; lacksLineage(context.row()); tries += 1) {
     try {

@@ -1,7 +1,8 @@
 /**
- * Finds the current primary for a standby. The standby queries its source, which queries its own source if it is a standby
- * too. The result is stored in the row, because it is needed when the source is unreachable. If the source was primary and
- * switched over, the standby follows the new primary automatically; one configured to follow a standby keeps its source.
+ * Finds the current primary for a standby. The standby queries its source, which queries its own source if it
+ * is a standby too. The result is stored in the row, because it is needed when the source is unreachable. If
+ * the source was primary and switched over, the standby follows the new primary automatically; one configured
+ * to follow a standby keeps its source.
  *
  * Must never change the source during a role change, or to a primary that this site cannot reach.
  */
@@ -34,8 +35,8 @@ export interface Succession {
 }
 
 /**
- * Queries the source until it names the primary of the newest epoch. Returns the succession if the primary has changed,
- * and null if it has not or there is no source to ask.
+ * Queries the source until it names the primary of the newest epoch. Returns the succession if the primary
+ * has changed, and null if it has not or there is no source to ask.
  */
 export function* findPrimary(context: RoleContext): Procedure<Succession | null> {
   for (let tries = 1; searches(context.row()); tries += 1) {

@@ -1,6 +1,6 @@
 /**
- * Strict parsing of JSON from a remote site: every field must be present, of the right type and within its bounds, and
- * unknown fields are rejected. Untrusted values never reach an assertion.
+ * Strict parsing of JSON from a remote site: every field must be present, of the right type and within its
+ * bounds, and unknown fields are rejected. Untrusted values never reach an assertion.
  */
 import { ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';

@@ -1,10 +1,11 @@
 /**
  * Rolls back a switchover, from either site, before the new primary has committed to its promotion.
  *
- * The sealed primary reopens only when no other site can be promoted at its seal: the seal was never published, it was never
- * granted, the grantee has durably cancelled the operation, or this site owns the next epoch in the archive chain. Otherwise
- * the rollback is refused, because having no primary for a while is better than having two (W1, W3). Reopening is an
- * ordinary promotion: it starts a new epoch, which is durable before it takes effect (W5).
+ * The sealed primary reopens only when no other site can be promoted at its seal: the seal was never
+ * published, it was never granted, the grantee has durably cancelled the operation, or this site owns the
+ * next epoch in the archive chain. Otherwise the rollback is refused, because having no primary for a while
+ * is better than having two (W1, W3). Reopening is an ordinary promotion: it starts a new epoch, which is
+ * durable before it takes effect (W5).
  */
 import { assert, must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -85,7 +86,7 @@ function sealToTakeBack(row: RoleRow): { readonly seal: SealRecord; readonly pub
   return { seal: must(operation.seal, 'seal under way'), published: false };
 }
 
-/** Runs R1 and records the intent. `targetCancelled`: the grantee of the seal requested the rollback itself. */
+/** Runs R1 and records the intent. With `targetCancelled`, the seal's grantee asked for the rollback. */
 export function* beginReopen(context: RoleContext, targetCancelled: boolean): Procedure<RoleRow> {
   const { seal, published } = sealToTakeBack(context.row());
   // This check comes first, because consent cannot be reversed.
@@ -169,8 +170,8 @@ function* askConsent(
 }
 
 /**
- * Records the newer epoch of a target that opened or follows a new primary. This site follows too if its log ends at
- * its seal.
+ * Records the newer epoch of a target that opened or follows a new primary. This site follows too if its log
+ * ends at its seal.
  */
 function* learnSuccessor(context: RoleContext, address: string): Procedure<void> {
   try {
@@ -261,7 +262,8 @@ function* claimAgain(
     if (to.operationId === operation.id && to.site === row.site) {
       return { epoch: to.epoch, detail: `returned in ${archive}` };
     }
-    // The target claimed, or was granted, before it cancelled: with its consent the next epoch is this site's.
+    // The target claimed, or was granted, before it cancelled: with its consent the next epoch is this
+    // site's.
     if (to.operationId === operation.id && (free || (yield* ownerCancels(context, seal, to.site)))) {
       epoch = roleEpoch(to.epoch + 1);
       const again = yield* call('archive', 'claim', mine(epoch));
@@ -271,9 +273,9 @@ function* claimAgain(
   } catch (error) {
     if (!isArchiveFailure(error)) throw error;
     if (!free) throw blocksSwitchover(error, row.tenant);
-    // No other site can open on this seal, so an unusable archive does not keep the primary closed. This site's claim
-    // may have been stored anyway, and so may one that the target made before it cancelled. An epoch below either would
-    // look stale; the target ceded both to this site.
+    // No other site can open on this seal, so an unusable archive does not keep the primary closed. This
+    // site's claim may have been stored anyway, and so may one that the target made before it cancelled. An
+    // epoch below either would look stale; the target ceded both to this site.
     if (operation.consent === 'target') epoch = roleEpoch(Math.max(epoch, seal.epoch + 2));
     return { epoch, detail: `the archiver will claim the epoch in ${archive}: ${error.message}` };
   }
@@ -282,8 +284,8 @@ function* claimAgain(
 }
 
 /**
- * Yields to another site's claim. If no site could open on the seal, the claim is from a failover, which may know this
- * site only through the archive and never send a notice. It fences this site like any primary.
+ * Yields to another site's claim. If no site could open on the seal, the claim is from a failover, which may
+ * know this site only through the archive and never send a notice. It fences this site like any primary.
  */
 function* giveWay(context: RoleContext, row: RoleRow, seal: SealRecord): Procedure<void> {
   if (current(row).operation.consent === 'archive') return yield* sealAgain(context, row, seal);
@@ -294,8 +296,8 @@ function* giveWay(context: RoleContext, row: RoleRow, seal: SealRecord): Procedu
 }
 
 /**
- * Asks the owner of the chain's claim to cancel. It may have cancelled long ago, or never learned of the claim: this
- * site claims for its grantee, and may have crashed before it recorded the grant.
+ * Asks the owner of the chain's claim to cancel. It may have cancelled long ago, or never learned of the
+ * claim: this site claims for its grantee, and may have crashed before it recorded the grant.
  */
 function* ownerCancels(context: RoleContext, seal: SealRecord, owner: string): Procedure<boolean> {
   const { operationId, epoch } = seal;
@@ -383,8 +385,8 @@ function* returnClaim(row: RoleRow, operation: RoleOperation, seal: SealRecord):
 }
 
 /**
- * U3: makes the primary reopen, or at least refuse to seal for this operation. If that fails, this site still leaves
- * the switchover, and the step reports that the primary may remain sealed.
+ * U3: makes the primary reopen, or at least refuse to seal for this operation. If that fails, this site still
+ * leaves the switchover, and the step reports that the primary may remain sealed.
  */
 export function* unsealPrimary(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);

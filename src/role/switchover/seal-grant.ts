@@ -1,8 +1,9 @@
 /**
- * Obtains the permission that a standby needs to be promoted at a seal, from the site that sealed the log or from the
- * archive's manifest chain.
+ * Obtains the permission that a standby needs to be promoted at a seal, from the site that sealed the log or
+ * from the archive's manifest chain.
  *
- * Must never trust a grant obtained before this site restarted, or promote when a reachable sealed site refuses (W1).
+ * Must never trust a grant obtained before this site restarted, or promote when a reachable sealed site
+ * refuses (W1).
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import { isLeaderless, isSilence } from '../../base/silence.ts';
@@ -14,8 +15,8 @@ import { unexpected } from './seal-search.ts';
 import { askLeader } from '../protocol/site-request.ts';
 
 /**
- * True if this site's archive chain decides who opens on the seal, because it holds the seal or a claim on it. The name
- * is not enough: it may denote a directory on this machine, or a bucket at another endpoint.
+ * True if this site's archive chain decides who opens on the seal, because it holds the seal or a claim on
+ * it. The name is not enough: it may denote a directory on this machine, or a bucket at another endpoint.
  */
 export function* isJudge(seal: SealRecord, archive: string | null): Procedure<boolean> {
   if (archive === null || seal.arbiter === 'network' || seal.archiveName !== archive) return false;
@@ -24,8 +25,9 @@ export function* isJudge(seal: SealRecord, archive: string | null): Procedure<bo
 }
 
 /**
- * If the archive decides, the sealed site need not be reachable. If it is, it may know of a standby that was promoted
- * without that archive, and its refusal is thrown. As in a failover, this waits for an election there.
+ * If the archive decides, the sealed site need not be reachable. If it is, it may know of a standby that was
+ * promoted without that archive, and its refusal is thrown. As in a failover, this waits for an election
+ * there.
  */
 export function* hearObjection(
   context: RoleContext,
@@ -40,7 +42,10 @@ export function* hearObjection(
   }
 }
 
-/** Resolves with a line for the journal. Throws the sealed site's refusal, OBS_ROLE_NO_SOURCE or OBS_ROLE_GRANT_UNCONFIRMED. */
+/**
+ * Resolves with a line for the journal. Throws the sealed site's refusal, OBS_ROLE_NO_SOURCE or
+ * OBS_ROLE_GRANT_UNCONFIRMED.
+ */
 export function* obtainGrant(
   context: RoleContext,
   row: RoleRow,

@@ -1,8 +1,9 @@
 /**
- * Finds the sealed end of the log that a standby follows, from its source over the network or from the archive chain. Also
- * probes the source before a switchover or failover.
+ * Finds the sealed end of the log that a standby follows, from its source over the network or from the
+ * archive chain. Also probes the source before a switchover or failover.
  *
- * Must never accept a seal from an epoch other than that of this standby's log (D7, W2), or a seal that was cancelled here.
+ * Must never accept a seal from an epoch other than that of this standby's log (D7, W2), or a seal that was
+ * cancelled here.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import { tellsMore } from '../../base/silence.ts';
@@ -59,8 +60,8 @@ export function* describePeer(context: RoleContext, address: string): Procedure<
 }
 
 /**
- * Returns the primary that a site names if it responds, otherwise that site. A standby reports its primary's epoch,
- * which it did not open itself.
+ * Returns the primary that a site names if it responds, otherwise that site. A standby reports its primary's
+ * epoch, which it did not open itself.
  */
 export function* primaryToldBy(context: RoleContext, found: FoundSource): Procedure<FoundSource> {
   const { primary, epoch, site } = found.description;

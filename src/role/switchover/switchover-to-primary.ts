@@ -1,10 +1,10 @@
 /**
  * Second half of a switchover, on the standby, and the command that runs both halves from the standby.
  *
- * Must never promote unless the log ends exactly at the seal, checksum included (W2), and the seal's arbiter chose this
- * site: by a grant from the sealing site, or by the claim of the next epoch in the archive chain (W1). A cancellation
- * recorded in the row wins until the decision (O5) and is rejected afterwards. Must never seal a primary whose log is not
- * reaching this standby.
+ * Must never promote unless the log ends exactly at the seal, checksum included (W2), and the seal's arbiter
+ * chose this site: by a grant from the sealing site, or by the claim of the next epoch in the archive chain
+ * (W1). A cancellation recorded in the row wins until the decision (O5) and is rejected afterwards. Must
+ * never seal a primary whose log is not reaching this standby.
  */
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -88,8 +88,8 @@ function* beginOnSeal(
 }
 
 /**
- * O2: notifies the other standbys, but only after the row records the switchover. With a seal this site may need no
- * further permission, and a failover that found it idle would assume that it had cancelled.
+ * O2: notifies the other standbys, but only after the row records the switchover. With a seal this site may
+ * need no further permission, and a failover that found it idle would assume that it had cancelled.
  */
 export function* tellStandbys(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
@@ -136,7 +136,7 @@ export function* checkSwitchover(context: RoleContext): Procedure<SwitchoverPlan
   return { peer, seal, finding, end };
 }
 
-/** A standby that cannot follow would leave the primary sealed with no successor. This waits for a reconnect. */
+/** Waits for a reconnect, since a standby that cannot follow would leave the primary sealed. */
 function* refuseNotFollowing(context: RoleContext, source: string, end: LogPosition): Procedure<void> {
   const { fenceRetryMs } = context.settings;
   for (let leftMs = pullAwaitedMs; ; leftMs -= fenceRetryMs) {
@@ -170,13 +170,14 @@ export function* catchUpBefore(context: RoleContext, { peer, end }: SwitchoverPl
   }
 }
 
-/** Begins a full switchover. The intent and its operation id are durable here before the primary receives them. */
+/** Begins a full switchover. The intent and its id are durable here before the primary gets them. */
 export function* beginSwitchover(context: RoleContext, operationId: string): Procedure<RoleRow> {
   yield* load(context);
   const plan = yield* checkSwitchover(context);
   if (plan.seal !== null) return yield* beginOnSeal(context, plan.seal, plan.peer, 'switchover');
   yield* catchUpBefore(context, plan);
-  // Notify while the primary still serves, so that an unresponsive standby does not lengthen the write outage.
+  // Notify while the primary still serves, so that an unresponsive standby does not lengthen the write
+  // outage.
   const untold = yield* announceTarget(context, plan.peer, context.row().epoch, { operationId });
   return yield* begin(context, {
     operation: { ...newOperation(operationId, 'switchover', context.now()), peer: plan.peer },
@@ -216,8 +217,8 @@ export function* sealPrimary(context: RoleContext, row: RoleRow): Procedure<Role
 }
 
 /**
- * O3: this log ends where the primary's ended, byte for byte, and all of it is applied. A member of a group applies the last of
- * it when it opens, because until the decision the other members may never get as far.
+ * O3: this log ends where the primary's ended, byte for byte, and all of it is applied. A member of a group
+ * applies the last of it when it opens, because until the decision the other members may never get as far.
  */
 export function* catchUp(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const seal = must(current(row).operation.seal, 'seal to catch up with');
@@ -248,8 +249,8 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   if (archiveDecides) yield* hearObjection(context, seal, peer);
   else details.push(yield* obtainGrant(context, row, seal, peer));
   yield* confirmSeal(context, seal);
-  // The old primary knows the other standbys and may be promoted, so a restart check must ask it even before it
-  // follows.
+  // The old primary knows the other standbys and may be promoted, so a restart check must ask it even before
+  // it follows.
   if (peer !== null && peer.address !== null) {
     yield* call('peers', 'expectFollower', { site: peer.site, address: peer.address });
   }
@@ -269,7 +270,7 @@ export function* claimAndDecide(context: RoleContext, row: RoleRow): Procedure<R
   });
 }
 
-/** O8: makes the old primary follow. The switchover is complete even if this fails, and the step can be resumed. */
+/** O8 makes the old primary follow. If it fails, the switchover is still complete, and O8 can resume. */
 export function* repointOldPrimary(context: RoleContext, row: RoleRow): Procedure<RoleRow> {
   const { operation } = current(row);
   const address = operation.peer?.address ?? null;

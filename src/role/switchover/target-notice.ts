@@ -21,7 +21,8 @@ import { change, load } from '../transition.ts';
 type TargetNotice = Extract<ControlRequest, { op: 'heir-notice' }>;
 
 /**
- * Announces this site as successor to the primary of `sealEpoch`. Returns a journal line, empty if all were notified.
+ * Announces this site as successor to the primary of `sealEpoch`. Returns a journal line, empty if all were
+ * notified.
  */
 export function* announceTarget(
   context: RoleContext,
@@ -46,7 +47,7 @@ export function* announceTarget(
   return named.length === 0 ? '' : `not notified: ${named.join(', ')}, and any downstream standbys`;
 }
 
-/** Stores the switchover target in the row, then forwards the notice to the standbys that no other site notifies. */
+/** Stores the switchover target, then forwards the notice to the standbys that no other site notifies. */
 export function* storeTargetNotice(context: RoleContext, notice: TargetNotice): Procedure<ControlReply> {
   const { role, sealed, epoch } = yield* load(context);
   // This site may lag by one epoch. A target for an epoch further ahead would be probed indefinitely.
@@ -72,7 +73,7 @@ export function* storeTargetNotice(context: RoleContext, notice: TargetNotice): 
   return { kind: 'told', untold: untold.slice(0, roleProbesMax) };
 }
 
-/** Returns the announced switchover targets that may be primary: no newer primary is known since their notice. */
+/** The announced switchover targets that may be primary, since no newer primary is known. */
 export const possibleTargets = ({ heirs = [], primary, opening }: RoleRow): readonly AnnouncedTarget[] =>
   heirs.filter(({ sealEpoch }) => sealEpoch >= Math.max(primary?.epoch ?? 0, opening?.epoch ?? 0));
 

@@ -14,7 +14,10 @@ import type { ArbiterConfig } from './config.ts';
 
 export type RunningArbiter = RunningWitness<{ readonly nodeId: string }>;
 
-/** Throws OBS_ARBITER_*, OBS_CLUSTER_SECRET_FILE, OBS_SERVER_CANNOT_LISTEN, OBS_CONFIG_INVALID; nothing is left running then. */
+/**
+ * Throws OBS_ARBITER_*, OBS_CLUSTER_SECRET_FILE, OBS_SERVER_CANNOT_LISTEN, OBS_CONFIG_INVALID; nothing is
+ * left running then.
+ */
 export async function startArbiter(config: ArbiterConfig): Promise<RunningArbiter> {
   const { dataDirectory, listen } = config;
   const clusters = config.clusters.map(({ name, secretFile }) => ({
@@ -49,7 +52,7 @@ export async function startArbiter(config: ArbiterConfig): Promise<RunningArbite
   });
 }
 
-/** Deletes a cluster from a stopped arbiter's journal. Returns false if it was unknown. Throws OBS_ARBITER_*. */
+/** Deletes a cluster from a stopped arbiter's journal; false if unknown. Throws OBS_ARBITER_*. */
 export async function forgetCluster({ dataDirectory }: ArbiterConfig, name: string): Promise<boolean> {
   const lock = openDirectory('arbiter', dataDirectory);
   try {

@@ -1,6 +1,6 @@
 /**
- * Reads YAML configuration files, applies the environment's overrides, validates the result against a schema (reporting all errors at
- * once) and generates sample files.
+ * Reads YAML configuration files, applies the environment's overrides, validates the result against a schema
+ * (reporting all errors at once) and generates sample files.
  */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';

@@ -1,6 +1,7 @@
 /**
- * Reloads the configuration file when it changes, and on SIGHUP. Reloadable keys take effect at once; changes to other keys are logged and need a restart.
- * An invalid file changes nothing. Environment variables keep overriding the file.
+ * Reloads the configuration file when it changes, and on SIGHUP. Reloadable keys take effect at once; changes
+ * to other keys are logged and need a restart. An invalid file changes nothing. Environment variables keep
+ * overriding the file.
  */
 import { watch } from 'chokidar';
 import { isObError, messageOf } from '../../base/errors.ts';

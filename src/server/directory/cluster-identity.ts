@@ -1,6 +1,6 @@
 /**
- * Checks at startup, before anything is opened, that the data directory, the configuration and the cluster secret match. A
- * standalone server (no cluster.secretFile) has no cluster identity.
+ * Checks at startup, before anything is opened, that the data directory, the configuration and the cluster
+ * secret match. A standalone server (no cluster.secretFile) has no cluster identity.
  */
 import { addressText } from '../../base/address.ts';
 import { ObError } from '../../base/errors.ts';

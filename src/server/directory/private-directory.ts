@@ -1,4 +1,4 @@
-/** Rules that the data directories of a server and of an arbiter share, so that the root of a fresh volume can be one. */
+/** Rules for the data directory of a server or an arbiter, which may be the root of a fresh volume. */
 import { chmodSync, readdirSync, statSync } from 'node:fs';
 import { codeOf } from '../../platform/disk.ts';
 
@@ -9,8 +9,8 @@ export const entriesOf = (path: string): string[] =>
   readdirSync(path).filter(name => !volumeEntries.has(name));
 
 /**
- * Sets mode 0700. A volume that belongs to another user keeps its mode, and only the files in it are private. That is refused if
- * everyone could replace those files.
+ * Sets mode 0700. A volume that belongs to another user keeps its mode, and only the files in it are private.
+ * That is refused if everyone could replace those files.
  */
 export function makePrivate(path: string): void {
   try {

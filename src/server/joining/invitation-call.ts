@@ -1,4 +1,4 @@
-/** The invited side's request to the inviting site. It logs in at the peer port, over TLS with the key that the invitation pins. */
+/** The request to an inviting site's peer port, over TLS with the key that the invitation pins. */
 import type { z } from 'zod';
 import { isLocalHost } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
@@ -17,7 +17,7 @@ export const redeemOp = 'redeem-invitation';
 
 export interface Invited {
   readonly net?: Net;
-  /** for a site that asks for a client certificate */
+  /** The settings for a site that asks for a client certificate. */
   readonly tls?: ClientTls | null | undefined;
   /** The invited site's peer addresses. The login is refused if the inviting site could not use them. */
   readonly advertise?: string | null;

@@ -1,7 +1,7 @@
 /**
- * Startup of a server that is not yet a cluster member. It opens only the admin API and the cluster listener, then waits to
- * be bootstrapped or added. A data directory that already has tenants becomes a one-server cluster at once, to which servers
- * can be added.
+ * Startup of a server that is not yet a cluster member. It opens only the admin API and the cluster listener,
+ * then waits to be bootstrapped or added. A data directory that already has tenants becomes a one-server
+ * cluster at once, to which servers can be added.
  */
 import { join } from 'node:path';
 import type { ServerOperations } from '../../api/operations.ts';

@@ -12,7 +12,7 @@ export const httpListener = (
   ...(http === null ? {} : { tls: http.server }),
 });
 
-/** The fields of `server.json` that `cli/options/target.ts` reads. `httpAddress` has the port that was bound. */
+/** The fields of `server.json` that `cli/options/target.ts` reads. `httpAddress` has the bound port. */
 export function httpAnnouncement(
   http: ServerConfig['http'],
   httpAddress: string,

@@ -1,4 +1,4 @@
-/** Composition root of the observer: its secret, service, listener and metrics, in the process of a witness. */
+/** Composition root of the observer: its secret, service, listener and metrics. */
 import { join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { nodeClock } from '../../platform/clock.ts';
@@ -11,7 +11,10 @@ import { secretLengthMin } from './limits.ts';
 import { observerListener } from './listener.ts';
 import { ObserverService, type ObserverStatus, type PairStatus } from './service.ts';
 
-/** Throws OBS_OBSERVER_*, OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_CANNOT_LISTEN; nothing is left running then. */
+/**
+ * Throws OBS_OBSERVER_*, OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_CANNOT_LISTEN; nothing is left running
+ * then.
+ */
 export const startObserver = (
   config: WitnessConfig,
 ): Promise<RunningWitness<{ readonly secretFile: string }>> =>

@@ -1,7 +1,9 @@
 /**
- * The observer's driver: one `ObserverCore` for each enrolled pair of sites, and their changes in the journal.
+ * The observer's driver: one `ObserverCore` for each enrolled pair of sites, and their changes in the
+ * journal.
  *
- * Must never answer before every change of the pair is durable, including those of earlier requests: the answer may reveal them.
+ * Must never answer before every change of the pair is durable, including those of earlier requests: the
+ * answer may reveal them.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { MonoMs } from '../../base/scalars.ts';
@@ -51,7 +53,7 @@ export interface PairStatus {
 
 export interface ObserverStatus {
   readonly pairs: readonly PairStatus[];
-  /** since the observer started */
+  /** The count since the observer started. */
   readonly revocations: number;
   readonly journal: ArbiterJournalStatus;
 }
@@ -59,7 +61,7 @@ export interface ObserverStatus {
 interface Pair {
   core: ObserverCore;
   readonly waiverKeys: Set<string>;
-  /** Resolves when the pair's last change is durable. The journal keeps the order, so the earlier ones are too. */
+  /** Resolves when the pair's last change is durable, and with it all earlier ones. */
   durable: Promise<void>;
   waiting: number;
   renewedAt: MonoMs;
@@ -188,7 +190,7 @@ export class ObserverService {
     return { answer: dropsWaivers ? { ...answer, isWaived: false } : answer, before, after: pair.core.state };
   }
 
-  /** Runs `work` at once, and resolves with its result when all changes of the pair up to then are durable. */
+  /** Runs `work` at once, and resolves when all of the pair's changes up to then are durable. */
   async #durably<Result>(pair: Pair, work: () => Result): Promise<Result> {
     if (pair.waiting > 0 && this.#journal.status.isFull) throw new Refusal(507, 'its disk is full');
     if (pair.waiting >= waitingPerPairMax) throw new Refusal(503, 'its disk does not respond');
@@ -218,7 +220,7 @@ export class ObserverService {
     return pair;
   }
 
-  /** Only after the pair's end or deletion is in the journal: a live pair without its waivers would be unsafe. */
+  /** The pair's end or deletion must be in the journal: a live pair without its waivers is unsafe. */
   #deleteWaivers(pair: Pair): void {
     for (const key of pair.waiverKeys) this.#put(pair, key, null);
     pair.waiverKeys.clear();

@@ -1,6 +1,6 @@
 /**
- * Fatal exit: logs the cause and terminates at once. A normal exit waits for all pending disk I/O, and a hung process would
- * keep its ports and the directory lock from its successor.
+ * Fatal exit: logs the cause and terminates at once. A normal exit waits for all pending disk I/O, and a hung
+ * process would keep its ports and the directory lock from its successor.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { ProcessLogger } from '../../platform/logger.ts';

@@ -1,4 +1,4 @@
-/** Closes a server's components once, in reverse order of opening: on request, on a signal, or after a failed start. */
+/** Closes a server's components once, in reverse order: on request, on a signal or after a failed start. */
 import type { ProcessLogger } from '../../platform/logger.ts';
 import { exitNow } from './fatal-exit.ts';
 

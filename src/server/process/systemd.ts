@@ -1,9 +1,9 @@
 /**
  * Readiness and watchdog notification for systemd (sd_notify). Does nothing unless NOTIFY_SOCKET is set.
  *
- * Node has no Unix datagram sockets, so `systemd-notify` sends the messages and the unit needs `NotifyAccess=all`. One small shell
- * starts it for each line of input, because forking a large server for every ping would stall commits. The pings come from the
- * event loop: they stop when it does.
+ * Node has no Unix datagram sockets, so `systemd-notify` sends the messages and the unit needs
+ * `NotifyAccess=all`. One small shell starts it for each line of input, because forking a large server for
+ * every ping would stall commits. The pings come from the event loop: they stop when it does.
  */
 import { spawn } from 'node:child_process';
 import { Socket } from 'node:net';
@@ -28,7 +28,7 @@ export class SystemdNotifier {
     this.#clock = clock;
   }
 
-  /** Ends the unit's start-up and starts the watchdog. A later call only changes the line that `systemctl status` shows. */
+  /** Ends the unit's start-up and starts the watchdog. A later call only changes the status line. */
   ready(status: string): void {
     if (!this.#environment['NOTIFY_SOCKET']) return;
     this.#send(`STATUS=${status}`);
@@ -69,7 +69,7 @@ export class SystemdNotifier {
   }
 }
 
-/** Null if no watchdog is set for this process. Under an older Node, systemd's main process is the launcher, which is the parent. */
+/** Null if this process has no watchdog. Under an older Node, systemd watches the parent launcher. */
 function watchdogMs({ WATCHDOG_USEC, WATCHDOG_PID }: NodeJS.ProcessEnv): number | null {
   const isOurs = WATCHDOG_PID === undefined || [process.pid, process.ppid].includes(Number(WATCHDOG_PID));
   const timeoutMs = Number(WATCHDOG_USEC) / 1_000;

@@ -1,4 +1,4 @@
-/** Composition root of the proxy's supervisor process. It owns the listeners and reports to the sites; workers serve the sessions. */
+/** Composition root of the proxy's supervisor, which owns the listeners and reports to the sites. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
@@ -41,7 +41,7 @@ interface ProxyFiles {
   readonly libsqlCertificate: ListenerCertificate | null;
 }
 
-/** Checks the files that the configuration names. Each worker reads the TLS files again. Throws OBS_CONFIG_*. */
+/** Checks the configured files. Each worker reads the TLS files again. Throws OBS_CONFIG_*. */
 export function loadProxyFiles({ sql, libsql, servers, http }: ProxyConfig): ProxyFiles {
   readListenerCertificate('sql', sql);
   const authorities = servers.tlsCaFile === null ? undefined : trustOnly(servers.tlsCaFile);
@@ -50,7 +50,7 @@ export function loadProxyFiles({ sql, libsql, servers, http }: ProxyConfig): Pro
   return { metricsToken, authorities, libsqlCertificate: readListenerCertificate('libsql', libsql) };
 }
 
-/** Runs until SIGTERM or SIGINT, or until it is deleted from its fleet. Throws OBS_CONFIG_*, OBS_SERVER_CANNOT_LISTEN. */
+/** Runs until a signal or its deletion from the fleet. Throws OBS_CONFIG_*, OBS_SERVER_CANNOT_LISTEN. */
 export async function runProxy(
   config: ProxyConfig,
   onReady: (addresses: ProxyAddresses) => void,

@@ -11,7 +11,7 @@ export interface GateOptions {
   readonly needsTls: boolean;
 }
 
-/** Rejects with the reason. A cluster that the old workers cannot reach either does not count, unless none answers. */
+/** Rejects with the reason. Ignores a cluster that the old workers cannot reach, unless none answers. */
 export async function passGate(trial: Trial, { clusters, login, needsTls }: GateOptions): Promise<void> {
   const results = await trial.checkCandidates();
   const silent = clusters.filter(({ id }) => results.some(result => result[id] !== true));

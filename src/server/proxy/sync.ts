@@ -1,4 +1,4 @@
-/** A proxy's connection to the site that manages it: reports its status, applies its assignment and runs commands. */
+/** Reports a proxy's status to the site that manages it, applies its assignment and runs commands. */
 import {
   type Assignment,
   type ClusterAccess,
@@ -60,7 +60,8 @@ export class FleetSync {
       if (response instanceof Error) {
         if (response.code !== lastCode)
           this.#logger.info({ url, ...response.toJSON() }, 'fleet management is unavailable');
-        // The proxy was deleted, so it gives up the fleet's clusters. Every server is asked first, since one may have outdated tokens.
+        // The proxy was deleted, so it gives up the fleet's clusters. Every server is asked first, since one
+        // may have outdated tokens.
         const isRevoked = response.code === 'OBS_API_UNAUTHORIZED' && failures >= urls.length;
         if (isRevoked && this.#proxy.status().tag !== null) await this.#proxy.assign(null);
         [server, lastCode] = [server + 1, response.code];

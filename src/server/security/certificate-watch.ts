@@ -1,6 +1,7 @@
 /**
- * Reloads TLS certificates, keys and CA files when they change, and on SIGHUP. Only new connections use them. Files that do not
- * match each other are ignored until a later check, because a renewal may be only partly written.
+ * Reloads TLS certificates, keys and CA files when they change, and on SIGHUP. Only new connections use them.
+ * Files that do not match each other are ignored until a later check, because a renewal may be only partly
+ * written.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

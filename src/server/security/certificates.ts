@@ -1,6 +1,7 @@
 /**
- * Loads and validates the configured TLS certificates and keys before anything else is opened. An invalid file is reported
- * as a configuration error under its configuration key. The files can be replaced in place while the server runs.
+ * Loads and validates the configured TLS certificates and keys before anything else is opened. An invalid
+ * file is reported as a configuration error under its configuration key. The files can be replaced in place
+ * while the server runs.
  */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -67,7 +68,7 @@ export function readListenerCertificate(
   return certificate;
 }
 
-/** The TLS settings of a listener and of the outgoing connections of the same kind. A renewal updates both objects in place. */
+/** The TLS settings of a listener and its outgoing counterpart. A renewal updates both in place. */
 export class ListenerCertificate implements Renewable {
   readonly listener: string;
   readonly server: ServerTls;

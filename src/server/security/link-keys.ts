@@ -1,6 +1,6 @@
 /**
- * A link carries the proxy key that the remote site has issued for one tenant. Routes need only a read token, so the key is
- * published encrypted under the proxy key of the site that holds the link.
+ * A link carries the proxy key that the remote site has issued for one tenant. Routes need only a read token,
+ * so the key is published encrypted under the proxy key of the site that holds the link.
  */
 import { createHash } from 'node:crypto';
 import { isObError } from '../../base/errors.ts';

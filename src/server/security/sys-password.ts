@@ -31,7 +31,7 @@ export class SysPasswordWatch {
     this.#onFatal = onFatal;
   }
 
-  /** Whether root@sys has a password. If the sys tenant is slow or unavailable, the last known value; null without one. */
+  /** Whether root@sys has a password. If `sys` is slow or unavailable, the last known value or null. */
   async isSet(): Promise<boolean | null> {
     this.#reading ??= this.#read()
       .catch((error: unknown) => {

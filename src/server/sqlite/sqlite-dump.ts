@@ -1,6 +1,6 @@
 /**
- * Reads SQL that was written for other builds of SQLite: a dump, or a schema with strings in double quotes. The engine's build
- * refuses such strings and has no switch for them, so this file uses Node's own SQLite.
+ * Reads SQL that was written for other builds of SQLite: a dump, or a schema with strings in double quotes.
+ * The engine's build refuses such strings and has no switch for them, so this file uses Node's own SQLite.
  */
 import { createReadStream } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
@@ -10,8 +10,9 @@ const openLenient = (path: string): DatabaseSync =>
   new DatabaseSync(path, { enableDoubleQuotedStringLiterals: true, defensive: false });
 
 /**
- * Rewrites "text" as 'text' where the schema means a string, so that its views and triggers run. SQLite does that to the whole
- * schema when any column is renamed; `writable_schema` makes it pass over objects that it cannot resolve.
+ * Rewrites "text" as 'text' where the schema means a string, so that its views and triggers run. SQLite does
+ * that to the whole schema when any column is renamed; `writable_schema` makes it pass over objects that it
+ * cannot resolve.
  */
 export function requoteStrings(path: string): void {
   using database = openLenient(path);
@@ -19,7 +20,7 @@ export function requoteStrings(path: string): void {
     CREATE TABLE __obs_requote (a); ALTER TABLE __obs_requote RENAME a TO b; DROP TABLE __obs_requote; COMMIT`);
 }
 
-/** Loads a script into a new database, one statement at a time. Throws an error that says what is wrong with it. */
+/** Loads a script into a new database, one statement at a time. An error says what is wrong with it. */
 export async function loadDump(source: string, path: string): Promise<void> {
   const database = openLenient(path);
   let count = 0;

@@ -1,4 +1,4 @@
-/** Finds the databases of a folder, and names their tenants. A name depends only on the file's path, so it is the same in every run. */
+/** Finds a folder's databases and names their tenants. A name depends only on the file's path. */
 import { type Dirent, existsSync, readdirSync, statSync } from 'node:fs';
 import { join, parse } from 'node:path';
 import { matchesGlob } from '../../api/tenant-batch.ts';
@@ -33,7 +33,7 @@ function isDatabase(path: string): boolean {
   }
 }
 
-/** The databases and dumps directly in a directory, for `tenant create`. Of two files with one name, the first gets it. */
+/** The databases and dumps directly in a directory. Of two files with one name, the first gets it. */
 export function filesIn(directory: string, prefix: string): FolderFile[] {
   const taken = new Set<string>();
   return readdirSync(directory)
@@ -82,7 +82,7 @@ export function filesBelow(folder: string, prefix: string, excluded: readonly st
     });
 }
 
-/** Hidden entries, the side files of SQLite, the side directories of Litestream, and the file system's own directory. */
+/** Ignores hidden entries, and those that belong to SQLite, Litestream or the file system. */
 const isIgnored = (name: string): boolean => /^\.|-(wal|shm|journal|litestream)$|^lost\+found$/.test(name);
 
 /** A server's data directory counts as empty: its databases are tenants already. */

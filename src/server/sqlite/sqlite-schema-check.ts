@@ -1,6 +1,6 @@
 /**
- * Finds what a tenant could not use in a database that is being adopted. Objects that would make listings or dumps fail are
- * refused; the rest are warnings.
+ * Finds what a tenant could not use in a database that is being adopted. Objects that would make listings or
+ * dumps fail are refused; the rest are warnings.
  */
 import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
@@ -30,7 +30,7 @@ function failureOf(action: () => unknown): string | null {
   }
 }
 
-/** Drops the views of `copy` that no program could run, and returns the warnings. Throws OBS_ADOPT_UNSUPPORTED. */
+/** Drops the views that no program could run, and returns warnings. Throws OBS_ADOPT_UNSUPPORTED. */
 export function checkSchema(copy: Database.Database, source: string): string[] {
   const warnings: string[] = [];
   const refusals: string[] = [];

@@ -1,6 +1,7 @@
 /**
- * Copies one committed state of a database that its application may have open. Must never change the source or create a file
- * beside it: an application cannot write while the `-wal` or `-shm` file belongs to another user.
+ * Copies one committed state of a database that its application may have open. Must never change the source
+ * or create a file beside it: an application cannot write while the `-wal` or `-shm` file belongs to another
+ * user.
  */
 import {
   chmodSync,
@@ -19,9 +20,9 @@ import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
 
-/** Copies the whole source in one step, and so in one read transaction: a commit between two steps would restart the copy. */
+/** Copies the source in one step, because a commit between two steps would restart the copy. */
 const allPages = 0x7f_ff_ff_ff;
-/** Longer than a tick of the kernel's file times, so that a write after this pause changes the time that was read before it. */
+/** This exceeds a tick of the kernel's file times, so a write after the pause changes the file's time. */
 const fileTimeTickMs = 25;
 const copyAttemptsMax = 20;
 
@@ -37,7 +38,7 @@ export function headerOf(path: string): Buffer | null {
   }
 }
 
-/** The copy may have a `-wal` file of its own. Throws OBS_ADOPT_HOT_JOURNAL, and the errors of SQLite and the file system. */
+/** The copy may have its own `-wal` file. Throws OBS_ADOPT_HOT_JOURNAL, and SQLite and system errors. */
 export async function copySource(given: string, path: string): Promise<void> {
   const source = realpathSync(given);
   const header = headerOf(source);
@@ -46,7 +47,8 @@ export async function copySource(given: string, path: string): Promise<void> {
     throw new Error('the file is truncated');
   if (header?.[18] !== 2 || existsSync(`${source}-journal`)) return backUp(source, path);
 
-  // Even a read-only connection creates the side files of a database in WAL mode, so files that do not change are copied directly.
+  // Even a read-only connection creates the side files of a database in WAL mode, so files that do not change
+  // are copied directly.
   const versions = (): string => stampOf([source, `${source}-wal`], 'mtimeNs');
   const sideFiles = (): string => stampOf([`${source}-wal`, `${source}-shm`], 'birthtimeNs');
   for (let attempt = 0; attempt < copyAttemptsMax; attempt += 1) {
@@ -57,7 +59,8 @@ export async function copySource(given: string, path: string): Promise<void> {
     // The application keeps the database open, so a connection shares its side files.
     if (!sides.includes('missing') && sideFiles() === sides) return backUp(source, path);
   }
-  // The application opens the database for each write. SQLite gives the side files to the owner only for that user and for root.
+  // The application opens the database for each write. SQLite gives the side files to the owner only for that
+  // user and for root.
   if ([0, statSync(source).uid].includes(process.geteuid?.() ?? 0)) return backUp(source, path);
   throw new Error(
     "it changes during every copy; stop its application, or run the command as the file's owner",
@@ -92,7 +95,8 @@ async function backUp(source: string, path: string): Promise<void> {
     if (database.pragma('journal_mode', { simple: true }) === 'wal' || statSync(source).size === 0)
       await database.backup(path, { progress: () => allPages });
     else {
-      // The read lock keeps writers out of the file. Closing any descriptor of it ends the lock, so nothing may run meanwhile.
+      // The read lock keeps writers out of the file. Closing any descriptor of it ends the lock, so nothing
+      // may run meanwhile.
       copyFileSync(source, path);
       chmodSync(path, 0o600);
     }

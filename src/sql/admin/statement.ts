@@ -1,6 +1,7 @@
 /**
- * Syntax tree of ALTER SYSTEM, CREATE TENANT and related statements. `tenant` is null in a user tenant's session, which
- * cannot name a tenant. Sources and destinations may contain passwords and must never be printed.
+ * Syntax tree of ALTER SYSTEM, CREATE TENANT and related statements. `tenant` is null in a user tenant's
+ * session, which cannot name a tenant. Sources and destinations may contain passwords and must never be
+ * printed.
  */
 
 import type { ParameterName } from '../../api/cluster/parameters.ts';
@@ -62,7 +63,7 @@ export type AdminStatement =
       readonly tenant: string | null;
       readonly verify: boolean;
       readonly force: boolean;
-      /** null: the server's default limit */
+      /** Null selects the server's default limit. */
       readonly maxLagMs: number | null;
     }
   | { readonly kind: 'resume-switchover' | 'rollback-switchover'; readonly tenant: string | null }
@@ -77,7 +78,7 @@ export type AdminStatement =
   | {
       readonly kind: 'servers';
       readonly action: 'add' | 'delete' | 'start' | 'stop';
-      /** host:port of their cluster listeners */
+      /** The host:port of their cluster listeners. */
       readonly addresses: readonly string[];
       readonly zone: string | null;
     }
@@ -85,7 +86,7 @@ export type AdminStatement =
   | {
       readonly kind: 'arbitration-service';
       readonly action: 'add' | 'remove';
-      /** host:port of the arbiter */
+      /** The host:port of the arbiter. */
       readonly address: string;
     }
   | { readonly kind: 'replace-arbitration-service'; readonly old: string; readonly address: string }
@@ -96,12 +97,12 @@ export type AdminStatement =
       readonly tenants: TenantList;
     };
 
-/** LOCALITY, PRIMARY_ZONE and ENABLE_ARBITRATION_SERVICE as they were written; null where the clause is absent. */
+/** LOCALITY, PRIMARY_ZONE and ENABLE_ARBITRATION_SERVICE as written. An absent clause is null. */
 export interface PlacementClauses {
   readonly locality: string | null;
   readonly primaryZone: string | null;
   readonly arbitration: boolean | null;
 }
 
-/** null: the session's own tenant; `all`: every user tenant. */
+/** Null selects the session's own tenant, and `all` every user tenant. */
 export type TenantList = readonly string[] | 'all' | null;

@@ -1,6 +1,6 @@
 /**
- * Parser for CREATE TENANT, CREATE STANDBY TENANT, ALTER TENANT and DROP TENANT. Statements of OceanBase's resource model
- * are rejected by name.
+ * Parser for CREATE TENANT, CREATE STANDBY TENANT, ALTER TENANT and DROP TENANT. Statements of OceanBase's
+ * resource model are rejected by name.
  */
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { ObError } from '../../base/errors.ts';

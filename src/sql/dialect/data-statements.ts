@@ -172,9 +172,9 @@ export function translateQuery(
 /** A result column of a query that defines a view or a table. */
 export interface DefinedColumn {
   readonly name: string;
-  /** MySQL's type; undefined where it is not known */
+  /** MySQL's type; undefined where it is not known. */
   readonly type: string | undefined;
-  /** MySQL's name of the collation */
+  /** MySQL's name of the collation. */
   readonly collation: string;
   readonly nullable: boolean;
   readonly origin: Output['origin'];

@@ -1,6 +1,6 @@
 /**
- * Views of the arbitration service: the arbiter, its status as seen by each server, its stored state, tasks in progress and
- * degraded replicas.
+ * Views of the arbitration service: the arbiter, its status as seen by each server, its stored state, tasks
+ * in progress and degraded replicas.
  */
 import type { ArbitrationInfo, ServerInfo } from '../../api/cluster/cluster-types.ts';
 import { type NodeId, wallMicros } from '../../base/scalars.ts';

@@ -1,6 +1,6 @@
 /**
- * Views of the cluster: servers, zones, replicas, leaders and tasks. A server is identified by the address that
- * administration statements use for it.
+ * Views of the cluster: servers, zones, replicas, leaders and tasks. A server is identified by the address
+ * that administration statements use for it.
  */
 import { reportedReplicas } from '../../api/cluster/cluster-lookup.ts';
 import type { ReplicaInfo, ServerInfo, TenantJob } from '../../api/cluster/cluster-types.ts';

@@ -36,7 +36,7 @@ const tenants = (input: ViewInput): readonly TenantInfo[] => input.tenants;
 const groupMembers = (input: ViewInput): readonly TenantInfo[] =>
   input.tenants.filter(({ group }) => group !== undefined);
 
-/** The SCN up to which all members of the tenant's group have come. Unknown while one of them is not reported. */
+/** The SCN that all members of the group have reached. It is unknown while one is not reported. */
 const groupScn =
   (of: (member: TenantInfo) => Scn) =>
   ({ group }: TenantInfo, input: ViewInput): Cell => {

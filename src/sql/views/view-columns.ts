@@ -4,7 +4,7 @@ import type { ViewDefinition, ViewInput } from './view-types.ts';
 
 type ValueOf<Item, Value> = (item: Item, input: ViewInput) => Value;
 
-/** By `NAME type`, in OceanBase's order: a constant, or a function of the row's item. Undefined is shown as NULL. */
+/** Constants or functions of the row's item, by `NAME type` in OceanBase's order. Undefined is NULL. */
 export type Columns<Item> = Readonly<Record<string, Cell | ValueOf<Item, Cell | undefined>>>;
 
 export const rowPer = <Item>(

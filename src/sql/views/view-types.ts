@@ -16,7 +16,7 @@ export interface ServerRow {
   readonly rpcPort: number;
   readonly zone: string;
   readonly version: string;
-  /** microseconds since 1970 */
+  /** Microseconds since 1970. */
   readonly startTime: number | null;
 }
 
@@ -25,23 +25,23 @@ export interface ViewInput {
   readonly sessions: readonly SessionRow[];
   readonly server: ServerRow | null;
   readonly certificates: readonly LossCertificate[];
-  /** null unless a view of the query needs it */
+  /** Null unless a view of the query needs it. */
   readonly cluster: ClusterInfo | null;
   readonly jobs: readonly TenantJob[];
-  /** null unless a view of the query needs it */
+  /** Null unless a view of the query needs it. */
   readonly arbitration: ArbitrationInfo | null;
   readonly events: readonly ServerEventInfo[];
 }
 
 export interface ViewDefinition {
   readonly name: string;
-  /** `NAME type`, in OceanBase's order */
+  /** `NAME type`, in OceanBase's order. */
   readonly columns: readonly string[];
   /** It also exists as a CDB_ view. Its rows begin with TENANT_ID, which only that view shows. */
   readonly perTenant?: true;
-  /** data that is fetched from the servers only if a view needs it */
+  /** Data that is fetched from the servers only if a view needs it. */
   readonly needs?: 'cluster' | 'jobs' | 'events';
-  /** in addition to `needs` */
+  /** The view needs arbitration data in addition to `needs`. */
   readonly needsArbitration?: boolean;
   readonly sysOnly?: boolean;
   readonly rows: (input: ViewInput) => readonly (readonly Cell[])[];
@@ -51,7 +51,7 @@ export interface ViewTable {
   readonly name: string;
   readonly columns: readonly string[];
   readonly sysOnly: boolean;
-  /** DBA_ view of something every tenant has: only the own tenant's rows */
+  /** The view shows only the rows of the session's tenant. */
   readonly ownOnly: boolean;
   readonly needs: ViewDefinition['needs'] | null;
   readonly needsArbitration: boolean;

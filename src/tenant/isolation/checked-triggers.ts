@@ -1,9 +1,10 @@
 /**
- * Gives the triggers of a writer interrupt checks. SQLite compiles triggers from the copy of the schema in the connection's
- * memory. That copy is loaded once from a transaction which has rewritten the triggers, and the transaction is then rolled back.
+ * Gives the triggers of a writer interrupt checks. SQLite compiles triggers from the copy of the schema in
+ * the connection's memory. That copy is loaded once from a transaction which has rewritten the triggers, and
+ * the transaction is then rolled back.
  *
- * Must never commit a rewritten trigger: other programs lack the check function. SQLite may reload the schema at any time, which
- * only removes the checks.
+ * Must never commit a rewritten trigger: other programs lack the check function. SQLite may reload the schema
+ * at any time, which only removes the checks.
  */
 import { assert } from '../../base/assert.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';

@@ -1,10 +1,11 @@
 /**
- * Rewrites SQLite text so that each of its loops calls the interrupt check. Every WHERE clause gets one always-true term for
- * each table of its FROM clause. The term names a column of that table, which makes SQLite evaluate it inside that table's loop,
- * whatever join order it chooses. Views are replaced by their rewritten queries.
+ * Rewrites SQLite text so that each of its loops calls the interrupt check. Every WHERE clause gets one
+ * always-true term for each table of its FROM clause. The term names a column of that table, which makes
+ * SQLite evaluate it inside that table's loop, whatever join order it chooses. Views are replaced by their
+ * rewritten queries.
  *
- * Must never change what a statement returns or writes. It reads only as much grammar as it needs, so the caller must prepare
- * the result, and keep the original text if SQLite rejects it.
+ * Must never change what a statement returns or writes. It reads only as much grammar as it needs, so the
+ * caller must prepare the result, and keep the original text if SQLite rejects it.
  */
 import { doubleQuoted, type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import type { Loops } from '../query-plan.ts';
@@ -58,8 +59,8 @@ const newQuery = (): Query => ({
 class TooManyViews extends Error {}
 
 /**
- * Adds checks to a statement or to the CREATE text of a trigger. The `loops` of its plan set their frequency. Returns
- * undefined if its views expand beyond the limits: each level of views can double the text.
+ * Adds checks to a statement or to the CREATE text of a trigger. The `loops` of its plan set their frequency.
+ * Returns undefined if its views expand beyond the limits: each level of views can double the text.
  */
 export function withLoopChecks(sql: string, schema: LoopSchema, loops: Loops): string | undefined {
   let [views, characters] = [0, 0];
@@ -119,7 +120,7 @@ class LoopChecks {
     return this.#edited(0);
   }
 
-  /** The text of CREATE VIEW as a subquery. Undefined if a table of `scope` would hide one that the view reads. */
+  /** The view as a subquery, or undefined if a table of `scope` would hide one that it reads. */
   #asSubquery(scope: Scope): string | undefined {
     const as = this.#find('as', 0);
     if (this.#tokens.some((_, at) => at > as && scope.names.includes(this.#name(at)))) return undefined;
@@ -295,7 +296,7 @@ class LoopChecks {
 const needsChecks = ({ sources }: Query): boolean =>
   sources.length > 1 || sources.some(({ kind }) => kind !== 'query');
 
-/** `coalesce` names the column without evaluating it: that of a subquery may fail on rows that are filtered out. */
+/** `coalesce` names the column without evaluating it, which could fail on rows that are filtered out. */
 const check = (column: string): string => `${checkFunction}(coalesce(0, ${column}))`;
 
 /** A call into JavaScript costs as much as ten rows of a scan, so most rows skip it. */
@@ -303,8 +304,9 @@ const sampled = (column: string, number = 'random()'): string =>
   `CASE WHEN ${number} % ${rowsPerCheck} IS NOT 1 THEN 1 ELSE ${check(column)} END`;
 
 /**
- * Sampling by row id is nearly free, but may miss a small table entirely, which matters in a product of many. The rows that an outer
- * join rejects never reach the WHERE clause, so if it scans, no row is skipped. `likelihood` keeps the planner's estimates.
+ * Sampling by row id is nearly free, but may miss a small table entirely, which matters in a product of many.
+ * The rows that an outer join rejects never reach the WHERE clause, so if it scans, no row is skipped.
+ * `likelihood` keeps the planner's estimates.
  */
 function checksOf({ sources, hasOuterJoin }: Query, { scans, searches }: Loops): string {
   const termOf = ({ column, kind }: Source): string => {

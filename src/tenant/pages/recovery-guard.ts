@@ -117,7 +117,7 @@ function locksOn(inode: bigint, text: string): FileLock[] {
   const locks: FileLock[] = [];
   const key = `:${inode} `;
   for (let at = text.indexOf(key); at >= 0; at = text.indexOf(key, at + 1)) {
-    // 12: POSIX  ADVISORY  READ 4711 fd:01:5767312 1073741826 1073742335
+    // A line looks like "12: POSIX  ADVISORY  READ 4711 fd:01:5767312 1073741826 1073742335".
     const start = text.slice(text.lastIndexOf('\n', at) + 1, at);
     const match = /(?:POSIX|OFDLCK)\s+\S+\s+\S+\s+(-?\d+)\s+(\w+:\w+)$/.exec(start);
     if (match !== null) locks.push({ pid: Number(match[1]), device: String(match[2]) });

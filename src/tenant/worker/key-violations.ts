@@ -198,7 +198,7 @@ interface ForeignKey {
   readonly parent: string;
   readonly onUpdate: string;
   readonly onDelete: string;
-  /** JSON arrays of names */
+  /** JSON arrays of names. */
   readonly from: string;
   readonly to: string;
 }

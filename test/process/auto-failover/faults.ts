@@ -1,6 +1,6 @@
 /**
- * Runs faults against two sites and an observer, each in a network namespace, with writers at both sites throughout. Its arguments
- * are a directory and the faults, which `auto-failover-faults.test.ts` lists.
+ * Runs faults against two sites and an observer, each in a network namespace, with writers at both sites
+ * throughout. Its arguments are a directory and the faults, which `auto-failover-faults.test.ts` lists.
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -65,7 +65,10 @@ function linkOf(text: string) {
   return { from: from.party, to: to.party, port: to.port };
 }
 
-/** Applies the fault, checks what it must allow while it lasts, and ends it. Returns whether the sites changed roles. */
+/**
+ * Applies the fault, checks what it must allow while it lasts, and ends it. Returns whether the sites changed
+ * roles.
+ */
 async function suffer(fault: string): Promise<boolean> {
   const { server } = primary;
   if (fault === 'kill' || fault === 'pause') {

@@ -1,4 +1,7 @@
-/** Writers that insert rows into one tenant at several ports at once, and record which port acknowledged each row and when. */
+/**
+ * Writers that insert rows into one tenant at several ports at once, and record which port acknowledged each
+ * row and when.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createConnection } from 'mysql2/promise';
@@ -35,7 +38,10 @@ export class Writers {
     return this.query(address, 'CREATE TABLE written (n INTEGER PRIMARY KEY)');
   }
 
-  /** One writer waits for every answer. Another keeps opening connections, so that a site is never without new requests. */
+  /**
+   * One writer waits for every answer. Another keeps opening connections, so that a site is never without new
+   * requests.
+   */
   start(addresses: readonly string[]): void {
     for (const address of addresses)
       this.#running.push(this.#write(address, 120_000), this.#write(address, 1_000));

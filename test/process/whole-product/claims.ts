@@ -1,4 +1,7 @@
-/** Puts the answers of `status` to the test: whatever it says that a tenant survives is then done to that tenant. */
+/**
+ * Puts the answers of `status` to the test: whatever it says that a tenant survives is then done to that
+ * tenant.
+ */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

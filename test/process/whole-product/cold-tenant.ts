@@ -1,4 +1,7 @@
-/** A tenant that is cold at both sites whenever a round begins. It gets one row after each round, and must never lose one. */
+/**
+ * A tenant that is cold at both sites whenever a round begins. It gets one row after each round, and must
+ * never lose one.
+ */
 import assert from 'node:assert/strict';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { netAddress } from '../../../src/base/address.ts';

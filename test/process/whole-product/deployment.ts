@@ -1,4 +1,7 @@
-/** Two paired sites, an observer, a proxy, an archive and their writers, set up with the commands of the manual. */
+/**
+ * Two paired sites, an observer, a proxy, an archive and their writers, set up with the commands of the
+ * manual.
+ */
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -103,7 +106,10 @@ export class Deployment {
     appendFileSync(join(this.directory, 'trace.txt'), `${this.trace.at(-1)}\n`);
   }
 
-  /** Runs a command at a site, and returns its exit code with its JSON. `paths` are further words, which may have spaces. */
+  /**
+   * Runs a command at a site, and returns its exit code with its JSON. `paths` are further words, which may
+   * have spaces.
+   */
   async run(site: Site, command: string, ...paths: string[]) {
     const { configFile } = site.cluster.running[0] ?? site.cluster.servers[0];
     const words = [...command.split(' '), ...paths, '--config', configFile, '--json'];

@@ -1,4 +1,7 @@
-/** The faults and the operator's commands of the whole-product test. A new one is a row in one of the two tables. */
+/**
+ * The faults and the operator's commands of the whole-product test. A new one is a row in one of the two
+ * tables.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SimRandom } from '../../support/sim/random.ts';

@@ -3,10 +3,15 @@ import assert from 'node:assert/strict';
 import type { LossCertificate } from '../../../src/api/tenant-types.ts';
 import { Writers } from '../auto-failover/writers.ts';
 
-/** Autocommit statements can share a transaction. A site has two writers of its own, and two through the proxy. */
+/**
+ * Autocommit statements can share a transaction. A site has two writers of its own, and two through the
+ * proxy.
+ */
 const rowsPerTransactionMax = 4;
 
-/** The times at which acknowledgements passed from one site to the other. Overlapping requests prove no order. */
+/**
+ * The times at which acknowledgements passed from one site to the other. Overlapping requests prove no order.
+ */
 export function handovers(acknowledged: Writers['acknowledged']): Writers['acknowledged'] {
   const chain: Writers['acknowledged'] = [];
   for (const row of acknowledged.filter(({ at }) => at !== 'proxy')) {
@@ -42,7 +47,10 @@ export class History {
     return new Set((await this.writers.query(place, 'SELECT n FROM written')).map(({ n }) => n));
   }
 
-  /** The rows acknowledged before that time that `rows` lacks, apart from those that an earlier audit accounted for. */
+  /**
+   * The rows acknowledged before that time that `rows` lacks, apart from those that an earlier audit
+   * accounted for.
+   */
   missingFrom(rows: ReadonlySet<number>, beforeMs: number) {
     return this.writers.acknowledged.filter(
       ({ n, sentMs, answeredMs }) =>

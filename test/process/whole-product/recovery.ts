@@ -1,4 +1,7 @@
-/** After the faults have healed, runs the next steps that `status` prints until both sites are healthy, and audits the tenants. */
+/**
+ * After the faults have healed, runs the next steps that `status` prints until both sites are healthy, and
+ * audits the tenants.
+ */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deadlineMs, until } from '../../support/wait.ts';
@@ -8,7 +11,10 @@ import type { Site } from './site.ts';
 
 const pauseMs = 2_000;
 
-/** Commands that override no guard. The others depend on a site being lost, which is not so after the faults have healed. */
+/**
+ * Commands that override no guard. The others depend on a site being lost, which is not so after the faults
+ * have healed.
+ */
 const remedy = new RegExp(
   'obstandby ((?:group )?(?:resume|rollback|reinstate|backup|protection|archive (?:start|enable))' +
     ` (?:--all|pair|${tenants.join('|')})(?: maximum-[a-z]+)?)(?: at (rome|oslo))?`,

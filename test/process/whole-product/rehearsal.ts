@@ -1,4 +1,6 @@
-/** Rehearses the loss of both sites while they run. Their histories then show whether it has disturbed them. */
+/**
+ * Rehearses the loss of both sites while they run. Their histories then show whether it has disturbed them.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';

@@ -9,7 +9,10 @@ export interface Round {
   readonly events: readonly { name: string; event: Event; at: 'primary' | 'standby'; random: SimRandom }[];
 }
 
-/** A round starts healthy. It has up to three faults, and then either commands or a test of what `status` claims. */
+/**
+ * A round starts healthy. It has up to three faults, and then either commands or a test of what `status`
+ * claims.
+ */
 export function drawSchedule(seed: number, eventsMin: number): { layout: Layout; rounds: Round[] } {
   const random = new SimRandom(seed);
   const layout = { hasObserver: seed % 3 !== 0, hasArchive: seed % 4 !== 2, servers: seed % 5 === 0 ? 3 : 1 };

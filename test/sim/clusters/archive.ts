@@ -1,6 +1,6 @@
 /**
- * The archive that both sites share: a real directory, accessed by the production code. Only the child process that normally
- * makes the file system calls is replaced, so that they run under virtual time.
+ * The archive that both sites share: a real directory, accessed by the production code. Only the child
+ * process that normally makes the file system calls is replaced, so that they run under virtual time.
  */
 import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { fileStoreError } from '../../../src/archive/file/errno.ts';
@@ -11,7 +11,10 @@ import { ObError } from '../../../src/base/errors.ts';
 import { sleep } from '../../../src/platform/clock.ts';
 import { processOf, type SimProcess } from './process.ts';
 
-/** `silent`: calls time out, as on a dead NFS server. `unmounted`: the mount point is an empty directory, so calls are refused. */
+/**
+ * `silent`: calls time out, as on a dead NFS server. `unmounted`: the mount point is an empty directory, so
+ * calls are refused.
+ */
 export type ArchiveState = 'available' | 'silent' | 'unmounted';
 
 export class SimArchive {

@@ -1,7 +1,7 @@
 /**
- * Fills two one-server sites with copies of the cold tenant `t0`, because creating thousands takes too long. A copy
- * has rows in both sys tenants, a `replica.json` that exists only in memory, and its name in the archive. It has no
- * log, database or backup, so it fails if anything wakes it.
+ * Fills two one-server sites with copies of the cold tenant `t0`, because creating thousands takes too long.
+ * A copy has rows in both sys tenants, a `replica.json` that exists only in memory, and its name in the
+ * archive. It has no log, database or backup, so it fails if anything wakes it.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

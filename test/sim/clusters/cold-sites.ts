@@ -21,7 +21,9 @@ export const coolAfterMs = 3_000;
 
 export const servingAt = ({ servers }: Site): Serving[] => servers.flatMap(({ serving }) => serving ?? []);
 
-/** The costs that belong to a user tenant. Elections do not name theirs, but a replica opens before it votes. */
+/**
+ * The costs that belong to a user tenant. Elections do not name theirs, but a replica opens before it votes.
+ */
 export const ofTenants = (costs: readonly Cost[]): Cost[] =>
   costs.filter(({ kind, what }) =>
     kind === 'archive' ? /quiet\/.|manifest|segment/.test(what) : kind !== 'election' && what !== 'sys',
@@ -89,7 +91,9 @@ export abstract class ColdSites extends SimSites {
     throw new Violation(`the tenants do not become cold: ${states.slice(0, 20).join('; ')}`);
   }
 
-  /** Logs in at one server after another, as a client does. Returns the log's end after the commit, or null. */
+  /**
+   * Logs in at one server after another, as a client does. Returns the log's end after the commit, or null.
+   */
   async write(
     site: Site,
     name: string,

@@ -1,6 +1,7 @@
 /**
- * Tenants that cool and wake while servers die, at random and at each step of cooling. Checks Z1 and Z5 throughout.
- * Then, with all tenants cold, checks Z8, Z7, and that a replaced site stays closed (W1) and loses nothing (K2).
+ * Tenants that cool and wake while servers die, at random and at each step of cooling. Checks Z1 and Z5
+ * throughout. Then, with all tenants cold, checks Z8, Z7, and that a replaced site stays closed (W1) and
+ * loses nothing (K2).
  */
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';

@@ -77,7 +77,8 @@ export const clusterMutants: readonly Mutant[] = [
         },
       ),
     ],
-    // It takes a switchover, the loss of the new primary, and a kill late in the failover: about one seed in 300.
+    // It takes a switchover, the loss of the new primary, and a kill late in the failover: about one seed in
+    // 300.
     caughtBy: /^no way forward[^]*reaches F[5-7]/,
     seed: 274,
     seedsMax,

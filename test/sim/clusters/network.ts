@@ -1,6 +1,6 @@
 /**
- * TCP between simulated hosts. A partition delays packets until it heals, as retransmission does, and makes connection attempts
- * time out. A killed process resets its connections, and its ports refuse new ones.
+ * TCP between simulated hosts. A partition delays packets until it heals, as retransmission does, and makes
+ * connection attempts time out. A killed process resets its connections, and its ports refuse new ones.
  */
 import { addressText } from '../../../src/base/address.ts';
 import type { Connection, Net } from '../../../src/platform/net.ts';
@@ -16,7 +16,7 @@ export class Network {
   siteLatencyMs = latencyMs;
   readonly #scheduler: Scheduler;
   readonly #listeners = new Map<string, { process: SimProcess; accept: (connection: Connection) => void }>();
-  /** packets that wait for a partition to heal, by `from to` */
+  /** Packets that wait for a partition to heal, by `from to`. */
   readonly #cuts = new Map<string, (() => void)[]>();
 
   constructor(scheduler: Scheduler) {
@@ -94,7 +94,7 @@ class Socket implements Connection {
   readonly #send: (act: (remote: Socket) => void) => void;
   readonly #closed = Promise.withResolvers<void>();
   readonly #forgetKill: () => void;
-  /** received before anybody listened */
+  /** The data that arrived before there was a listener. */
   readonly #unread: Uint8Array[] = [];
   #onData: ((bytes: Uint8Array) => void) | null = null;
   #isOpen = true;

@@ -1,6 +1,7 @@
 /**
- * One run of a server process: its clock, disk and SQLite workers. Files and SQLite are real. After `kill` no timer fires and
- * no I/O starts or completes, and the data directory stays exactly as SIGKILL would have left it.
+ * One run of a server process: its clock, disk and SQLite workers. Files and SQLite are real. After `kill` no
+ * timer fires and no I/O starts or completes, and the data directory stays exactly as SIGKILL would have left
+ * it.
  */
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { basename, relative } from 'node:path';
@@ -30,7 +31,7 @@ export class SimProcess {
   readonly #directory: string;
   readonly #ioMs: () => number;
   readonly #running = new Set<Promise<unknown>>();
-  /** what the kernel would close */
+  /** What the kernel would close. */
   readonly #handles = new Set<{ close(): unknown }>();
   readonly #onKill = new Set<() => void>();
 

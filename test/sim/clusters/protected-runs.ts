@@ -1,4 +1,7 @@
-/** Cold tenants under a protection policy. A seed chooses one script, the sizes of the sites, and the moments of its faults. */
+/**
+ * Cold tenants under a protection policy. A seed chooses one script, the sizes of the sites, and the moments
+ * of its faults.
+ */
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
 import type { ProtectionMode } from '../../../src/role/protection/record.ts';
@@ -47,7 +50,10 @@ async function mustKeep(world: SiteRoles, site: Site, name: string, invariant: s
   check(protection?.verdict === 'certified', `${name} is not certified: ${protection?.why}`);
 }
 
-/** A switchover and three automatic failovers. Each time one tenant wakes as its site is cut off, and two stay cold. */
+/**
+ * A switchover and three automatic failovers. Each time one tenant wakes as its site is cut off, and two stay
+ * cold.
+ */
 const disasters: Script = async (world, random, observer) => {
   const { a, b, scheduler, network, names } = world;
   await world.untilCold();
@@ -105,7 +111,10 @@ const certified: Script = async (world, random) => {
   for (const name of world.names) await mustKeep(world, b, name, 'P1');
 };
 
-/** The standby's site is away. A tenant that wakes degrades without a second timeout, and only the others fail over. */
+/**
+ * The standby's site is away. A tenant that wakes degrades without a second timeout, and only the others fail
+ * over.
+ */
 const outage: Script = async world => {
   const { a, b, scheduler } = world;
   await protect(world, 'maximum-availability');

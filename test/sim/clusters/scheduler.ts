@@ -1,7 +1,7 @@
 /**
- * Virtual time for code that also does real I/O. A file operation or an SQLite request takes one virtual millisecond by default, and
- * time stands still until it has really finished. Leases and timeouts therefore do not depend on the speed of the machine,
- * and waiting for one costs only the events in between.
+ * Virtual time for code that also does real I/O. A file operation or an SQLite request takes one virtual
+ * millisecond by default, and time stands still until it has really finished. Leases and timeouts therefore
+ * do not depend on the speed of the machine, and waiting for one costs only the events in between.
  */
 import { EventLoop } from '../../support/sim/event-loop.ts';
 import { Costs } from './costs.ts';
@@ -62,7 +62,9 @@ export class Scheduler {
     }
   }
 
-  /** Resolves when nothing more can happen without an event. The servers batch their work with `setImmediate`. */
+  /**
+   * Resolves when nothing more can happen without an event. The servers batch their work with `setImmediate`.
+   */
   async settle(): Promise<void> {
     do {
       while (this.#blockers.length > 0) await Promise.all(this.#blockers.splice(0));

@@ -1,6 +1,6 @@
 /**
- * A site and its servers, composed as `src/server/compose.ts` does it, with the default configuration. The MySQL and HTTP
- * listeners are left out: clients and commands call what is behind them.
+ * A site and its servers, composed as `src/server/compose.ts` does it, with the default configuration. The
+ * MySQL and HTTP listeners are left out: clients and commands call what is behind them.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -38,11 +38,11 @@ export interface Surroundings {
   readonly network: Network;
   readonly workers: WorkerPool;
   readonly random: SimRandom;
-  /** whether the servers publish and relay routes */
+  /** Whether the servers publish and relay routes. */
   readonly hasRoutes?: boolean;
-  /** receives the servers' log records */
+  /** Receives the servers' log records. */
   readonly log: (line: string) => void;
-  /** a step of a role change has become durable, such as `role:F5` */
+  /** A step of a role change has become durable, such as `role:F5`. */
   readonly reached: (server: Server, point: string) => void;
 }
 
@@ -57,11 +57,11 @@ export interface Serving {
 export class Site {
   readonly name: string;
   readonly servers: readonly Server[];
-  /** it never starts again */
+  /** It never starts again. */
   isLost = false;
-  /** false between dropping the tenant and creating it again */
+  /** False between dropping the tenant and creating it again. */
   hasTenant = true;
-  /** known once a server has started */
+  /** Known once a server has started. */
   id = '';
   readonly #random: Random;
 
@@ -80,7 +80,7 @@ export class Site {
     return this.servers.map(({ name }) => name);
   }
 
-  /** the value of `--from` at another site */
+  /** The value of `--from` at another site. */
   get peerAddresses(): string {
     return this.servers.map(({ peerAddress }) => peerAddress).join(';');
   }
@@ -119,7 +119,7 @@ export class Site {
 
 export class Server {
   readonly site: Site;
-  /** also its host name */
+  /** The server's name is also its host name. */
   readonly name: string;
   readonly config: ServerConfig;
   readonly peerAddress: string;

@@ -1,4 +1,7 @@
-/** Two whole sites in one process under virtual time. A subclass decides what happens to them, and checks the outcome. */
+/**
+ * Two whole sites in one process under virtual time. A subclass decides what happens to them, and checks the
+ * outcome.
+ */
 import crypto from 'node:crypto';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

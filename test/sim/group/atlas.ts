@@ -1,7 +1,7 @@
 /**
- * What the faults of a run may not do, because no protocol survives it: the voters that keep their data and answer
- * must stay a majority of every list of voters that may be in force. With an arbiter, and without it, any such majority holds a
- * member of any majority of the members, and so everything that was committed.
+ * What the faults of a run may not do, because no protocol survives it: the voters that keep their data and
+ * answer must stay a majority of every list of voters that may be in force. With an arbiter, and without it,
+ * any such majority holds a member of any majority of the members, and so everything that was committed.
  */
 import type { NodeId, Scn } from '../../../src/base/scalars.ts';
 import { compareVersions, haveSameVoters, noVersion } from '../../../src/codec/config-record.ts';
@@ -26,8 +26,9 @@ export function areListsSafe(world: GroupWorld, without: NodeId): boolean {
 }
 
 /**
- * Whether somebody has, or can take, the record that the arbiter holds. Log that its maker began with, and that nobody else has,
- * may have been committed by fewer, as far as anybody else can know: then it must come back.
+ * Whether somebody has, or can take, the record that the arbiter holds. Log that its maker began with, and
+ * that nobody else has, may have been committed by fewer, as far as anybody else can know: then it must come
+ * back.
  */
 function hasSuccessor(world: GroupWorld, without: NodeId): boolean {
   const { config, basis } = world.arbitration.present?.image ?? { config: null, basis: null };
@@ -56,8 +57,8 @@ export function isListSafe(world: GroupWorld, voters: readonly NodeId[]): boolea
 }
 
 /**
- * Whether the log may be cut back to `to`: a replica whose database holds more begins anew, and where others lost their data
- * that may be one too many. With nobody lost it is for the log itself to refuse.
+ * Whether the log may be cut back to `to`: a replica whose database holds more begins anew, and where others
+ * lost their data that may be one too many. With nobody lost it is for the log itself to refuse.
  */
 export function isFlashbackSafe(world: GroupWorld, members: readonly NodeId[], to: Scn): boolean {
   if (members.every(id => !world.isLost(id))) return true;

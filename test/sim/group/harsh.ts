@@ -1,7 +1,8 @@
 /**
- * The faults of the swarm `harsh`: writes that went to the wrong place, reads that fail for a moment or for good, machines that are
- * suspended, wall clocks that are hours behind, and pauses, stalls, slow disks and slow networks that last for many leases. All of
- * them are over when the chaos is: what waits for one could not be told that it ended early.
+ * The faults of the swarm `harsh`: writes that went to the wrong place, reads that fail for a moment or for
+ * good, machines that are suspended, wall clocks that are hours behind, and pauses, stalls, slow disks and
+ * slow networks that last for many leases. All of them are over when the chaos is: what waits for one could
+ * not be told that it ended early.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Lsn } from '../../../src/base/scalars.ts';
@@ -137,9 +138,10 @@ export class HarshFaults {
   }
 
   /**
-   * The write of a group went to the sector of `at`, and its own place has the zeros from before. The page cache hid that until now:
-   * what was acknowledged meanwhile was acknowledged in good faith. A group of which nothing on the disk says that it was durable
-   * is in its own place as well: zeros there cannot be told from a write that a crash prevented (docs/start/guarantees.md).
+   * The write of a group went to the sector of `at`, and its own place has the zeros from before. The page
+   * cache hid that until now: what was acknowledged meanwhile was acknowledged in good faith. A group of
+   * which nothing on the disk says that it was durable is in its own place as well: zeros there cannot be
+   * told from a write that a crash prevented (docs/start/guarantees.md).
    */
   #misdirect(node: GroupNode, path: string, at: number): void {
     const { disk, platter } = node;
@@ -163,7 +165,10 @@ export class HarshFaults {
     disk.overwrite(path, to, bytes);
   }
 
-  /** How far its log was durable, by the word of its meta image, of its last block's name, or of its last group. */
+  /**
+   * How far its log was durable, by the word of its meta image, of its last block's name, or of its last
+   * group.
+   */
   #provenEnd({ disk, platter }: GroupNode): number {
     const { blockBytes } = this.#world.options;
     const { lsn } = must(platter.boundaries.at(-2), 'a last group');

@@ -1,6 +1,7 @@
 /**
- * Clients: they append to the lists of keys at whoever says it leads, and at others, read them back, and remember what they
- * were told and when: what K1 to K3 judge. To K1 a key is a register that holds the last of its list.
+ * Clients: they append to the lists of keys at whoever says it leads, and at others, read them back, and
+ * remember what they were told and when: what K1 to K3 judge. To K1 a key is a register that holds the last
+ * of its list.
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
@@ -14,14 +15,14 @@ import type { GroupWorld } from './world.ts';
 export interface ClientCall {
   readonly kind: 'read' | 'write';
   readonly key: string;
-  /** of a write; of a read once it is answered */
+  /** The value written, or the value read once the response has arrived. */
   value: number | null;
   readonly calledAt: number;
-  /** Infinity while there is no answer */
+  /** Infinity while there is no answer. */
   returnedAt: number;
-  /** end of a write in the log of the node that took it */
+  /** End of a write in the log of the node that took it. */
   readonly endLsn: Lsn | undefined;
-  /** the flashbacks that had happened when it was called: what they cut off is lost for good reason */
+  /** The number of flashbacks before the call. A later one may rightly discard the write. */
   readonly age: number;
 }
 
@@ -29,22 +30,22 @@ export interface ClientCall {
 export interface ListRead {
   readonly key: string;
   readonly serials: readonly number[];
-  /** undefined: a weak read, which may be of any age */
+  /** Undefined for a weak read, which may be of any age. */
   readonly call: ClientCall | undefined;
 }
 
 export class Load {
   readonly calls: ClientCall[] = [];
   readonly lists: ListRead[] = [];
-  /** writes that were refused: nothing of them may be seen */
+  /** Writes that were refused: nothing of them may be seen. */
   readonly refused = new Set<number>();
   readonly #world: GroupWorld;
   readonly #random: SimRandom;
   #tick = 0;
   #isOver = false;
-  /** nobody writes until then */
+  /** Nobody writes until then. */
   #lullUntil = 0;
-  /** counts flashbacks */
+  /** Counts flashbacks. */
   age = 0;
 
   constructor(world: GroupWorld, random: SimRandom) {
@@ -142,7 +143,10 @@ export class Load {
     }
   }
 
-  /** What the machine of a leader says, once it has what is committed now, if it leads until then and holds the lease. */
+  /**
+   * What the machine of a leader says, once it has what is committed now, if it leads until then and holds
+   * the lease.
+   */
   #read(node: GroupNode, life: Life): void {
     const key = this.#key();
     const { age } = this;
@@ -155,7 +159,8 @@ export class Load {
     }
     node.whenApplied(life, () => {
       if (node.life !== life || life.log.state().proposalId !== proposalId || !life.log.holdsLease()) return;
-      // What it waited for was cut off meanwhile, and other log has come as far: it reads of another history than it asked.
+      // What it waited for was cut off meanwhile, and other log has come as far: it reads of another history
+      // than it asked.
       if (this.age !== age) return;
       const serials = life.machine.read(key);
       const value = serials.at(-1) ?? null;

@@ -1,6 +1,6 @@
 /**
- * Disasters at two sites with many cold tenants. Five tenants are real, and the others are copies that must never
- * wake (`cold-copies.ts`). `OBS_COLD_TENANTS=100,5000,50000` chooses the sizes, and `OBS_COLD_EVENTS=3`
+ * Disasters at two sites with many cold tenants. Five tenants are real, and the others are copies that must
+ * never wake (`cold-copies.ts`). `OBS_COLD_TENANTS=100,5000,50000` chooses the sizes, and `OBS_COLD_EVENTS=3`
  * leaves out the last and most expensive event.
  */
 // @module-tag shard2

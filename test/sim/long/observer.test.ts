@@ -1,4 +1,6 @@
-/** Automatic failover: random runs that reach every outcome, and a crash at every step of the main scenario. */
+/**
+ * Automatic failover: random runs that reach every outcome, and a crash at every step of the main scenario.
+ */
 import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
 import { runSeedRange } from '../command.ts';

@@ -1,6 +1,7 @@
 /**
- * One run in which an operator fails over while automatic failover is enabled, or a primary restarts without its
- * standby. X1 holds for manual failovers too. X5: the lease opens a restarted primary only on the other site's assurance.
+ * One run in which an operator fails over while automatic failover is enabled, or a primary restarts without
+ * its standby. X1 holds for manual failovers too. X5: the lease opens a restarted primary only on the other
+ * site's assurance.
  */
 import { must } from '../../../src/base/assert.ts';
 import { assuranceReviewMs } from '../../../src/ops/failover/limits.ts';
@@ -64,7 +65,9 @@ function lostSite(scene: Scene): void {
   reconnect();
 }
 
-/** The primary restarts within its lease after a failover that did not wait, and reaches only the observer. */
+/**
+ * The primary restarts within its lease after a failover that did not wait, and reaches only the observer.
+ */
 function override(scene: Scene): void {
   const { sim, world, a, b, tenant } = scene;
   const start = world.crash(a.machines);

@@ -1,4 +1,7 @@
-/** X3: after faults heal one site acknowledges writes and the replaced one is readmitted, and a lost site is replaced. */
+/**
+ * X3: after faults heal one site acknowledges writes and the replaced one is readmitted, and a lost site is
+ * replaced.
+ */
 import { covers } from '../../../src/role/observer/waivers.ts';
 import { isDegraded, protectionOf } from '../../../src/role/protection/record.ts';
 import { holdsWrites, isUnfinished } from '../../../src/role/row.ts';

@@ -1,4 +1,7 @@
-/** X6: after a failover the mode is raised again without an operator, and a second automatic failover keeps X1 and X2. */
+/**
+ * X6: after a failover the mode is raised again without an operator, and a second automatic failover keeps X1
+ * and X2.
+ */
 import { protectionOf } from '../../../src/role/protection/record.ts';
 import { InvariantBroken } from '../role/invariants/all.ts';
 import { Sim, simulate, type Trace } from './machines.ts';

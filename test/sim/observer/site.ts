@@ -1,6 +1,6 @@
 /**
- * The servers of a site. Each runs the real `SiteLease`, and the leader of the sys tenant runs the real `FailoverControl` over a
- * model of its store. A deposed leader goes on for a while before it notices.
+ * The servers of a site. Each runs the real `SiteLease`, and the leader of the sys tenant runs the real
+ * `FailoverControl` over a model of its store. A deposed leader goes on for a while before it notices.
  */
 import type { ServerOperations } from '../../../src/api/operations.ts';
 import { runBatch } from '../../../src/api/tenant-batch.ts';

@@ -141,7 +141,10 @@ export class Tenant {
     return network.call(from, server?.process, orderMs, serve, orders);
   }
 
-  /** Replaces a site's copy with one of the primary's history, as `reinstate` does. False if it cannot reach the primary. */
+  /**
+   * Replaces a site's copy with one of the primary's history, as `reinstate` does. False if it cannot reach
+   * the primary.
+   */
   reinstate(site: Site): boolean {
     const { primary, roles } = this;
     const model = roles.site(site.name);

@@ -1,6 +1,7 @@
 /**
- * The world of the observer simulation: two paired sites A and B, their observer, sometimes a third site C, and one or two
- * tenants with clients at every site. It has the faults and the operator's actions; a run decides when they happen.
+ * The world of the observer simulation: two paired sites A and B, their observer, sometimes a third site C,
+ * and one or two tenants with clients at every site. It has the faults and the operator's actions; a run
+ * decides when they happen.
  */
 import type { EnableAutoFailover } from '../../../src/api/site/auto-failover-types.ts';
 import { must } from '../../../src/base/assert.ts';

@@ -1,6 +1,6 @@
 /**
- * A server with one replica of every tenant: the real cores, drivers, election queue and server leases, on a `Processor`. Logs
- * are kept in memory, and the layers above are a takeover that only costs time.
+ * A server with one replica of every tenant: the real cores, drivers, election queue and server leases, on a
+ * `Processor`. Logs are kept in memory, and the layers above are a takeover that only costs time.
  */
 import { must } from '../../../src/base/assert.ts';
 import {
@@ -93,7 +93,7 @@ class ChargedCore extends PalfCore {
 export class LoadedReplica {
   readonly driver: StreamDriver;
   readonly #server: LoadedServer;
-  /** counts role changes, so that a takeover notices the end of its term */
+  /** Counts role changes, so that a takeover notices the end of its term. */
   #term = 0;
   #isTakenOver = false;
 
@@ -206,7 +206,7 @@ export class LoadedServer {
   /** Holds only the ceiling of the leases. */
   readonly disk: SimDisk;
   readonly services: StreamServices;
-  /** by tenant; missing until it is opened */
+  /** The replicas by tenant. An unopened one is missing. */
   readonly replicas: (LoadedReplica | undefined)[] = [];
   readonly #stored: readonly Stored[];
   readonly #handlers = new Map<number, (from: NodeId, payload: Uint8Array) => void>();

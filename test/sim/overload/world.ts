@@ -1,5 +1,6 @@
 /**
- * Three servers with many tenants, a few of them in use, and a processor each. A seed chooses one outage, and checks the recovery:
+ * Three servers with many tenants, a few of them in use, and a processor each. A seed chooses one outage, and
+ * checks the recovery:
  *
  * - N1: it ends. Every tenant has a leader in its primary zone, and the idle ones are quiet.
  * - N2: its work per tenant is below a constant, so it grows linearly.
@@ -79,7 +80,7 @@ export class OverloadWorld {
     number,
     { readonly at: LoadedReplica; readonly end: Lsn; readonly began: number }
   >();
-  /** by active tenant, when the last write that was committed began */
+  /** By active tenant, when the last write that was committed began. */
   readonly #wroteAt = new Map<number, number>();
   /** The time between two checks of all tenants. */
   readonly #sampleMs: number;

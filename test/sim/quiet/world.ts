@@ -1,6 +1,6 @@
 /**
- * The `quiet` swarm: mostly idle tenants on a primary, a standby and a cascaded standby, under partitions, kills, lost leases
- * and drops. It checks D8 throughout, and G9 after the faults have healed.
+ * The `quiet` swarm: mostly idle tenants on a primary, a standby and a cascaded standby, under partitions,
+ * kills, lost leases and drops. It checks D8 throughout, and G9 after the faults have healed.
  */
 import { simClock } from '../../support/sim/clock.ts';
 import { SimRandom } from '../../support/sim/random.ts';
@@ -29,7 +29,7 @@ export class QuietWorld {
   readonly #random: SimRandom;
   readonly #trace: ((line: string) => void) | undefined;
   readonly #sites: readonly [Site, Site, Site];
-  /** by tenant: every commit of the primary's site, also of a leader other than the simulated server */
+  /** By tenant: every commit of the primary's site, also of a leader other than the simulated server. */
   readonly #truth: Commit[][] = tenants.map(() => []);
   /** A heartbeat that a partition has briefly delayed counts until a newer one has passed both hops. */
   #delayedUntil = 0;
@@ -166,7 +166,10 @@ export class QuietWorld {
       );
   }
 
-  /** D8: a standby never reports itself current as of a commit that it lacks, nor a lag below the age of that commit. */
+  /**
+   * D8: a standby never reports itself current as of a commit that it lacks, nor a lag below the age of that
+   * commit.
+   */
   #checkLag(name: string, copy: Copy, commits: readonly Commit[]): void {
     const now = this.clock.wall();
     const { lag, sync, applied } = copy.puller.status();

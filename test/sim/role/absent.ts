@@ -17,7 +17,9 @@ export const runAbsent = (seed: number): Counts => ({
   ...withdrawNotice(integers(seed)),
 });
 
-/** B rolls a switchover back before its seal, and begins another. The first withdrawal may reach C only then. */
+/**
+ * B rolls a switchover back before its seal, and begins another. The first withdrawal may reach C only then.
+ */
 function withdrawNotice(random: () => number): Counts {
   const world = new World({ sites: 3, transport: 'network', random, check: checkAll });
   const [, b, c] = world.sites;

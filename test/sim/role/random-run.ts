@@ -1,7 +1,7 @@
 /**
- * One random run: sites crash, return and hold elections, links are cut, answers get lost, the archive dies or refuses, and
- * commands are given on all sites at the worst moments; then everything heals and an operator finishes what is left.
- * One seed decides everything.
+ * One random run: sites crash, return and hold elections, links are cut, answers get lost, the archive dies
+ * or refuses, and commands are given on all sites at the worst moments; then everything heals and an operator
+ * finishes what is left. One seed decides everything.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
@@ -92,7 +92,10 @@ export function runRandom(run: RandomRun): string {
 
 const hasRefusals = (seed: number): boolean => seed % 7 === 4 || seed % 7 === 6;
 
-/** The archive refuses in one of its ways, a site loses its leader for a few requests, an operator forces a failover. */
+/**
+ * The archive refuses in one of its ways, a site loses its leader for a few requests, an operator forces a
+ * failover.
+ */
 function refuse(world: World, promoted: 'B' | 'C' | null, random: () => number): void {
   const index = (length: number): number => Math.floor(random() * length);
   const { chain, sites, elections } = world;
@@ -114,7 +117,10 @@ function overridingFailover(world: World): RoleCommand {
   };
 }
 
-/** Every fault but the archive's ends. Some site must then accept writes, at the latest after a forced failover. */
+/**
+ * Every fault but the archive's ends. Some site must then accept writes, at the latest after a forced
+ * failover.
+ */
 function promoteWithoutArchive(world: World, promoted: 'B' | 'C'): void {
   endFaults(world);
   restart(world, ...world.sites.map(site => site.name));
@@ -167,7 +173,8 @@ function heal(world: World, promoted: 'B' | 'C' | null): void {
     const kinds: readonly RoleCommand['kind'][] = round % 2 === 0 ? ['resume'] : ['rollback', 'resume'];
     for (const kind of kinds) {
       for (const site of world.sites) {
-        // OBS_ROLE_CLAIM_LOST sends the operator to a site that could not return its claim while the archive refused.
+        // OBS_ROLE_CLAIM_LOST sends the operator to a site that could not return its claim while the archive
+        // refused.
         const { site: owner, operationId } = world.chain.head();
         const keepsClaim = owner === site.name && site.row.cancelled.includes(operationId ?? '');
         const isIdle = !isUnfinished(site.row) && site.row.sealed === null;
@@ -177,8 +184,8 @@ function heal(world: World, promoted: 'B' | 'C' | null): void {
         world.settle();
       }
     }
-    // The claim of a failover that was given up, or stands still, has stopped the old primary: it is run again, and forced
-    // where the old primary answers and will not serve.
+    // The claim of a failover that was given up, or stands still, has stopped the old primary: it is run
+    // again, and forced where the old primary answers and will not serve.
     if (promoted !== null && round > 0 && world.primaries().length === 0) {
       command(world, promoted, 'activate', round > 3);
     }

@@ -1,6 +1,7 @@
 /**
- * One failover whose probe gets no answer, because the primary is slow, has moved, is known only by its archive, or
- * has just died. Checks W13: a witness that hears the primary stops a plain failover, and a dead site is not waited for.
+ * One failover whose probe gets no answer, because the primary is slow, has moved, is known only by its
+ * archive, or has just died. Checks W13: a witness that hears the primary stops a plain failover, and a dead
+ * site is not waited for.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Witness } from '../../../src/role/failover/signs-of-life.ts';

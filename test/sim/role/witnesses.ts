@@ -1,6 +1,6 @@
 /**
- * Slow links, and the signs of life that reach a standby from site A. They have a monotonic clock of their own,
- * which advances with every probe that times out and every look at the evidence.
+ * Slow links, and the signs of life that reach a standby from site A. They have a monotonic clock of their
+ * own, which advances with every probe that times out and every look at the evidence.
  */
 import { scn } from '../../../src/base/scalars.ts';
 import { siteSignPeriodMs } from '../../../src/role/limits.ts';

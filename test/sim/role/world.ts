@@ -1,6 +1,7 @@
 /**
- * The world of the role simulation: sites, a network between them, one archive chain, clients that write wherever a write
- * is taken. It carries out one effect at a time, chosen by a schedule, and can stop a site before or after any of them.
+ * The world of the role simulation: sites, a network between them, one archive chain, clients that write
+ * wherever a write is taken. It carries out one effect at a time, chosen by a schedule, and can stop a site
+ * before or after any of them.
  */
 import { assert, must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
@@ -27,7 +28,10 @@ export interface Acknowledged {
   readonly epoch: number;
 }
 
-/** A known bug put back: may carry out an effect wrongly. Undefined: this effect is carried out as it should be. */
+/**
+ * A known bug put back: may carry out an effect wrongly. Undefined: this effect is carried out as it should
+ * be.
+ */
 export type Mutant = (
   site: ModelSite,
   effect: RoleEffect,
@@ -41,7 +45,7 @@ export interface WorldOptions {
   readonly sites: number;
   readonly transport: Transport;
   readonly tenant?: { readonly tenant: string; readonly incarnation: string };
-  /** 0 ≤ x < 1; without it the oldest effect is always next */
+  /** 0 ≤ x < 1; without it the oldest effect is always next. */
   readonly random?: () => number;
   readonly mutant?: Mutant;
   /** The sites end interrupted role changes by themselves. */
@@ -74,36 +78,36 @@ export class World {
   readonly acknowledged: Acknowledged[] = [];
   readonly replies = new Map<number, Outcome<CommandResult | ControlReply>>();
   readonly chain = new ModelChain({ epoch: roleEpoch(1), site: 'A', operationId: null, start: emptyLog });
-  /** pairs `a>b` that do not hear each other */
+  /** Pairs `a>b` that do not hear each other. */
   readonly cut = new Set<string>();
   readonly witnesses = new ModelWitnesses();
-  /** sites that reach their source and get no log from it */
+  /** Sites that reach their source and get no log from it. */
   readonly stalled = new Set<string>();
-  /** effects carried out so far, per site */
+  /** Effects carried out so far, per site. */
   readonly performed = new Map<string, number>();
-  /** a failover was decided in this run: two primaries that can not see each other are then possible */
+  /** A failover was decided in this run: two primaries that can not see each other are then possible. */
   failedOver = false;
-  /** when, and under which epoch, the last failover was decided */
+  /** When, and under which epoch, the last failover was decided. */
   failover: { readonly time: number; readonly epoch: number; readonly claimed: boolean } | null = null;
-  /** events in which clients still write by themselves */
+  /** Events in which clients still write by themselves. */
   writeBudget = 0;
   now: WallMicros = wallMicros(1_000_000);
   loseReply: (() => boolean) | null = null;
-  /** whether a claim gets no answer, though it has reached the chain */
+  /** Whether a claim gets no answer, though it has reached the chain. */
   loseClaim: ((claim: EpochClaim) => boolean) | null = null;
-  /** what a site answers to whoever asks it anything, by its name */
+  /** The error with which a site refuses every request, by site name. */
   readonly refusals = new Map<string, ObError>();
-  /** how many more requests a site answers without a leader, by its name */
+  /** How many more requests a site answers without a leader, by its name. */
   readonly elections = new Map<string, number>();
-  /** requests that got no response so far */
+  /** Requests that got no response so far. */
   silences = 0;
-  /** by token */
+  /** The commands by token. */
   readonly commands = new Map<number, GivenCommand>();
-  /** stops a site before or after its n-th effect */
+  /** Stops a site before or after its n-th effect. */
   crashPlan: { readonly site: string; readonly at: number; readonly when: 'before' | 'after' } | null = null;
-  /** the effect at which the plan stopped a site */
+  /** The effect at which the plan stopped a site. */
   crashedAt: string | null = null;
-  /** carries out the timers and the calls for the site's lease, in a simulation that has its own time */
+  /** Carries out the timers and the calls for the site's lease, in a simulation that has its own time. */
   delegate:
     | ((site: ModelSite, effect: RoleEffect, finish: (outcome: Outcome<unknown>) => void) => void)
     | null = null;
@@ -204,7 +208,9 @@ export class World {
     this.#take(source, source.step({ kind: 'standby-seen', standby: { site: name, address } }, this.now));
   }
 
-  /** Runs until only sleepers are left, or `eventsMax` events have passed. Returns whether it came to rest. */
+  /**
+   * Runs until only sleepers are left, or `eventsMax` events have passed. Returns whether it came to rest.
+   */
   settle(eventsMax = 4_000): boolean {
     for (let event = 0; event < eventsMax; event += 1) if (!this.event()) return true;
     return false;
@@ -318,7 +324,9 @@ export class World {
     });
   }
 
-  /** Retries that never end by themselves (a restart check, a notice) are woken a few times, then left asleep. */
+  /**
+   * Retries that never end by themselves (a restart check, a notice) are woken a few times, then left asleep.
+   */
   #wakeSleeper(): boolean {
     for (const site of this.sites) {
       const sleeper = site.pending.find(({ effect, waiting }) => effect.kind === 'timer.sleep' && !waiting);
@@ -616,7 +624,8 @@ export class World {
     if (source === undefined || source === site || !this.connected(site, source)) return false;
     source.followers.add(site.address);
     if (source.row.epoch < site.row.epoch) {
-      // There are seconds between the tries of a pull: a failover at rest hears of its own claim now and then.
+      // There are seconds between the tries of a pull: a failover at rest hears of its own claim now and
+      // then.
       const login = `${site.name} ${site.generation}>${source.name} ${source.generation}`;
       if (source.row.step === 'F4' && this.#refusedPulls.has(login)) return false;
       this.#refusedPulls.add(login);

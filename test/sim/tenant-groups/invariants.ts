@@ -5,7 +5,10 @@ import { InvariantBroken } from '../role/invariants/all.ts';
 import type { ModelSite } from '../role/site.ts';
 import type { World } from '../role/world.ts';
 
-/** `id` and `acknowledged` come from one counter, so they order the start of one commit and the end of another. */
+/**
+ * `id` and `acknowledged` come from one counter, so they order the start of one commit and the end of
+ * another.
+ */
 export interface Commit {
   readonly id: number;
   readonly tenant: string;

@@ -1,6 +1,7 @@
 /**
- * A tenant group at two sites. Each member is a world of the role simulation, with the real role core. This adds the group's own
- * cores, two servers with skewed clocks at each site, closed SCNs, and standbys that apply only what their group allows.
+ * A tenant group at two sites. Each member is a world of the role simulation, with the real role core. This
+ * adds the group's own cores, two servers with skewed clocks at each site, closed SCNs, and standbys that
+ * apply only what their group allows.
  */
 import { ObError } from '../../../src/base/errors.ts';
 import { closedScnMarginMs } from '../../../src/base/limits.ts';
@@ -157,7 +158,10 @@ export class GroupWorld {
     }
   }
 
-  /** Replaces the fenced members by copies of their primaries. A former primary whose log has not diverged only follows. */
+  /**
+   * Replaces the fenced members by copies of their primaries. A former primary whose log has not diverged
+   * only follows.
+   */
   reinstate(site: string): void {
     for (const world of this.members) {
       const [copy, primary] = [world.site(site), world.site(otherThan(site))];

@@ -1,4 +1,7 @@
-/** Runs a statement on a real MySQL server and on this one, and says how the results differ: in values, or in the columns' metadata. */
+/**
+ * Runs a statement on a real MySQL server and on this one, and says how the results differ: in values, or in
+ * the columns' metadata.
+ */
 import type { Connection, ConnectionOptions, FieldPacket, ResultSetHeader } from 'mysql2/promise';
 import { setup } from './statements.ts';
 
@@ -98,12 +101,15 @@ const metadataOf = (column: FieldPacket): Record<string, unknown> => ({
 });
 
 export interface Difference {
-  /** `refused`: only this server fails. `accepted`: only MySQL does. Any other is `values`, or the name of a column's property. */
+  /**
+   * `refused`: only this server fails. `accepted`: only MySQL does. Any other is `values`, or the name of a
+   * column's property.
+   */
   readonly kind: string;
   readonly sql: string;
   readonly mysql: unknown;
   readonly ours: unknown;
-  /** of this server */
+  /** The warnings of this server. */
   readonly warnings: readonly string[];
 }
 

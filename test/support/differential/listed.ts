@@ -1,4 +1,7 @@
-/** The differences from MySQL that docs/reference/mysql.md lists, as far as the generated statements meet them. */
+/**
+ * The differences from MySQL that docs/reference/mysql.md lists, as far as the generated statements meet
+ * them.
+ */
 import type { Difference } from './comparison.ts';
 
 const hasInnerQuery = (sql: string): boolean => sql.includes('(SELECT ');

@@ -1,4 +1,7 @@
-/** Runs one statement on every path of the dialect: fast or translated, and with literals, parameters or variables. */
+/**
+ * Runs one statement on every path of the dialect: fast or translated, and with literals, parameters or
+ * variables.
+ */
 import type { Cell } from '../../../src/base/cell.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import type { ClientParameters } from '../../../src/sql/plan-parameters.ts';
@@ -38,7 +41,10 @@ function bound(
   return { sql: text, parameters };
 }
 
-/** The scale of a result follows from the literals that it is computed from, which a parameter cannot stand for. */
+/**
+ * The scale of a result follows from the literals that it is computed from, which a parameter cannot stand
+ * for.
+ */
 function decidesType(literal: string, before: string): boolean {
   const outer = before.replaceAll(/\([^()]*\)/g, ' ');
   if (outer !== before) return decidesType(literal, outer);

@@ -1,4 +1,7 @@
-/** Generates statements from a seed. In the grammar, `{kind}` stands for any form of that kind, and every expression has a known type. */
+/**
+ * Generates statements from a seed. In the grammar, `{kind}` stands for any form of that kind, and every
+ * expression has a known type.
+ */
 import { SimRandom } from '../sim/random.ts';
 
 export const setup: readonly string[] = [

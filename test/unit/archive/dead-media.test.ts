@@ -1,6 +1,6 @@
 /**
- * A call to a dead NFS mount never returns, and no signal but the last ends who waits in it. Here it is the opening of a
- * pipe that nobody writes to, which holds its thread in the same way.
+ * A call to a dead NFS mount never returns, and no signal but the last ends who waits in it. Here it is the
+ * opening of a pipe that nobody writes to, which holds its thread in the same way.
  */
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';

@@ -148,7 +148,7 @@ test('a change of an object rings at a watcher', async () => {
   const rang = new Promise<void>(resolve => {
     store.watch('head', resolve);
   });
-  // notices begin some time after the call: change it until one comes
+  // Notices begin some time after the call: change it until one comes.
   const changes: Promise<unknown>[] = [];
   const timer = setInterval(() => {
     changes.push(store.put('head', nodeRandom.bytes(4)));

@@ -1,4 +1,7 @@
-/** Archives of idle tenants, in virtual time. `test/sim/idle-archives` tries the same rules with random faults. */
+/**
+ * Archives of idle tenants, in virtual time. `test/sim/idle-archives` tries the same rules with random
+ * faults.
+ */
 import { expect, test } from 'vitest';
 import { readCatalog } from '../../../src/archive/backup/catalog.ts';
 import { chooseBackup } from '../../../src/archive/backup/base-backup.ts';
@@ -111,7 +114,7 @@ test('a claim without a notice is found at the first write', async () => {
   const fence = new EpochFence({ store, tenant, siteId: 'south', clock, random });
   await clock.until(fence.claimEpoch({ epoch: roleEpoch(2), operationId: 'f', cut: end }));
   world.write(log, 1);
-  // less than the archiver collects log for
+  // This is shorter than the time for which the archiver collects log.
   await clock.run(40);
   expect(world.fenced).toBe(1);
 });
@@ -151,7 +154,7 @@ test('the objects of dead servers are deleted', async () => {
     await world.time.run(30_000);
   }
   expect(keys('quiet/').length).toBe(1);
-  // the watermark and the anchor of this server, and at most those of the one before
+  // The watermark and the anchor of this server, and at most those of the one before.
   expect(keys('watermarks/').length).toBeLessThanOrEqual(4);
 });
 

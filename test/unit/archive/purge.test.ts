@@ -138,7 +138,7 @@ test('what no time of the window needs goes, later and by itself; each time of i
   expect([...world.medium.objects.keys()]).toEqual(before);
 
   expect(await purge(windowStart)).toEqual(plan);
-  // nothing is gone yet that somebody may be reading
+  // Nothing is gone yet that somebody may be reading.
   expect(before.filter(key => !world.medium.objects.has(key))).toEqual([]);
   await restorable();
   await write();

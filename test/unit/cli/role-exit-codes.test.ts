@@ -1,4 +1,6 @@
-/** What a role command ends with when the server tells it of a failure: scripts act on the exit code alone. */
+/**
+ * What a role command ends with when the server tells it of a failure: scripts act on the exit code alone.
+ */
 import { execFile } from 'node:child_process';
 import { createServer } from 'node:http';
 import { fileURLToPath } from 'node:url';

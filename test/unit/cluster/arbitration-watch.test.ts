@@ -1,4 +1,7 @@
-/** Probes between servers: who is told dead, and when nobody can say; what the log streams are told, and what is noted. */
+/**
+ * Probes between servers: who is told dead, and when nobody can say; what the log streams are told, and what
+ * is noted.
+ */
 import { afterEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import type { LogState } from '../../../src/base/log-access.ts';

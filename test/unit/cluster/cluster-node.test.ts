@@ -160,7 +160,7 @@ test('while the disk has little room every log gives up what nobody needs, howev
   const replicas = { ...noReplicas, all: () => logs } as unknown as LocalReplicas;
   const node = nodeOf(clock, calls, { replicas, freeBytes: () => Promise.resolve(freeBytes) });
   onTestFinished(() => node.stop());
-  /** oldest blocks after another look at the disk */
+  /** Oldest blocks after another look at the disk. */
   const look = async (): Promise<number[]> => {
     clock.advance(heartbeatMs);
     await new Promise(setImmediate);

@@ -1,4 +1,7 @@
-/** A real columnstore process on a SQLite file: types, unfit tables, what queries may do, their limits, and resuming. */
+/**
+ * A real columnstore process on a SQLite file: types, unfit tables, what queries may do, their limits, and
+ * resuming.
+ */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Many log streams on three simulated servers. What happens to a single stream under faults is in `test/sim/group`. */
+/**
+ * Many log streams on three simulated servers. What happens to a single stream under faults is in
+ * `test/sim/group`.
+ */
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { logStreamId, type NodeId, nodeId, tenantId } from '../../../src/base/scalars.ts';
@@ -114,7 +117,9 @@ class Fleet {
     return false;
   }
 
-  /** The pairs of servers between which messages of streams pass within `ms`, and the number of all messages. */
+  /**
+   * The pairs of servers between which messages of streams pass within `ms`, and the number of all messages.
+   */
   traffic(ms: number): { readonly pairs: string[]; readonly messages: number } {
     const pairs = new Set<string>();
     const { sent } = this.net;

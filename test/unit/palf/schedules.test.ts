@@ -1,6 +1,7 @@
 /**
- * Random schedules over bare cores: a network that loses, doubles and delays, crashes, partitions, stuck disks, changes of
- * members and leaders; then everything works, and a leader must come and commit. What is wrong is found by the rig.
+ * Random schedules over bare cores: a network that loses, doubles and delays, crashes, partitions, stuck
+ * disks, changes of members and leaders; then everything works, and a leader must come and commit. What is
+ * wrong is found by the rig.
  */
 import { expect, test } from 'vitest';
 import type { NodeId } from '../../../src/base/scalars.ts';

@@ -2,7 +2,9 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 
-/** Replaces the system's resolver in a process and its children. Only good.test is answered, and only once. */
+/**
+ * Replaces the system's resolver in a process and its children. Only good.test is answered, and only once.
+ */
 const resolver = `
 import dns from 'node:dns';
 const system = dns.lookup;

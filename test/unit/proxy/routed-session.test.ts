@@ -1,4 +1,6 @@
-/** Sessions behind a proxy that splits reads: unknown outcomes, locks, KILL, and tenants without a primary. */
+/**
+ * Sessions behind a proxy that splits reads: unknown outcomes, locks, KILL, and tenants without a primary.
+ */
 import { once } from 'node:events';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -30,7 +32,9 @@ afterAll(() => Promise.all([a.stop(), b.stop()]));
 const insert = (entry: string): string => `INSERT INTO log (entry) VALUES ('${entry}')`;
 const count = (entry: string): string => `SELECT COUNT(*) AS n FROM log WHERE entry = '${entry}'`;
 
-/** Runs `around` in place of each statement with this text, in the sessions that the server opens from now on. */
+/**
+ * Runs `around` in place of each statement with this text, in the sessions that the server opens from now on.
+ */
 function intercept(
   server: WholeFrontEnd,
   text: string,

@@ -66,7 +66,9 @@ async function start(
     expect(isOk(await client.login('root@acme', rootPassword))).toBe(true);
     return client;
   };
-  /** Cuts all connections to the server when it responds to a command with this text; the response is lost. */
+  /**
+   * Cuts all connections to the server when it responds to a command with this text; the response is lost.
+   */
   const loseResponseTo = (text: string): void => {
     let isSent = false;
     relay.alter = (bytes, direction) => {
@@ -398,7 +400,10 @@ test('clients that never log in make room for others, and are closed at the logi
   expect(await silent[2]?.rest()).toEqual([]);
 });
 
-/** Asks for 64 MB and reads nothing, until the proxy has taken all that it will. Unlike `TcpProxy`, this relay has backpressure. */
+/**
+ * Asks for 64 MB and reads nothing, until the proxy has taken all that it will. Unlike `TcpProxy`, this relay
+ * has backpressure.
+ */
 async function stallHugeResult() {
   const upstream: Socket[] = [];
   const relay = createServer(socket => {

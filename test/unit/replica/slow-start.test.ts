@@ -31,7 +31,10 @@ import { until } from '../../support/wait.ts';
 const firstId = 1_002;
 const newest = 40;
 
-/** A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its clock stands still. */
+/**
+ * A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its
+ * clock stands still.
+ */
 async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = () => 0, pool = {}) {
   const dataDirectory = mkdtempSync(join(tmpdir(), 'obstandby-start-'));
   onTestFinished(() => rmSync(dataDirectory, { recursive: true }));

@@ -1,4 +1,7 @@
-/** After a switchover the third site still follows the old primary. A failover there must end with one primary. */
+/**
+ * After a switchover the third site still follows the old primary. A failover there must end with one
+ * primary.
+ */
 import { expect, test } from 'vitest';
 import { checkAll, checkAtRest } from '../../sim/role/invariants/all.ts';
 import { runRandom } from '../../sim/role/random-run.ts';

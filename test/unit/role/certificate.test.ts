@@ -1,4 +1,7 @@
-/** A loss certificate becomes exact when the old primary returns, whatever became of the site that failed over meanwhile. */
+/**
+ * A loss certificate becomes exact when the old primary returns, whatever became of the site that failed over
+ * meanwhile.
+ */
 import { expect, test } from 'vitest';
 import { checkAll, checkAtRest } from '../../sim/role/invariants/all.ts';
 import { command } from '../../sim/role/scenario.ts';
@@ -90,7 +93,8 @@ test('what was written after a claim that came to nothing, and is here, is not c
   world.write();
   world.settle();
   world.crash('A');
-  // The claim reaches the archive, which does not answer any more; the failover is given up, and the primary serves on.
+  // The claim reaches the archive, which does not answer any more; the failover is given up, and the primary
+  // serves on.
   world.loseClaim = () => {
     world.chain.up = false;
     return true;

@@ -1,4 +1,7 @@
-/** The driver around the role core: order of effects on the local tenant, refusal of writes, failures and closing. */
+/**
+ * The driver around the role core: order of effects on the local tenant, refusal of writes, failures and
+ * closing.
+ */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { isObError, ObError } from '../../../src/base/errors.ts';

@@ -1,4 +1,7 @@
-/** A failover that stopped before its decision: forced after all, rolled back, or resumed when the primary is back. */
+/**
+ * A failover that stopped before its decision: forced after all, rolled back, or resumed when the primary is
+ * back.
+ */
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
@@ -6,7 +9,10 @@ import type { RoleCommand } from '../../../src/role/commands.ts';
 import { command, freshCommand } from '../../sim/role/scenario.ts';
 import { type Transport, World } from '../../sim/role/world.ts';
 
-/** A failover of B that passed its checks and stands before the claim of its epoch; it lacks so many writes of A. */
+/**
+ * A failover of B that passed its checks and stands before the claim of its epoch; it lacks so many writes of
+ * A.
+ */
 function stoppedAtClaim(transport: Transport, lacking = 0): World {
   const world = new World({ sites: 3, transport });
   world.write();

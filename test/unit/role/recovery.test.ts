@@ -1,4 +1,7 @@
-/** Which way a site ends a role change by itself, and when it must not. The `stalls` simulator shows that it ends. */
+/**
+ * Which way a site ends a role change by itself, and when it must not. The `stalls` simulator shows that it
+ * ends.
+ */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { checkAll } from '../../sim/role/invariants/all.ts';

@@ -256,7 +256,10 @@ test.each(['before', 'after'])(
   },
 );
 
-/** Writes reach B, `reach` runs, and that site is down with its row of then and its log from before the writes. */
+/**
+ * Writes reach B, `reach` runs, and that site is down with its row of then and its log from before the
+ * writes.
+ */
 function backWithOlderLog(
   name: string,
   reach: (world: World) => void,
@@ -360,7 +363,10 @@ test('an operator who has switched the restart check off gets the older log open
   expect(primaries(world)).toEqual(['A']);
 });
 
-/** B has its grant and has not decided; A comes back with its row from before it gave it. Returns what lets B go on. */
+/**
+ * B has its grant and has not decided; A comes back with its row from before it gave it. Returns what lets B
+ * go on.
+ */
 function forgetGrant(world: World): () => void {
   const [a, b] = [world.site('A'), world.site('B')];
   const copy = a.row;

@@ -1,4 +1,6 @@
-/** Who is let in: the handshake between nodes over real sockets, against wrong, hostile and impatient ones. */
+/**
+ * Who is let in: the handshake between nodes over real sockets, against wrong, hostile and impatient ones.
+ */
 import { connect as connectTcp, createServer, type Socket } from 'node:net';
 import fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';

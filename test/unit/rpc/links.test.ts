@@ -273,7 +273,7 @@ test('a knock makes the lower id connect at once, not after its pause', async ()
   a.links.setNodes([b]);
   await until(() => linkOf(a, b).problem !== null);
   const back = await startNode('b', { listen: b.address });
-  // a's clock stands still: only the knock can make it try.
+  // The clock of `a` stands still, so only the knock can make it try.
   back.links.setNodes([a]);
   await until(() => a.links.connected(b.id) && back.links.connected(a.id));
 });
@@ -282,7 +282,7 @@ test('a knock that was heard is no problem', async () => {
   let knocks = 0;
   const a = await startNode('a');
   const b = await startNode('b', { net: watchedNet({ onConnection: () => (knocks += 1) }) });
-  // a was not told of b: nothing comes of the knocks.
+  // Node `a` does not know `b`, so the knocks have no effect.
   b.links.setNodes([a, b]);
   await until(() => knocks === 3);
   expect(linkOf(b, a).problem).toBeNull();

@@ -104,7 +104,7 @@ test('a node whose id is not known is asked at its address, and a node whose lin
   b.links.onRequest('who', async (_, from) => from.nodeId);
   a.links.onRequest('who', async (_, from) => from.nodeId);
   expect(await a.links.requestAt(b.address, 'who', null)).toBe('a');
-  // b knows where a is; a does not know b, so there is no link until b's knock is answered.
+  // Only `b` knows the other's address, so there is no link until its knock is answered.
   b.links.setNodes([a]);
   expect(await b.links.request(a.id, 'who', null)).toBe('b');
   expect(b.links.connected(a.id)).toBe(false);

@@ -1,4 +1,6 @@
-/** Columns, tables and tenants with a case-insensitive collation. The expected values are those of MySQL 8.4. */
+/**
+ * Columns, tables and tenants with a case-insensitive collation. The expected values are those of MySQL 8.4.
+ */
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { weightTables } from '../../../src/builtins/values/weight-tables.ts';

@@ -1,4 +1,7 @@
-/** Which rows a condition or a setting chooses, over a real engine and the real wire. The rows are those of MySQL 8.4. */
+/**
+ * Which rows a condition or a setting chooses, over a real engine and the real wire. The rows are those of
+ * MySQL 8.4.
+ */
 import mysql from 'mysql2';
 import type { Connection } from 'mysql2/promise';
 import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';

@@ -8,7 +8,7 @@ import { until } from '../../support/wait.ts';
 const { connect, site } = useSqlClients();
 const conflict = { errno: 1213, sqlState: '40001' };
 const weakerLevels = ['READ COMMITTED', 'REPEATABLE READ'];
-/** in autocommit mode */
+/** This connection is in autocommit mode. */
 let other: Connection;
 
 async function at(level: string, ...statements: string[]): Promise<Connection> {

@@ -28,7 +28,7 @@ async function connect(): Promise<Connection> {
     user: 'root@acme',
     password: rootPassword,
   });
-  // what ends a connection is told to its statement too
+  // The statement also receives the error that ends its connection.
   connection.on('error', () => undefined);
   connections.push(connection);
   return connection;

@@ -1,4 +1,7 @@
-/** `information_schema` and SHOW as drivers read them. The expected values are those of MySQL with `lower_case_table_names = 1`. */
+/**
+ * `information_schema` and SHOW as drivers read them. The expected values are those of MySQL with
+ * `lower_case_table_names = 1`.
+ */
 import { beforeAll, expect, test } from 'vitest';
 import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 

@@ -1,4 +1,7 @@
-/** An answer leaves in one write to the socket, however many packets it has: each write is a trip to the kernel, and often to the client. */
+/**
+ * An answer leaves in one write to the socket, however many packets it has: each write is a trip to the
+ * kernel, and often to the client.
+ */
 import { Socket } from 'node:net';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';

@@ -78,7 +78,7 @@ test('INSERT … ON DUPLICATE KEY UPDATE tells the id of the row that was there'
   expect(await add('c')).toBe(3);
   expect(await add('a')).toBe(1);
   expect(await lastOf(client)).toBe(1);
-  // the row that was not inserted has taken 4, as in MySQL
+  // The row that was not inserted has taken 4, as in MySQL.
   expect(await add('d')).toBe(5);
 });
 
@@ -97,7 +97,7 @@ test('an upsert tells the id of its own row, whatever another client has inserte
   expect(await add('a', 'b')).toBe(1);
   expect([await add('a'), await add('b')]).toEqual([1, 2]);
   expect(await add('a', 'b')).toBe(2);
-  // the rows that were there took 3 to 6; of several rows the first new one is told
+  // The rows that were there took 3 to 6; of several rows the first new one is told.
   expect(await add('c', 'a')).toBe(7);
   expect(await add('a', 'b', 'd', 'a', 'e')).toBe(11);
   const [rows] = await client.query<RowDataPacket[]>('SELECT id, n FROM tally ORDER BY id');
@@ -120,7 +120,7 @@ test('an upsert of several rows tells the first new one, also where the client b
     expect(await lastOf(client)).toBe(insertId);
     return insertId;
   };
-  // the row that was there has taken 6
+  // The row that was there has taken 6.
   expect(await save([null, 'a'], [null, 'b'])).toBe(7);
   expect(await save([5, 'a'], [null, 'c'])).toBe(8);
   expect(await save([null, 'd'], [7, 'b'], [null, 'e'])).toBe(9);
@@ -159,7 +159,7 @@ test('an id that the client gives is told to it, and leaves LAST_INSERT_ID alone
   expect(await executed(both, 'g', 102, 'h', 103)).toBe(103);
   expect(await executed('REPLACE INTO word VALUES (?, ?)', 103, 'h')).toBe(103);
   expect(await lastOf(client)).toBe(1);
-  // NULL, 0 and DEFAULT have one made
+  // NULL, 0 and DEFAULT generate an id.
   expect(await executed(both, 'i', null, 'j', 0)).toBe(104);
   expect(await lastOf(client)).toBe(104);
   expect(await executed(both, 'k', 200, 'l', null)).toBe(201);
@@ -191,7 +191,7 @@ test('an id that an expression leaves to the table is remembered', async () => {
   expect(await add("INSERT INTO word (w) VALUES ('k')")).toBe(16);
   await client.query("INSERT INTO word VALUES (-1, 'l')");
   expect(await lastOf(client)).toBe(16);
-  // one that it gives counts as made
+  // An id that the query supplies counts as generated.
   expect(await add("INSERT INTO word SELECT id + 100, 'm' FROM word WHERE id = 5")).toBe(105);
 });
 

@@ -1,4 +1,7 @@
-/** Every item of session state, across a reset, a change of user, a move by the proxy, and a read on a replica. */
+/**
+ * Every item of session state, across a reset, a change of user, a move by the proxy, and a read on a
+ * replica.
+ */
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { scrambleOf } from '../../support/scramble.ts';
@@ -27,11 +30,11 @@ interface Case {
   set(client: Connection): Promise<unknown>;
   read(client: Connection): Promise<unknown>;
   readonly survivesReset?: true;
-  /** what `read` gives after a move, if not what was set */
+  /** What `read` gives after a move, if not what was set. */
   readonly moved?: unknown;
-  /** the leader serves the session's reads */
+  /** The leader serves the session's reads. */
   readonly staysOnLeader?: true;
-  /** any statement replaces it, so `read` must be the one that a replica serves */
+  /** Any statement replaces it, so `read` must be the one that a replica serves. */
   readonly isOfLastStatement?: true;
 }
 

@@ -34,7 +34,7 @@ const shapeOf = (name: string): TableShape => ({
 let engine: DirectEngine;
 let plans: (context: DialectContext) => readonly Plan[];
 let shapesLoaded: string[];
-/** of a replica that is about to lead */
+/** Set for a replica that is about to lead. */
 let opening: Promise<void> | undefined;
 
 function open(privileges: readonly Privilege[] = ['ALL']): Session {
@@ -495,7 +495,7 @@ test('a read that was given up and took its transaction with it is told before a
   await run(session, begin);
   await run(session, insert(1));
   const read = run(session, engineOf('select', 'SELECT slow'));
-  // the statement is given to the engine in the turns of its promises
+  // The statement is given to the engine in the turns of its promises.
   await new Promise(setImmediate);
   expect(session.interrupt()).toBe(true);
   await expect(read).rejects.toMatchObject({ code: 'OBS_SQL_INTERRUPTED' });

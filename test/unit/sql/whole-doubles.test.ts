@@ -1,4 +1,7 @@
-/** The rule for whole DOUBLE parameters: the session's, the tenant's own, and the one that it inherits from its site. */
+/**
+ * The rule for whole DOUBLE parameters: the session's, the tenant's own, and the one that it inherits from
+ * its site.
+ */
 import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { BindingRecorder, inheritedRule } from '../../../src/server/inherited-binding.ts';

@@ -135,7 +135,8 @@ test('a standby gets the file, its checkpoint, and log up to where the copy is w
 });
 
 test('the primary keeps the log of the copy until the new standby pulls, and only what it needs after', async () => {
-  // Over four fifths of its log disk the primary recycles what nobody holds: the copy's first block is among it.
+  // Over four fifths of its log disk the primary recycles what nobody holds: the copy's first block is among
+  // it.
   const primary = await openLog({ blockBytes: 16_384, diskBytesMax: 262_144 });
   for (let i = 0; i < 5; i += 1) await append(primary, 'x'.repeat(1_000));
   const tenant = testTenant(primary);

@@ -110,7 +110,7 @@ test('an archive that is no source any more is not read, though a read of it wai
   puller.start();
   await until(() => expect(archive.reads).toBe(1));
   await puller.stop();
-  // asks again while the first answer is on its way
+  // Asks again while the first answer is on its way.
   puller.start();
   const changed = puller.setSources({ network: null, archive: null });
   answer();

@@ -142,7 +142,8 @@ test('what is committed is handed to the socket before anybody who waits for the
   await puller.caughtUpTo(primary.state().end.lsn, 10_000);
   const { endLsn } = primary.append({ kind: 'redo', body: [Buffer.from('acknowledged')] });
   await primary.committed(endLsn);
-  // This turn is the one in which a reply would leave. The source is gone in it: only what it wrote before arrives.
+  // This turn is the one in which a reply would leave. The source is gone in it: only what it wrote before
+  // arrives.
   const stopped = server.stop();
   expect(log.state().end.lsn).toBeLessThan(endLsn);
   await untilStatus(puller, status => status.status === 'CHECK NETWORK');

@@ -1,4 +1,6 @@
-/** Cold records in the sys tenant: late writes, clearances, earlier releases, and the beat between two tables. */
+/**
+ * Cold records in the sys tenant: late writes, clearances, earlier releases, and the beat between two tables.
+ */
 import { expect, onTestFinished, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { lsn, scn } from '../../../src/base/scalars.ts';

@@ -1,4 +1,7 @@
-/** The root service's store: role rows change by compare-and-set together with their journal, secrets are sealed. */
+/**
+ * The root service's store: role rows change by compare-and-set together with their journal, secrets are
+ * sealed.
+ */
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { followersMax, roleJournalsMax } from '../../../src/base/limits.ts';
 import { roleEpoch, type TenantId, wallMicros } from '../../../src/base/scalars.ts';

@@ -357,7 +357,7 @@ test('a damaged schema fails the writes that come together, each by itself, and 
 test('roles change over and back without losing or inventing a row', async () => {
   const other = await site({ mode: 'follower', directory: directory() });
   await load(session, 1, 20);
-  // to the other side
+  // Switch over to the other side.
   await leader.engine.drainWrites('switchover', 100);
   expect(await outcomeOf(run(session, 'DELETE FROM t'))).toBe('OBS_TENANT_WRITES_REFUSED');
   await leader.stream.changeMode({
@@ -378,7 +378,7 @@ test('roles change over and back without losing or inventing a row', async () =>
   const writer = other.engine.openSession();
   await load(writer, 21, 40);
   expect(await outcomeOf(run(session, 'DELETE FROM t'))).toBe('OBS_TENANT_READ_ONLY');
-  // and the old leader follows it
+  // The old leader follows the new one.
   await leader.follow(other);
   expect(await content(leader)).toBe(await content(other));
   await load(writer, 41, 50);
@@ -533,7 +533,7 @@ test('a hot snapshot and the log make the same database elsewhere', async () => 
   expect(minimumLsn).toBeGreaterThanOrEqual(snapshot.startLsn);
   expect(minimumLsn).toBeLessThanOrEqual(leader.stream.state().end.lsn);
   await snapshot.close();
-  // as a new standby does it
+  // A new standby does the same.
   const place = directory();
   mkdirSync(join(place, 'db'));
   const file = new Uint8Array(fileBytes);
@@ -561,14 +561,14 @@ test('a follower gives its readers back after each time it was read from', async
   });
   await follower.follow(leader);
   const reader = follower.engine.openSession();
-  // each connection has its own descriptor of the WAL
+  // Each connection has its own descriptor of the WAL.
   const wal = join(follower.directory, 'db', 'tenant.db-wal');
   const opened = () =>
     readdirSync('/proc/self/fd').filter(fd => {
       try {
         return readlinkSync(`/proc/self/fd/${fd}`) === wal;
       } catch {
-        // closed meanwhile
+        // The descriptor was closed meanwhile.
         return false;
       }
     }).length;

@@ -37,7 +37,7 @@ test('no write and no read that saw it is answered before the log has committed'
   const outcomes: string[] = [];
   void write.then(() => outcomes.push('write'));
   void read.then(() => outcomes.push('read'));
-  // an error may show what is not committed as well
+  // An error may show what is not committed as well.
   const third = site.engine.openSession();
   const duplicate = outcomeOf(run(third, 'INSERT INTO t VALUES (2, 3)'));
   void duplicate.then(() => outcomes.push('duplicate'));

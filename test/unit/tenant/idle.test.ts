@@ -63,7 +63,8 @@ async function tick(times = 1) {
 const suspended = (...sites: TenantSite[]) =>
   until(async () => {
     if (!sites.every(({ engine }) => engine.state().isSuspended)) await tick();
-    // The clock waits for a close that is under way. Otherwise the scrub would come due and reopen a slow one each time.
+    // The clock waits for a close that is under way. Otherwise the scrub would come due and reopen a slow one
+    // each time.
     await Promise.all(sites.map(({ engine }) => engine.channel.ask('barrier', {})));
     expect(sites.map(({ engine }) => engine.state().isSuspended)).not.toContain(false);
   });
@@ -77,7 +78,7 @@ const descriptors = (of: TenantSite) =>
     try {
       return readlinkSync(`/proc/self/fd/${fd}`).startsWith(join(of.directory, 'db'));
     } catch {
-      // closed meanwhile
+      // The descriptor was closed meanwhile.
       return false;
     }
   }).length;

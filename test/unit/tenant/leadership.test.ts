@@ -208,7 +208,7 @@ test('a change in a transaction that is not told for want of the lease ends the 
   expect(one.inTransaction).toBe(false);
   await run(two, 'UPDATE t SET a = a + 10');
   expect(await rows(one, 'SELECT a FROM t')).toEqual([[11]]);
-  // the server's own work learns who leads, and rolls back by itself
+  // The server's own work learns who leads, and rolls back by itself.
   const own = site.engine.openSession({ internal: true });
   await own.begin('write');
   site.log.leased = false;

@@ -1,4 +1,6 @@
-/** Pipelined and upgradable transactions, when the log is slow, the role changes or the WAL reaches its limit. */
+/**
+ * Pipelined and upgradable transactions, when the log is slow, the role changes or the WAL reaches its limit.
+ */
 import { MessagePort } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';

@@ -26,7 +26,7 @@ export interface ColumnValue {
   readonly sql: string;
   /** Absent for a name that only SQLite can resolve. */
   readonly field?: Field;
-  /** SQLite converts what it is compared with to its type, and may have an index of it */
+  /** SQLite converts the other operand to this column's type, and may have an index on it. */
   readonly isStored: boolean;
 }
 
@@ -122,7 +122,7 @@ export type SelectItem =
   | { readonly kind: 'value'; readonly value: Value; readonly alias: Name | null; readonly name: string };
 
 export type From =
-  /** `sql`: its name, or the query that stands for a system table */
+  /** `sql`: its name, or the query that stands for a system table. */
   | {
       readonly kind: 'table';
       readonly source: Source;

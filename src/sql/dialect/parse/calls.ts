@@ -1,4 +1,4 @@
-/** Parses function calls: lists of arguments, the functions whose arguments keywords separate, and windows. */
+/** Parses function calls: argument lists, arguments that keywords separate, and windows. */
 import { unitsOf } from '../../../builtins/functions/moment-arithmetic.ts';
 import { argumentsMax } from '../../limits.ts';
 import { call, level, parseExpression, word } from './expressions.ts';

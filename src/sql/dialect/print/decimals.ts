@@ -9,7 +9,7 @@ import type { Printer } from './printer.ts';
 
 /** SQLite limits the arguments of a call. */
 const operandsMax = 100;
-/** MySQL's div_precision_increment */
+/** MySQL's div_precision_increment. */
 export const divisionDigits = 4;
 
 /** Whether a double cannot hold a literal with a fraction. */

@@ -35,7 +35,7 @@ export interface ColumnDefinition {
   readonly collation: string | null;
   /** The checks that were declared with the column. As in MySQL, they belong to the table. */
   readonly checks: readonly { readonly name: string | null; readonly sql: string }[];
-  /** CHECK, REFERENCES, GENERATED …, as SQLite text that follows the rest */
+  /** CHECK, REFERENCES, GENERATED …, as SQLite text that follows the rest. */
   readonly clauses: readonly string[];
 }
 
@@ -291,7 +291,7 @@ export function columnDefinition(cursor: TokenCursor): ColumnDefinition {
   let notNull = type.serial;
   let defaultSql: string | null = null;
   const declared: { -readonly [Key in keyof Declaration]: Declaration[Key] } = { type: type.reported };
-  // VARCHAR(9) BINARY
+  // An example is VARCHAR(9) BINARY.
   const isBinary = cursor.statement.find(typeAt + 1, cursor.at, 'binary') < cursor.at;
   let collation: string | null = isBinary ? 'BINARY' : null;
   while (!cursor.done && cursor.symbol() !== ',') {

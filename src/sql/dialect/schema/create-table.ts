@@ -45,7 +45,7 @@ export interface TableDefinition {
   primaryKey: KeyDefinition | null;
   constraints: {
     readonly name: string | null;
-    /** SQLite text from CHECK or FOREIGN KEY on */
+    /** SQLite text from CHECK or FOREIGN KEY on. */
     readonly sql: string;
     /** The index that a foreign key gets unless another index begins with its columns. */
     readonly key?: KeyDefinition;

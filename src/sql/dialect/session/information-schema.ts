@@ -48,7 +48,7 @@ const isPrimaryIndex = "(l.origin = 'pk' OR l.name = t.name || '$primary_key')";
 /** MySQL's name for an index of table `t`, derived from SQLite's. */
 const keyName = `CASE WHEN ${isPrimaryIndex} THEN 'PRIMARY' WHEN l.name GLOB 'sqlite_autoindex_*' THEN (SELECT name FROM pragma_index_info(l.name) LIMIT 1) WHEN instr(l.name, '$') > 0 THEN substr(l.name, CASE WHEN lower(substr(l.name, 1, length(t.name) + 1)) = lower(t.name) || '$' THEN length(t.name) ELSE instr(l.name, '$') - 1 END + 2) ELSE l.name END`;
 
-/** row-id keys have no index in SQLite; clients expect one named PRIMARY */
+/** Row-id keys have no index in SQLite; clients expect one named PRIMARY. */
 const keyParts =
   `SELECT t.name AS table_name, ${keyName} AS key_name, l."unique" AS is_unique, i.seqno + 1 AS position, i.name AS column_name, i."desc" AS descending, ${isPrimaryIndex} AS is_primary, ` +
   `${functionPrefix}declared_prefix((SELECT sql FROM sqlite_schema WHERE name = l.name), i.seqno) AS prefix, ` +

@@ -24,7 +24,7 @@ interface Change {
   readonly shape: TableShape;
   /** The values needed from each joined row: the key, then the new values. */
   readonly values: readonly Fragment[];
-  /** `rows` is a query of those values, as `v0`, `v1` and so on */
+  /** `rows` is a query of those values, as `v0`, `v1` and so on. */
   statement(rows: Fragment): Fragment;
 }
 

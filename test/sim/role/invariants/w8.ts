@@ -1,4 +1,7 @@
-/** W8: an archive never stops a forced failover. The epoch is claimed there, or the row says that the claim is still owed. */
+/**
+ * W8: an archive never stops a forced failover. The epoch is claimed there, or the row says that the claim is
+ * still owed.
+ */
 import { archiveToFence } from '../../../../src/role/fencing/late-fence.ts';
 import type { RoleInvariant } from './invariant.ts';
 

@@ -20,7 +20,7 @@ import { MemoryClog } from '../../../support/memory-clog.ts';
 
 const layout = new TenantLayout(tenant.incarnation);
 const newest = 2 * manifestMilestone + 5;
-/** every head there was, by number, and the objects they left */
+/** Every head there was, by number, and the objects they left. */
 const heads: ChainHead[] = [emptyChain];
 const objects = new Map<string, Uint8Array>();
 
@@ -88,7 +88,7 @@ test('an archiver removes manifests that no reader needs, a while after; the cha
   }
   expect(await world.audit()).toMatchObject({ problems: [], manifests: left.length, head: { end } });
   expect(world.fatal).toBe(null);
-  // the next one finds where to go on
+  // The next one finds where to go on.
   const requests = world.store('next');
   const next = world.archiver(log, requests);
   next.start();

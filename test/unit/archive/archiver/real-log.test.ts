@@ -46,7 +46,7 @@ test('blocks, padding and split entries arrive in a standby log byte for byte, w
   const reader = new ArchiveReader({ store, clock: nodeClock });
   let at: LogPosition = standby.state().end;
   for (let turn = 0; turn < 50; turn += 1) {
-    // from a part of a block to several blocks of 64 KiB; together more than the log may keep
+    // Sizes range from part of a block to several blocks. Their sum is more than the log may keep.
     const text = 'x'.repeat(turn % 10 === 9 ? 200_000 : 10_000 + Math.floor(nodeRandom.fraction() * 10_000));
     const end = await append(primary, text);
     await archiver.flushTo(end.lsn, 10_000);

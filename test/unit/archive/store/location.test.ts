@@ -56,7 +56,7 @@ test("the environment's keys are for the environment's endpoint alone", () => {
   for (const text of ['s3://bucket', 's3://bucket?endpoint=http://store:9000/'])
     expect(parseStoreLocation(text, own)).toMatchObject({ credentials: { accessKeyId: 'AK' } });
   for (const environment of [keys, own, {}]) {
-    // without keys at all the SDK would look for some on this machine, and find the same
+    // Without keys at all the SDK would look for some on this machine, and find the same.
     expect(() => parseStoreLocation('s3://bucket?endpoint=http://other:9000', environment)).toThrow(
       expect.objectContaining({
         code: 'OBS_ARCHIVE_URI_INVALID',

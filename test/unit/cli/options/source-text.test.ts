@@ -10,7 +10,7 @@ afterEach(() => {
 test('the server reads the user, the password and the location that were given, whatever is in them', () => {
   const given = fc.record({
     user: fc.string({ minLength: 1 }),
-    // an environment variable ends at a NUL
+    // An environment variable ends at a NUL.
     password: fc.string().filter(text => !text.includes('\0')),
     location: fc.option(fc.stringMatching(/^file:\/\/\/[!-~]+$/), { nil: undefined }),
   });

@@ -1,4 +1,7 @@
-/** The arbitration service over its life: added, used, replaced, removed, refused; and over changes of the root service's leadership. */
+/**
+ * The arbitration service over its life: added, used, replaced, removed, refused; and over changes of the
+ * root service's leadership.
+ */
 import { afterEach, expect, test } from 'vitest';
 import { isObError, ObError } from '../../../../src/base/errors.ts';
 import { nodeId, type TenantId, wallMicros } from '../../../../src/base/scalars.ts';
@@ -233,7 +236,10 @@ test('the arbiter in use is not let go through its old address, whether or not t
   expect(arbiter.adoptedBy).not.toBeNull();
 });
 
-/** Two tenants, and an arbiter on its way out that waits for the root service's stream, which has a degraded replica. */
+/**
+ * Two tenants, and an arbiter on its way out that waits for the root service's stream, which has a degraded
+ * replica.
+ */
 async function beginRemoval() {
   const arbiter = await start(['z1', 'z2'], 2);
   await run(service().add(arbiter.address));

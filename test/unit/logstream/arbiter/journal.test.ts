@@ -1,4 +1,7 @@
-/** The journal of an arbiter: what was told to be durable is there after any crash, and is never read around when it is damaged. */
+/**
+ * The journal of an arbiter: what was told to be durable is there after any crash, and is never read around
+ * when it is damaged.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** An arbiter over real connections: many clusters behind one door, each known by its name and its secret, none without being adopted. */
+/**
+ * An arbiter over real connections: many clusters behind one door, each known by its name and its secret,
+ * none without being adopted.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -264,7 +267,7 @@ test('a tenant that is gone is forgotten; a cluster that lets its arbiter go get
   const [, { answers, say }] = voters as [Voter, Voter];
   await ask(rome, arbiter, 'arbiter.release', { clusterId: 'rome-id' });
   say(prepare(4));
-  // what comes behind it on the same link is answered
+  // A later request on the same link is answered.
   await ask(rome, arbiter, 'arbiter.describe');
   expect(answers).toHaveLength(1);
   await arbiter.stop();

@@ -1,4 +1,6 @@
-/** The root service's commands and work for automatic failover, with grantors and tenants that the test plays. */
+/**
+ * The root service's commands and work for automatic failover, with grantors and tenants that the test plays.
+ */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { runBatch } from '../../../../src/api/tenant-batch.ts';

@@ -18,7 +18,10 @@ const failure: RunReport = {
 };
 const outage: RunReport = { ...failure, isTransient: true };
 
-/** A core with its stored rows. Tenants have the ids 1, 2, … and archive; only backups are scheduled unless `builtIn` is set. */
+/**
+ * A core with its stored rows. Tenants have the ids 1, 2, … and archive; only backups are scheduled unless
+ * `builtIn` is set.
+ */
 class Site {
   now = wallMicros(start);
   core!: ScheduleCore;

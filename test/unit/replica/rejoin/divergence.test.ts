@@ -7,7 +7,10 @@ import { newStandbyRow } from '../../../../src/role/row.ts';
 const at = (lsn, scn) => ({ lsn, scn, checksum: 0 });
 const openedBy = (site, epoch) => ({ epoch, site, cut: at(0, 0) });
 
-/** A standby whose log of site a's first epoch ends at LSN 900 and SCN 90, and a source that does not continue it. */
+/**
+ * A standby whose log of site a's first epoch ends at LSN 900 and SCN 90, and a source that does not continue
+ * it.
+ */
 function compareWith({ site, epoch, end }) {
   const identity = { tenant: 'shop', incarnation: 'one', site: 'c' };
   const row = newStandbyRow(identity, 1, [openedBy('a', 1)]);

@@ -1,4 +1,7 @@
-/** A primary that falls silent in a switchover has a target: a standby that takes no part must not be promoted beside it. */
+/**
+ * A primary that falls silent in a switchover has a target: a standby that takes no part must not be promoted
+ * beside it.
+ */
 import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { checkAll, checkAtRest } from '../../../sim/role/invariants/all.ts';

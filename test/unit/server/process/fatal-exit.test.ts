@@ -1,4 +1,7 @@
-/** A process that must end while something does not return: a call to a disk, or a write to a log that nobody reads. */
+/**
+ * A process that must end while something does not return: a call to a disk, or a write to a log that nobody
+ * reads.
+ */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
@@ -53,7 +56,9 @@ test('a process that must end says why and ends, though a call to a disk does no
   });
 });
 
-/** Its standard error is a pipe that nobody reads yet; `script` has a logger, and a process of ours beside it. */
+/**
+ * Its standard error is a pipe that nobody reads yet; `script` has a logger, and a process of ours beside it.
+ */
 function unread(script: string) {
   const child = spawn(
     process.execPath,

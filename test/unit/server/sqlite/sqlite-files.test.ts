@@ -168,7 +168,9 @@ test('copies one state of a database with a rollback journal that another proces
   }
 });
 
-/** The application has the function `mine`. `edit` stands for a module, a tokenizer or a collation of its own. */
+/**
+ * The application has the function `mine`. `edit` stands for a module, a tokenizer or a collation of its own.
+ */
 function applicationFile(schema: string, edit: readonly [string, string] = ['', '']): string {
   const path = newPath();
   using database = new DatabaseSync(path, { defensive: false });

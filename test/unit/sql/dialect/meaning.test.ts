@@ -72,7 +72,7 @@ test.each([
   await session.run('CREATE TABLE t (n INT)');
   await session.run('INSERT INTO t VALUES (15)');
   expect((await session.run(`SELECT ${written} AS v FROM t`)).rows).toEqual([[value]]);
-  // what SHOW CREATE tells of it can be read again, and means the same
+  // The output of SHOW CREATE can be run again, and means the same.
   await session.run(`CREATE VIEW w AS SELECT ${written} AS v FROM t`);
   const create = String((await session.run('SHOW CREATE VIEW w')).rows[0]?.[1]);
   await session.run('DROP VIEW w');
@@ -98,7 +98,7 @@ test('an AUTO_INCREMENT column keeps 0 for a session that restores a dump, and f
     await session.run('INSERT INTO t (id, a) VALUES (0, 1)');
     rows.push(...(await session.run('SELECT id FROM t')).rows);
     await session.run('DELETE FROM t');
-    // as clients write it that put values into the text themselves
+    // Clients that interpolate values write it this way.
     await session.run("INSERT INTO t (id, a) VALUES ('0', '0')");
     return [...rows, ...(await session.run('SELECT id FROM t WHERE a = 0')).rows].flat();
   };

@@ -506,7 +506,7 @@ test('queries without an end are ended, however many, and whoever waits behind t
 test('the process stays while it is used, and ends when nobody asks for a while', async () => {
   const clock = new ManualClock();
   const rested = new ViewEngine({ clock, timeoutMs: 5_000, server: () => null });
-  // what SQLite has done since its process began
+  // What SQLite has done since its process began.
   const changes = async () =>
     (await ask('sys', 'SELECT total_changes() FROM oceanbase.DBA_OB_ZONES LIMIT 1', [], rested)).rows[0]?.[0];
   const first = Number(await changes());

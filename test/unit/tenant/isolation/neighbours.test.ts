@@ -1,4 +1,7 @@
-/** Two tenants that start on one worker: a runaway statement of one does not stop the other, and moves lose nothing. */
+/**
+ * Two tenants that start on one worker: a runaway statement of one does not stop the other, and moves lose
+ * nothing.
+ */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { Placement } from '../../../../src/tenant/isolation/placement.ts';
@@ -26,7 +29,10 @@ async function twoTenants(secondMode = 'leader') {
   return [one, other];
 }
 
-/** Starts the endless write, and resolves when it has settled on a worker. Each worker that runs it reports it once. */
+/**
+ * Starts the endless write, and resolves when it has settled on a worker. Each worker that runs it reports it
+ * once.
+ */
 async function startEndless(session, reports: number) {
   const runsLong = vi.spyOn(StatementLimit.prototype, 'runsLong');
   const outcome = outcomeOf(run(session, endless));

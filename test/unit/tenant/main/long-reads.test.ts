@@ -1,4 +1,7 @@
-/** Reads that may take for ever: they stop nobody else, end after their limit or with their client, and show only what is kept. */
+/**
+ * Reads that may take for ever: they stop nobody else, end after their limit or with their client, and show
+ * only what is kept.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { databasePath } from '../../../../src/tenant/database-path.ts';
@@ -106,7 +109,7 @@ test('reads for which no process can be started fail, and stop nobody else', asy
 });
 
 test('products of tables give the same rows and errors as any other read', async () => {
-  // no tiny database
+  // The database must not be tiny.
   await run(one, 'CREATE TABLE filler(bytes)');
   await run(one, 'INSERT INTO filler VALUES (zeroblob(1000000))');
   expect(await read(one, 'SELECT x.a, y.a FROM t x, t y WHERE x.a + y.a > 2 ORDER BY 1, 2')).toMatchObject({

@@ -1,4 +1,7 @@
-/** Threads: a worker that ends takes the process with it; a database that cannot be opened leaves nothing behind. */
+/**
+ * Threads: a worker that ends takes the process with it; a database that cannot be opened leaves nothing
+ * behind.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,7 +20,7 @@ test('a worker that meets a broken invariant is fatal, once', async () => {
   const channel = pool.attach(() => undefined);
   const directory = mkdtempSync(join(tmpdir(), 'obs-pool-'));
   await channel.ask('recover', { directory, tenantName: 'acme', incarnation });
-  // a promotion of a database that is not open
+  // A promotion of a database that is not open.
   const failed = outcomeOf(channel.ask('promote', {}));
   expect(await failed).toBe('OBS_TENANT_NOT_OPEN');
   await channel.ask('start', { mode: 'leader', pageBytes: 4096 });

@@ -1,4 +1,7 @@
-/** Whatever a leader commits, a file redone from the log and a file injected with it end byte for byte like its own. */
+/**
+ * Whatever a leader commits, a file redone from the log and a file injected with it end byte for byte like
+ * its own.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { framePosition } from '../../../../src/tenant/pages/wal-format.ts';
@@ -148,7 +151,7 @@ test('one commit, two, a large one and none between two captures: each capture h
   const leader = replicate({}, [
     ...schema,
     ...Array.from({ length: 300 }, (_, round) => {
-      // by a step that is prime to their number: each comes behind each
+      // The step is coprime to the number of kinds, so each kind follows each other.
       const kind = must(kinds[(round * 5 + Math.floor(round / 7)) % kinds.length], 'a kind');
       return ({ writer }: Leader) => {
         for (const sql of kind) writer.exec(sql());
@@ -167,7 +170,7 @@ test('frames that a failed commit left in the WAL are taken for no commit', () =
       const { frame } = capture.position;
       const bytes = new Uint8Array(files.frameBytes);
       expect(files.readWal(bytes, 0, bytes.length, framePosition(frame, bytes.length))).toBe(bytes.length);
-      // as a commit leaves it that cannot make its frames known
+      // A commit that fails to publish its frames leaves this state.
       files.writeWal(bytes, 0, bytes.length, framePosition(frame + 1, bytes.length));
       capture.commitFailed();
       expect(leader.take()).toBe(undefined);

@@ -1,6 +1,7 @@
 /**
- * Seeded crashes at every step of a checkpoint, with the sectors written since the last flush in any of their states. No crash may
- * look like damage, and no bit flipped after a crash may go unnoticed. OBS_CHECKSUM_SEEDS sets the number of seeds.
+ * Seeded crashes at every step of a checkpoint, with the sectors written since the last flush in any of their
+ * states. No crash may look like damage, and no bit flipped after a crash may go unnoticed.
+ * OBS_CHECKSUM_SEEDS sets the number of seeds.
  */
 import fs from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +38,9 @@ function tear(versions: readonly Buffer[], below: Below): Buffer {
   return torn;
 }
 
-/** Opens a copy of the crashed replica with one bit flipped: redo overwrites the bit, or the check finds it. */
+/**
+ * Opens a copy of the crashed replica with one bit flipped: redo overwrites the bit, or the check finds it.
+ */
 async function expectFlipNoticed(crashed: Map<string, Buffer>, replica: CheckedReplica, below: Below) {
   const recovered = fs.readFileSync(replica.file);
   await replica.core.close();

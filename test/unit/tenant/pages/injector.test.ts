@@ -216,7 +216,7 @@ test('a write that fails anywhere before the header leaves nothing visible, and 
   follower.injector.apply(leader.records);
   const big = must(leader.run(insertMany(rowsOverMemory)), 'a record');
   const small = must(leader.run('UPDATE t SET b = 7 WHERE a = 1'), 'a record');
-  // frames in two pieces; the first index region, of which only a part is new, in two; two more regions
+  // Frames in two pieces; the first index region, of which only a part is new, in two; two more regions.
   for (let failAt = 1; failAt <= 6; failAt++) {
     const broken = new WalInjector(failing(follower.files, failAt), follower.writer);
     expect(() => broken.apply([big, small])).toThrow(expect.objectContaining({ kind: 'disk' }));
@@ -233,7 +233,7 @@ test('index entries that a dead writer left behind the last commit never come to
   follower.injector.apply(leader.records);
   const shm = `${follower.path}-shm`;
   const frame = follower.injector.position.frame;
-  // entries of page 1 for the next frames, in page numbers and slots, as a killed writer would leave them
+  // Entries of page 1 for the next frames, in page numbers and slots, as a killed writer would leave them.
   const entries = Uint32Array.of(1, 1, 1);
   const slots = Uint16Array.of(frame + 1, frame + 2, frame + 3);
   follower.files.writeShm(new Uint8Array(entries.buffer), 0, 12, 136 + frame * 4);
