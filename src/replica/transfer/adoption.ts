@@ -24,6 +24,9 @@ interface Geometry {
   readonly databasePages: number;
 }
 
+/** All adoptions share it, so nothing may be awaited between `begin` and `finish`. */
+let encoder: RedoEncoder | undefined;
+
 /** Moves the file at `upload` into place, and returns its page size. Throws OBS_ADOPT_UPLOAD. */
 export async function createFromUpload(
   host: TenantHost,
@@ -68,12 +71,14 @@ async function logPages(
   log: LogStream,
   { progress, signal }: CopyCourse,
 ): Promise<void> {
-  const encoder = new RedoEncoder();
-  const buffer = wordBuffer(transferChunkBytes);
+  // Full-size buffers for small files would cause a major garbage collection every few tenants.
+  const chunkBytes = Math.min(transferChunkBytes, databasePages * pageBytes);
+  const buffer = wordBuffer(chunkBytes);
+  encoder ??= new RedoEncoder();
   let committing = Promise.resolve();
   for (let done = 0; done < databasePages; ) {
     signal.throwIfAborted();
-    const { bytesRead } = await file.read(buffer.bytes, 0, transferChunkBytes, done * pageBytes);
+    const { bytesRead } = await file.read(buffer.bytes, 0, chunkBytes, done * pageBytes);
     encoder.begin(pageBytes);
     for (let at = 0; at < bytesRead; at += pageBytes) encoder.wholePage(++done, buffer, at);
     const body = encoder.finish(0, done);

@@ -43,8 +43,10 @@ export class SnapshotSource {
   /** Returns the next chunk in a buffer of its own, or undefined at the end of the file. */
   next(): { readonly position: number; readonly bytes: Uint8Array<ArrayBuffer> } | undefined {
     if (this.#minimumLsn !== undefined) return undefined;
-    const bytes = new Uint8Array(this.#pieceBytes);
     const position = this.#position;
+    // Full-size buffers for small databases would cause major garbage collections.
+    const leftBytes = Math.max(0, this.#files.databaseBytes() - position);
+    const bytes = new Uint8Array(Math.min(this.#pieceBytes, leftBytes));
     const got = this.#files.readDatabase(bytes, 0, bytes.length, position);
     if (got === 0) {
       this.#minimumLsn = this.#checkpointer.handedLsn;
