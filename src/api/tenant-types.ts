@@ -120,6 +120,8 @@ export interface TenantInfo {
      * the whole log; null if unknown. Absent if the leader runs a release before 0.3.0.
      */
     readonly restorableFromScn?: Scn | null;
+    /** When the tenant was first archived here. That precedes `createTime` after an undrop or a restore. */
+    readonly beginTime?: WallMicros;
     /** The effective lag target. Absent while no archiver runs, or if the leader predates release 0.4.0. */
     readonly lagTargetMs?: number;
     /** Present while that is the longer target, because standbys have the log. A restore ends it. */

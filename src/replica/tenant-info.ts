@@ -390,6 +390,7 @@ function archiveInfo(leadership: TenantLeader): TenantInfo['archive'] {
     ...(fault === null ? {} : { fault }),
     ...(backupTime === undefined ? {} : { lastBackupTime: backupTime }),
     restorableFromScn: status?.restorableFromScn ?? null,
+    ...(status?.beginTime && { beginTime: status.beginTime }),
     ...(status && { lagTargetMs: status.lagTargetMs }),
     ...(status?.holdsLogBack === true && { holdsLogBack: true }),
     ...(typeof status?.requestsPerMinute === 'number' && { requestsPerMinute: status.requestsPerMinute }),

@@ -279,7 +279,8 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null): Answe
   // A leader of release 0.2.0 reports only its newest backup.
   const from = archive.restorableFromScn ?? archive.lastBackupTime ?? null;
   if (from === null) return unknown('No restorable time is known yet.', backup);
-  const figures = { restorableFrom: from === 0 ? createTime : from, lossSeconds: lag.seconds };
+  const beginTime = Math.min(createTime, archive.beginTime ?? createTime);
+  const figures = { restorableFrom: from === 0 ? beginTime : from, lossSeconds: lag.seconds };
   if (info.aheadSeconds !== undefined)
     return partly(
       'Its SCNs are ahead of the clock, so a restore to a time gives older data.',

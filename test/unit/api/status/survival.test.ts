@@ -145,6 +145,7 @@ test.each([
 describe('a mistaken DELETE', () => {
   test.each([
     ['the whole log and no backup', archive({ restorableFromScn: 0 }), 'yes', createTime],
+    ['a log older than this copy', archive({ restorableFromScn: 0, beginTime: 5 }), 'yes', 5],
     ['a lag', archive({}, 90), 'partly', 5e6],
     ['a leader of release 0.2.0', archive({ restorableFromScn: undefined, lastBackupTime: 7e6 }), 'yes', 7e6],
     ['no inspection yet', archive({ restorableFromScn: null }), 'unknown'],
