@@ -1,5 +1,5 @@
 /** Flashbacks that some replicas hear of late: while they are away, while they lag, while the leader's disk is slow. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { configCutsMax } from '../../../src/base/limits.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
@@ -7,7 +7,9 @@ import { type NodeId, proposalId, scn } from '../../../src/base/scalars.ts';
 import { decodeGroups, isProblem } from '../../../src/codec/clog.ts';
 import type { PalfMessage } from '../../../src/codec/palf-message.ts';
 import type { PalfOutcome } from '../../../src/palf/effects.ts';
+import { Leadership } from '../../../src/palf/leadership.ts';
 import { RawSource } from '../../sim/group/raw-source.ts';
+import { applyPatches, misreport } from '../../sim/patch.ts';
 import { change, mode } from '../../support/palf-asks.ts';
 import { PalfRig, type RigNode } from '../../support/palf-rig.ts';
 
@@ -413,6 +415,21 @@ test.for(['ab', 'abcd'])(
     expect(answer(rig, next, ask())).toEqual({ kind: 'flashed-back', end: cut });
   },
 );
+
+test('mutant: if the arbiter takes a flashback first, no member can replace a dead leader', () => {
+  const undo = applyPatches([
+    misreport(
+      Leadership.prototype,
+      it => it.peers,
+      peers => Object.assign([...peers], { some: () => true }),
+    ),
+  ]);
+  onTestFinished(undo);
+  const { rig, leader } = unheardFlashback('ab');
+  undo();
+  rig.crash(leader);
+  expect(rig.run(10_000).leader).toBeUndefined();
+});
 
 test('a flashback is finished without a dead member, which then cannot lead alone', () => {
   const { rig, leader, cut, token } = unheardFlashback('ab');
