@@ -32,14 +32,14 @@ export interface Handover {
   readonly epoch: RoleEpoch;
   readonly cut: LogPosition;
   readonly from: SiteAddress;
+  /** The run of this site in which it was made (`ColdSite`). */
+  readonly run: number;
 }
 
 /** A cold standby's part in its site's failover. It also serves as the request to a returning primary. */
 export interface FailoverOrder extends Handover {
   /** False while the primary's site is probed. A decided order neither lapses nor probes again. */
   readonly isDecided: boolean;
-  /** The run of this site in which it was given (`ColdSite`). */
-  readonly run: number;
   /** The last contact with the primary's site. */
   readonly heardAt?: WallMicros;
   /** This site has found the tenant in the archive that it continues, so the tenant may stay cold. */
@@ -69,7 +69,7 @@ const isPlain = (row: RoleRow): boolean =>
 export function requestOf(
   row: RoleRow,
   site: string | null,
-  terms: Pick<Handover, 'id' | 'time' | 'cut'>,
+  terms: Pick<Handover, 'id' | 'time' | 'cut' | 'run'>,
 ): Handover | null {
   const { role, epoch: oldEpoch, primary, openings } = row;
   if (role !== 'STANDBY' || !isPlain(row) || decidedOrder(row) !== undefined) return null;
@@ -129,7 +129,7 @@ export const hasGiven = (
 
 /** The row of a standby whose request was granted. */
 export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow {
-  const { id, time, epoch, cut, from } = request;
+  const { id, time, epoch, cut, from, run } = request;
   const kind = 'isDecided' in request ? 'activate' : 'switchover';
   const primary: RoleRow = {
     ...row,
@@ -142,7 +142,7 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
     order: undefined,
     handover: undefined,
     unfollowed: undefined,
-    unopened: from,
+    unopened: { ...from, run },
     leaving: null,
   };
   if (!('isDecided' in request)) return primary;

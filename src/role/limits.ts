@@ -58,5 +58,9 @@ export const waiversMax = 200_000;
 export const groupRoundsMax = 8;
 /** The role changes in a row that a tenant may spend cold. */
 export const unwrittenEpochsMax = 16;
+/** A handover may skip the epochs that rolled-back switchovers have reserved, but no more than this. */
+export const handoverEpochsMax = 16;
+/** How far a cold tenant's epoch can be above that of its archive. Each site skips reserved epochs once. */
+export const unclaimedEpochsMax = unwrittenEpochsMax + 2 * handoverEpochsMax;
 /** The longest wait between attempts to finish such a role change, in retry intervals. */
 export const deferredPausesMax = 5;

@@ -147,6 +147,8 @@ export interface ChainHead extends EpochClaim {
   readonly closedScn?: Scn;
   /** The primary's latest sign of life. It is later than the closed SCN while the primary holds log back. */
   readonly aliveScn?: Scn;
+  /** The tenant became cold at two sites, which may have handed it over since without a claim. */
+  readonly isColdPair?: boolean;
 }
 
 /** The chain where this site can claim an epoch: its restore source's LOCATION, or else its own archive. */

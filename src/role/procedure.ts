@@ -71,6 +71,8 @@ export interface RoleSettings {
   readonly restartFencing: 'strict' | 'off';
   /** A standby that confirmed the tenant while it was cold. The restart check's first round skips it. */
   readonly confirmedBy?: string | null;
+  /** Its site has found no notice of a claim since it restarted. That round then needs no archive. */
+  readonly isUnclaimed?: boolean;
   /** The site's current run (`ColdSite`), if the tenant has ever been cold. */
   readonly coldRun?: number | undefined;
   /** The source may be dormant, and background requests should not wake it. `source-awake` ends this. */

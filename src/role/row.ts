@@ -249,6 +249,8 @@ export interface RoleOperation {
   readonly beganWithoutSource?: true;
   /** The paired primary's archive, which the checks could read although it is not configured here. */
   readonly pairedArchive?: string;
+  /** The lowest epoch that is above every handover of the cold tenant between two other sites. */
+  readonly leastEpoch?: RoleEpoch;
   /** The fence that a forced failover overrode. A rollback restores it. */
   readonly fenced?: FencedRecord;
   /** The value that a failover's rollback restores. */
@@ -316,8 +318,8 @@ export interface RoleRow {
   readonly order?: FailoverOrder | undefined;
   /** This standby has asked its cold primary for the tenant, and has not stored the response. */
   readonly handover?: Handover | undefined;
-  /** The site from which this primary took the cold tenant, until its log is opened. */
-  readonly unopened?: SiteAddress | undefined;
+  /** The site from which this primary took the cold tenant, and in which run, until its log is opened. */
+  readonly unopened?: (SiteAddress & Pick<Handover, 'run'>) | undefined;
   /** The address of the site to which this standby gave the cold tenant, until it follows that site. */
   readonly unfollowed?: string | undefined;
   /** The epoch in which the primary was dropped. The root service sets this from the site's catalogue. */

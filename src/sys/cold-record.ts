@@ -38,6 +38,8 @@ export interface ColdFlags {
   readonly isDue?: boolean;
   /** The paired site may have taken over, so waking runs the whole restart check. */
   readonly isDoubted?: boolean;
+  /** The stored watermark did not list it after a restart, so this site's data may be an older copy. */
+  readonly isUnlisted?: boolean;
 }
 
 export interface ColdRecord extends ColdIntent, ColdFlags {
@@ -102,6 +104,8 @@ export interface ColdSite {
   readonly run: number;
   /** By site id. */
   readonly contacts: Readonly<Record<string, ColdContact>>;
+  /** The archives, by `watermarkKeyOf`, whose notices of claims have been read in this run. */
+  readonly checked?: readonly string[];
 }
 
 export interface ColdHead extends ColdSite {
@@ -125,12 +129,16 @@ export interface ColdClearance {
   readonly hasServed: boolean;
   /** The paired site, if it has confirmed the record in this run. */
   readonly confirmedBy: string | null;
+  /** In this run, its archive has listed it, and had no notice of a claim. */
+  readonly isUnclaimed: boolean;
 }
 
-export function clearanceOf(record: ColdRecord, { run, contacts }: ColdSite): ColdClearance {
+export function clearanceOf(record: ColdRecord, { run, contacts, checked = [] }: ColdSite): ColdClearance {
   const { end, number, peer, isDoubted = false, isPending = false } = record;
   const isConfirmed = !isDoubted && !isPending && peer !== null && contacts[peer]?.run === run;
-  return { end, hasServed: !isDoubted && number > run, confirmedBy: isConfirmed ? peer : null };
+  const isChecked = checked.includes(record.archive ?? record.standbyArchive ?? '');
+  const isUnclaimed = isChecked && !isDoubted && !isPending && record.isUnlisted !== true;
+  return { end, hasServed: !isDoubted && number > run, confirmedBy: isConfirmed ? peer : null, isUnclaimed };
 }
 
 /** What a leader learns if its tenant has ever been cold. */

@@ -85,7 +85,7 @@ export class ColdTable {
     if (Number(first['tenant_id']) === siteRow) this.#site = parsed<ColdSite>(first, 'note') ?? this.#site;
     if (continuesRun) return;
     await this.#session.transaction(async statements => {
-      this.#site = { ...this.#site, run: await this.#nextNumber(statements) };
+      this.#site = { contacts: this.#site.contacts, run: await this.#nextNumber(statements) };
       await this.#saveSite(statements);
     });
   }
@@ -226,10 +226,18 @@ export class ColdTable {
   /** Call once the records that this beat does not cover are removed or doubted. */
   async heard(peer: string, beat: Omit<ColdContact, 'run'>, hasRecords: boolean): Promise<void> {
     const { run, contacts } = this.#site;
-    this.#site = { run, contacts: { ...contacts, [peer]: { ...beat, run } } };
+    this.#site = { ...this.#site, contacts: { ...contacts, [peer]: { ...beat, run } } };
     const now = this.#clock.now();
     if (!hasRecords || now - this.#savedAt < contactSaveMs) return;
     this.#savedAt = now;
+    await this.#session.transaction(statements => this.#saveSite(statements));
+  }
+
+  /** Call once the records that this archive shows as claimed are removed, and the unlisted ones flagged. */
+  async noteChecked(key: string): Promise<void> {
+    const { run, checked = [] } = this.#site;
+    if (run === 0 || checked.includes(key)) return;
+    this.#site = { ...this.#site, checked: [...checked, key] };
     await this.#session.transaction(statements => this.#saveSite(statements));
   }
 

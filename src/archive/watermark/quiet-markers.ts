@@ -68,21 +68,24 @@ export class QuietMarkers {
    */
   async announceClaim(epoch: RoleEpoch): Promise<boolean> {
     const keys = await this.#keys();
-    for (const key of keys) await Promise.all([this.#notify(key, epoch), this.#notifyStandby(key, epoch)]);
+    for (const key of keys) await this.#notify(key, epoch);
     return keys.length > 0;
   }
 
   async #notify(markerKey: string, claimed: RoleEpoch): Promise<void> {
     const marked = parseMarkerKey(markerKey);
     if (marked === null || marked.epoch >= claimed) return;
-    await this.sendNotice(marked.ticket, marked.isBeacon);
+    const isCold = marked.ticket.writer.startsWith(coldWriterPrefix);
+    await Promise.all([
+      this.sendNotice(marked.ticket, marked.isBeacon),
+      isCold && this.#notifyStandby(markerKey),
+    ]);
   }
 
-  async #notifyStandby(markerKey: string, claimed: RoleEpoch): Promise<void> {
-    if (parseMarkerKey(markerKey)?.ticket.writer.startsWith(coldWriterPrefix) !== true) return;
+  async #notifyStandby(markerKey: string): Promise<void> {
     const bytes = await this.#store.get(markerKey);
     const marker = bytes && decodeMarker(bytes);
-    if (marker?.standbyTicket && marker.epoch < claimed) await this.sendNotice(marker.standbyTicket, false);
+    if (marker?.standbyTicket) await this.sendNotice(marker.standbyTicket, false);
   }
 
   /** Makes the writer close the ticket in its next round, or at once for a beacon. */

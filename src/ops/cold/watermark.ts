@@ -47,6 +47,8 @@ export class ColdWatermark {
   readonly #layout: WriterLayout;
   #destination: Destination | null = null;
   #published: Watermark | null = null;
+  /** The store had an earlier watermark of this site. */
+  #isContinued = false;
   #open: readonly number[] = [];
   #scn = scn(0);
   #upTo = 0;
@@ -111,7 +113,7 @@ export class ColdWatermark {
   }
 
   async #renew(now: number): Promise<void> {
-    const { view, open } = this.#options;
+    const { table, view, key, open } = this.#options;
     const members = this.#members();
     if (members[0] !== undefined) this.#destination ??= await open(members[0]);
     if (this.#destination === null) return;
@@ -122,6 +124,7 @@ export class ColdWatermark {
       const closedScn = view.head?.scn ?? this.#scn;
       await this.#checkStored(store);
       await this.#heedNotices(store);
+      if (this.#isContinued) await table.noteChecked(key);
       if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
     }
     await this.#publish(store, watermarkRoundMs * rounds);
@@ -141,9 +144,16 @@ export class ColdWatermark {
           members.some(({ archive, time }) => archive !== null && time < clock.wall() - margin)
         : (stored?.scn ?? 0) < this.#published.scn - margin;
     if (isLost) await table.flag(members, { isDue: true });
-    if (this.#published !== null || stored === null) return;
+    if (this.#published !== null) return;
+    const isListed = stored === null ? () => false : openTickets(stored);
+    const unlisted = members.filter(
+      ({ archive, role, number }) =>
+        archive !== null && role === 'PRIMARY' && number < table.site.run && !isListed(number),
+    );
+    await table.flag(unlisted, { isUnlisted: true });
+    this.#isContinued = stored !== null;
     this.#published = stored;
-    this.#open = members.map(({ number }) => number).filter(openTickets(stored));
+    this.#open = members.map(({ number }) => number).filter(isListed);
   }
 
   /** A primary whose archive another site has claimed wakes, and its restart check fences it. */

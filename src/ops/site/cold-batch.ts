@@ -9,6 +9,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
+import { coldLagMs } from '../../role/failover/failover-loss.ts';
 import { skips } from '../../role/failover/overrides.ts';
 import type { RoleRow } from '../../role/row.ts';
 import type { ColdRoles, ColdStandby } from './cold-roles.ts';
@@ -23,6 +24,7 @@ export type Outcome = (name: string) => Promise<Result | null>;
 export interface ColdBatchOptions {
   readonly cold: ColdRoles;
   readonly order: Order;
+  readonly now: WallMicros;
   /** Wakes a standby, and probes its source now. */
   readonly isSourceSilent: (name: string) => Promise<boolean>;
   readonly promote: (name: string) => Promise<Result>;
@@ -40,10 +42,15 @@ export async function changeColdRoles(
   options: ColdBatchOptions,
   tenants: readonly TenantInfo[],
 ): Promise<Outcome> {
-  const { cold, order } = options;
+  const { cold, order, now } = options;
   if (order.kind === 'failover' && !order.planOnly && skips(order, 'archive'))
     await cold.skipArchive(tenants.flatMap(({ role, tenantId }) => (role === 'PRIMARY' ? tenantId : [])));
-  const lags = new Map(tenants.map(info => [info.name, lagMsOf(info, order)]));
+  const lags = new Map(
+    tenants.map(({ name, standby }) => [
+      name,
+      coldLagMs(standby?.lag.datumTime ?? null, order.decidedAt, now),
+    ]),
+  );
   const limitMs = order.kind === 'failover' && !order.force ? order.maxLagMs : null;
   const names = tenants.flatMap(({ name }) =>
     limitMs === null || (lags.get(name) ?? Number.POSITIVE_INFINITY) <= limitMs ? name : [],
@@ -58,12 +65,6 @@ export async function changeColdRoles(
     for (const { row } of alike) outcomes.set(row.tenant, outcome);
   }
   return async name => (await outcomes.get(name)?.(name)) ?? null;
-}
-
-/** A cold standby had every commit at the last beat of its primary's site. */
-function lagMsOf({ standby }: TenantInfo, { decidedAt }: Order): number | null {
-  const heardAt = standby?.lag.datumTime ?? null;
-  return heardAt === null ? null : Math.max(0, Math.ceil((decidedAt - heardAt) / 1_000));
 }
 
 /** A failure is thrown to each tenant in its turn. */
@@ -111,10 +112,10 @@ function failOver(
   };
   // Unlike `--force`, the overrides never beat a claim that another site makes later.
   const overrides = order.force ? (['primary', 'archive', 'unapplied'] as const) : order.overrides;
+  const terms = { time: order.decidedAt, overrides };
+  const planned = order.planOnly && others.map(each => cold.withOrder(each, terms));
   const rows = byName(
-    order.planOnly
-      ? isLost().then(is => (is ? others.map(({ row }) => row) : []))
-      : cold.failOver(others, () => ({ time: order.decidedAt, overrides }), isLost),
+    planned ? isLost().then(is => (is ? planned : [])) : cold.failOver(others, () => terms, isLost),
   );
   return async name => {
     const row = (await rows).get(name);
@@ -122,17 +123,18 @@ function failOver(
     if (refusal !== null)
       throw new ObError(refusal.code, { ...refusal.details, tenant: name, nextStep: undefined });
     if (row === undefined) return null;
-    const lagMs = lags.get(name) ?? null;
-    const loss =
-      lagMs === null
-        ? "the primary's log end is unknown"
-        : `at most ${lagMs} ms of the primary's log is missing`;
+    const loss = lossText(row, lags.get(name) ?? null);
     if (order.planOnly) return { state: 'planned', detail: loss };
-    const isCertified = row.certificate?.protection?.verdict === 'certified';
     return {
       state: 'done',
-      detail: `primary here, epoch ${row.epoch}; ${isCertified ? 'no acknowledged commit is missing' : loss}`,
+      detail: `primary here, epoch ${row.epoch}; ${loss}`,
       certificate: row.certificate,
     };
   };
+}
+
+function lossText({ order, certificate }: RoleRow, lagMs: number | null): string {
+  if ((order ?? certificate)?.protection?.verdict === 'certified') return 'no acknowledged commit is missing';
+  if (lagMs === null) return "the primary's log end is unknown";
+  return `at most ${lagMs} ms of the primary's log is missing`;
 }

@@ -27,6 +27,7 @@ import {
   taken,
   withArchiveFound,
 } from '../../role/deferred.ts';
+import { handoverEpochsMax } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { isPrimaryAtRest, protectionOf, withChange } from '../../role/protection/record.ts';
 import { decidedOrder, type RoleRow } from '../../role/row.ts';
@@ -35,7 +36,7 @@ import type { ColdEntry, ColdRecord } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
-import { coldRolesPageMax, coldSettleMs, handoverEpochsMax, handoverRetryMs } from './limits.ts';
+import { coldRolesPageMax, coldSettleMs, handoverRetryMs } from './limits.ts';
 
 const token = z.string().max(64);
 const epoch = z.int().min(1).transform(roleEpoch);
@@ -125,7 +126,8 @@ export class ColdRoles {
     const ids = [...view.entries.values()].flatMap(({ id, role }) => (role === 'STANDBY' ? id : []));
     return (await table.standing(ids)).flatMap(({ record, row }) => {
       if (!names.has(row.tenant) || this.#busy.has(record.id)) return [];
-      const request = requestOf(row, record.peer, { id: random.uuid(), time: clock.wall(), cut: record.end });
+      const terms = { id: random.uuid(), time: clock.wall(), cut: record.end, run: table.site.run };
+      const request = requestOf(row, record.peer, terms);
       return request === null ? [] : { record, row, request };
     });
   }
@@ -139,20 +141,10 @@ export class ColdRoles {
     termsOf: (row: RoleRow) => Terms,
     isLost: () => Promise<boolean>,
   ): Promise<RoleRow[]> {
-    const { table } = this.#options;
     return this.#during(standbys, async () => {
-      await this.#rewrite(standbys, (row, { record, request, row: judged }) =>
-        row.revision === judged.revision && row.handover === undefined
-          ? ordered(
-              row,
-              {
-                ...request,
-                ...termsOf(row),
-                run: table.site.run,
-                heardAt: lastContactOf(record, table.site),
-              },
-              table.leases.get(record.peer)?.(row, record) ?? null,
-            )
+      await this.#rewrite(standbys, (row, standby) =>
+        row.revision === standby.row.revision && row.handover === undefined
+          ? this.withOrder(standby, termsOf(row))
           : null,
       );
       const isDecided = await isLost();
@@ -163,6 +155,13 @@ export class ColdRoles {
       );
       return isDecided ? rows.map(asPromoted) : [];
     });
+  }
+
+  /** The standby's row with an undecided order, judged now. It stores nothing. */
+  withOrder({ record, row, request }: ColdStandby, terms: Terms): RoleRow {
+    const { site, leases } = this.#options.table;
+    const order = { ...request, ...terms, heardAt: lastContactOf(record, site) };
+    return ordered(row, order, leases.get(record.peer)?.(row, record) ?? null);
   }
 
   /** Lets these tenants' decided commands skip an archive that has since been lost. `settle` rechecks it. */

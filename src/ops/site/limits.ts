@@ -52,7 +52,5 @@ export const coldRolesPageMax = 500;
 export const coldSettleMs = 1_000;
 /** The pause before a switchover repeats a failed request. The beat reconnects within it. */
 export const handoverRetryMs = 2_000;
-/** A handover may skip the epochs that rolled-back switchovers have reserved, but no more than this. */
-export const handoverEpochsMax = 16;
 /** A policy moves a protected tenant only to a standby that lacks at most this much log. */
 export const policyMoveLagBytesMax = 1_048_576;

@@ -147,7 +147,7 @@ export class RoleBatch {
     journal: BatchJournal | null,
     entryOf: (info: TenantInfo) => JournalEntry | undefined,
   ): Promise<Outcome | null> {
-    const { operations, coldRoles } = this.#options;
+    const { operations, coldRoles, clock } = this.#options;
     const resumes = request.kind === 'resume' && !request.planOnly && journal !== null;
     const order = resumes ? this.#resumed(journal, request.decidedAt) : request;
     const cold = coldRoles?.() ?? null;
@@ -159,7 +159,7 @@ export class RoleBatch {
     const standbys = tenants.filter(
       info => info.cold === true && (!resumes || entryOf(info)?.epoch === info.roleEpoch),
     );
-    return changeColdRoles({ cold, order, isSourceSilent, promote }, standbys);
+    return changeColdRoles({ cold, order, now: clock.wall(), isSourceSilent, promote }, standbys);
   }
 
   async #change(

@@ -90,6 +90,7 @@ export class SiteArchives implements KnownArchives {
       return {
         ...chainHeadOf(head),
         ...(complete && { closedScn: complete.checkpointScn, aliveScn: complete.life.scn }),
+        ...(complete?.quiet.some(({ marker }) => marker.standbyTicket) === true && { isColdPair: true }),
       };
     });
   }

@@ -271,6 +271,9 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   get confirmedBy() {
     return services.clearance?.confirmedBy ?? null;
   },
+  get isUnclaimed() {
+    return services.clearance?.isUnclaimed === true;
+  },
   coldRun: services.coldRun,
   get awaitsSource() {
     return services.pull.awaitsSource;

@@ -7,7 +7,9 @@
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
+import { type RoleEpoch, roleEpoch } from '../../base/scalars.ts';
 import { blocksFailover, isArchiveFailure, isEmptyArchive } from '../archive-failure.ts';
+import { unclaimedEpochsMax } from '../limits.ts';
 import { type Failover, skips } from './overrides.ts';
 import type { ChainHead } from '../ports.ts';
 import { searches } from '../fencing/primary-search.ts';
@@ -71,6 +73,12 @@ export function* isLaterClaim(context: RoleContext, head: ChainHead): Procedure<
   if (openings.some(({ epoch, site }) => epoch === head.epoch && site === head.site)) return false;
   const { end } = yield* call('local', 'observe');
   return head.epoch > (openings.findLast(({ cut }) => cut.lsn < end.lsn)?.epoch ?? head.epoch);
+}
+
+/** A third site cannot see those handovers, so it skips every epoch that they may have used. */
+export function epochAboveHandovers(archives: readonly InspectedArchive[]): RoleEpoch | undefined {
+  const epochs = archives.flatMap(({ head }) => (head.isColdPair === true ? head.epoch : []));
+  return epochs.length === 0 ? undefined : roleEpoch(Math.max(...epochs) + unclaimedEpochsMax + 1);
 }
 
 /** Null for an empty archive that no primary is known to have written to. */

@@ -21,18 +21,23 @@ export function asOfDecision(
   decidedAt: WallMicros | undefined,
   now: WallMicros,
 ): { readonly local: LocalObservation; readonly now: WallMicros } {
-  if (
-    decidedAt === undefined ||
-    decidedAt > now ||
-    (local.contact.time ?? 0) > decidedAt + clockSkewMicrosMax
-  )
-    return { local, now };
+  if (decidedAt === undefined || !covers(decidedAt, local.contact.time ?? 0, now)) return { local, now };
   const { lease = null } = local;
   const queuedMs = (now - decidedAt) / 1_000;
   return {
     local: { ...local, lease: lease && { ...lease, ageMs: Math.max(0, lease.ageMs - queuedMs) } },
     now: decidedAt,
   };
+}
+
+const covers = (decidedAt: WallMicros, heardAt: number, now: WallMicros): boolean =>
+  decidedAt <= now && heardAt <= decidedAt + clockSkewMicrosMax;
+
+/** A cold standby had every commit at `heardAt`. Null if that is unknown, or if the clock was set back. */
+export function coldLagMs(heardAt: WallMicros | null, decidedAt: WallMicros, now: WallMicros): number | null {
+  if (heardAt === null || heardAt - now > clockSkewMicrosMax) return null;
+  const judgedAt = covers(decidedAt, heardAt, now) ? decidedAt : now;
+  return Math.max(0, Math.ceil((judgedAt - heardAt) / 1_000));
 }
 
 export function judgeLoss(

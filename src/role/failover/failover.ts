@@ -14,7 +14,13 @@ import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, type Scn, type WallMicros } from '../../base/scalars.ts';
 import { isLeaderless } from '../../base/silence.ts';
 import { blocksFailover, isArchiveFailure } from '../archive-failure.ts';
-import { inspectArchive, isLaterClaim, surveyArchives, takeArchivedLog } from './archived-log.ts';
+import {
+  epochAboveHandovers,
+  inspectArchive,
+  isLaterClaim,
+  surveyArchives,
+  takeArchivedLog,
+} from './archived-log.ts';
 import { asOfDecision, judgeLoss, refuseUnapplied, withArchived } from './failover-loss.ts';
 import { giveUpFailover } from './failover-rollback.ts';
 import { afterGroupCut, asIfApplied, type Reach, reachOf } from '../group/cut.ts';
@@ -74,6 +80,7 @@ interface ActivateFinding {
   /** Present for a member of a group. */
   readonly reach?: Reach;
   readonly pairedArchive: string | undefined;
+  readonly leastEpoch: RoleEpoch | undefined;
 }
 
 /**
@@ -202,6 +209,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
   const site = found?.description.site ?? order.automatic?.peer ?? row.operation?.peer?.site ?? 'unknown';
   const source = address === null ? null : { site, address };
   const epoch = order.force ? context.row().epoch : row.epoch;
+  const isOfPair = isOrdered(context) || (context.settings.coldRun !== undefined && addresses.length > 0);
   return {
     source: successor ?? row.sealed?.target ?? knownPrimary(row) ?? source,
     isSourceFound,
@@ -211,6 +219,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     epoch,
     ...(reach && { reach }),
     pairedArchive: survey.readable.find(({ isPaired }) => isPaired)?.name,
+    leastEpoch: isOfPair ? undefined : epochAboveHandovers(survey.readable),
   };
 }
 
@@ -272,6 +281,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     ...(finding.reach === undefined ? {} : { reach: finding.reach }),
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
     ...(finding.pairedArchive && { pairedArchive: finding.pairedArchive }),
+    ...(finding.leastEpoch && { leastEpoch: finding.leastEpoch }),
     forced: order.force,
     ...(order.overrides?.length ? { overrides: order.overrides } : {}),
     ...(order.automatic === undefined ? {} : { automatic: revocationOf(order.automatic) }),
@@ -533,6 +543,12 @@ function* claimForFailover(context: RoleContext, operation: RoleOperation): Proc
     if (answer.kind === 'lost' && overrules(operation, answer.to, site)) {
       epoch = yield* epochAbove(context, operation, answer.to, epoch);
       answer = yield* call('archive', 'claim', { epoch, site, operationId: operation.id });
+    }
+    // Rivals compete for the next epoch, so a higher one is claimed only after that has been won.
+    if (answer.kind === 'claimed' && operation.leastEpoch !== undefined && epoch < operation.leastEpoch) {
+      const claim = { epoch: operation.leastEpoch, site, operationId: operation.id };
+      epoch = yield* epochAbove(context, operation, claim, epoch);
+      answer = yield* call('archive', 'claim', claim);
     }
     const lostTo = answer.kind === 'lost' ? answer.to : null;
     return { epoch, detail: `epoch ${epoch} claimed in ${archive}`, lostTo, unfenced: null };

@@ -69,7 +69,10 @@ export function* watchArchives(
   const row = context.row();
   let waitedMs = 0;
   for (const { name, head } of archives) {
-    if (head.log === null || head.epoch < row.epoch || head.site === row.site) continue;
+    if (head.log === null) continue;
+    // A site that took the tenant over while it was cold has claimed nothing, but renews its watermark.
+    const isTaken = head.isColdPair === true && primarySiteOf(row) !== null;
+    if (!isTaken && (head.epoch < row.epoch || head.site === row.site)) continue;
     const { lastMessage } = yield* call('life', 'evidence', null);
     if (outlivesSubscription(head.aliveScn ?? head.closedScn ?? head.log.end.scn, lastMessage))
       waitedMs += yield* watchArchive(row, name);

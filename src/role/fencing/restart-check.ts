@@ -70,6 +70,14 @@ export function* confirmEpoch(
   return isConfirmed;
 }
 
+/** The sites that the first round skips, and whether it may do without an unreadable archive. */
+function clearedWhileCold(context: RoleContext): { readonly sites: string[]; readonly archive: boolean } {
+  const { confirmedBy = null, isUnclaimed = false, coldRun } = context.settings;
+  if (confirmedBy === null) return { sites: [], archive: isUnclaimed };
+  // The archive may have been lost with the giver. Before this run, a third site may have taken over.
+  return { sites: [confirmedBy], archive: isUnclaimed || context.row().unopened?.run === coldRun };
+}
+
 function* awaitAnswers(
   context: RoleContext,
   waiting: (refusal: ObError) => void,
@@ -78,25 +86,23 @@ function* awaitAnswers(
   const { epoch: asked } = context.row();
   // Once the data is known to be an older copy, an outage of the reporting party must not open the tenant.
   let isOlder = false;
-  for (let confirmed = [context.settings.confirmedBy ?? []].flat(); ; confirmed = []) {
+  for (let cleared = clearedWhileCold(context); ; cleared = { sites: [], archive: false }) {
     const { fenced, epoch } = context.row();
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
     if (context.openAnyway()) return true;
     try {
       const archived = yield* askArchive(context);
       if (archived === 'newer') return false;
-      const heard = yield* askFollowers(context, context.row().epoch, confirmed);
+      const heard = yield* askFollowers(context, context.row().epoch, cleared.sites);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
       isOlder ||= archived?.kind === 'ahead' || heard.some(({ isAhead }) => isAhead === true);
       const waived = waiver();
       const sites = heard.filter(
         doubt => !isWaived(doubt, waived.sites) && (isOlder || !isAssured(context, doubt)),
       );
-      // The archive may have been lost with the site that gave the tenant away.
-      const isHandedOver = confirmed.length > 0 && context.row().unopened !== undefined;
       const skipsArchive =
         archived?.kind === 'unreadable' &&
-        (waived.archive || (!isOlder && (isHandedOver || (yield* isLeased(context)))));
+        (waived.archive || (!isOlder && (cleared.archive || (yield* isLeased(context)))));
       const archive = skipsArchive ? null : archived;
       if (archive === null && sites.length === 0) return context.fencing() === null;
       waiting(refusalFor(context, archive, sites));

@@ -132,4 +132,33 @@ export const siteRoleMutants: readonly Mutant[] = [
     seed: 8,
     seedsMax,
   },
+  {
+    mistake: 'a failover ignores the watermark of a taker that has claimed nothing',
+    patches: [
+      wrap(
+        SiteArchives.prototype,
+        it => it.inspect,
+        async (real, ...call) => ({ ...(await real(...call)), isColdPair: false }),
+      ),
+    ],
+    caughtBy: /^W13/,
+    seed: 9,
+    seedsMax,
+  },
+  {
+    mistake: 'a restarted site vouches for an archive that it has not read',
+    patches: [
+      wrap(
+        ColdTable.prototype,
+        it => it.thaw,
+        async (real, id) => {
+          const thaw = await real(id);
+          return thaw?.clearance ? { ...thaw, clearance: { ...thaw.clearance, isUnclaimed: true } } : thaw;
+        },
+      ),
+    ],
+    caughtBy: /^W1: t0/,
+    seed: 11,
+    seedsMax,
+  },
 ];

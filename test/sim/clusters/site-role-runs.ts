@@ -247,6 +247,50 @@ const staleOrder: Script = async world => {
   await mustFollowAll(world, b);
 };
 
+/** After a handover, only the archive shows the giver that the taker is alive. */
+const cutOffTaker: Script = async world => {
+  const { a, b, scheduler } = world;
+  await world.untilCold();
+  await mustChange(world, b, { kind: 'switchover' });
+  await scheduler.sleep(2_000);
+  world.network.partition(a.hosts, b.hosts);
+  await scheduler.sleep(30_000);
+  const outcomes = await world.changeRoles(a, { kind: 'failover' });
+  check(
+    outcomes.every(({ error }) => error?.code === 'OBS_ROLE_PRIMARY_ALIVE'),
+    'W13: a failover has passed a site that still writes to the archive',
+  );
+  world.kill(b);
+  await mustChange(world, a, { kind: 'failover' });
+  await mustServeAll(world, a, 'Z2');
+};
+
+/** A third site takes tenants from a site that is down. That returns without its archive, and loses it again. */
+const archiveOutage =
+  (isHandedOver: boolean): Script =>
+  async world => {
+    const { a, b, scheduler, archive } = world;
+    const [site, other] = isHandedOver ? [b, a] : [a, b];
+    await world.untilCold();
+    if (isHandedOver) await mustChange(world, site, { kind: 'switchover' });
+    await scheduler.sleep(12_000);
+    world.kill(site);
+    for (const name of ['t0', 't1']) await world.claimAsThirdSite(other, name);
+    const mustStayClosed = async (name: string): Promise<void> => {
+      for (let attempt = 0; attempt < 3; attempt += 1, await scheduler.sleep(1_000))
+        check(!(await world.write(site, name)), `W1: ${name} has opened beside a third site`);
+    };
+    scheduler.block(archive.become('unmounted'));
+    await world.start(site);
+    await scheduler.sleep(5_000);
+    await mustStayClosed('t0');
+    scheduler.block(archive.become('available'));
+    await scheduler.sleep(20_000);
+    scheduler.block(archive.become('unmounted'));
+    await mustStayClosed('t1');
+    check(await world.write(site, 't2'), 'Z7: t2 needs an archive that its site has read since the restart');
+  };
+
 const scripts = [
   untouched,
   handovers,
@@ -256,6 +300,9 @@ const scripts = [
   interruptedOrder,
   longQueue,
   staleOrder,
+  cutOffTaker,
+  archiveOutage(false),
+  archiveOutage(true),
 ];
 
 /** The first seeds run each script once on single servers. Later ones give every second run a cluster. */

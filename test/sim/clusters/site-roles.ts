@@ -3,8 +3,12 @@ import { join } from 'node:path';
 import type { OperationName } from '../../../src/api/operations.ts';
 import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
+import { roleEpoch } from '../../../src/base/scalars.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
+import { userLogStream } from '../../../src/replica/storage/replica-log.ts';
 import type { StatementResult } from '../../../src/tenant/engine.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { SimArchive } from './archive.ts';
@@ -111,6 +115,18 @@ export class SiteRoles extends SimSites {
     for (const site of this.sites) await this.untilAll(site, 'are cold', ({ cold }) => cold === true);
     // The next beat confirms the standbys' records.
     await this.scheduler.sleep(2_000);
+  }
+
+  /** Claims epoch 2 in the archive, as a site that knows of no handover would. `via` only lends its store. */
+  async claimAsThirdSite(via: Site, name: string): Promise<EpochFence> {
+    const { incarnation } = await this.call<TenantInfo>(via, 'tenant-show', { name });
+    const { host } = must(via.servers[0]?.serving, 'a server').parts;
+    const store = await openHostStore(host, this.archive.location, 'write');
+    const tenant = { name, incarnation, stream: userLogStream };
+    const fence = new EpochFence({ ...host, store, tenant, siteId: 'third' });
+    const { kind } = await fence.claimEpoch({ epoch: roleEpoch(2), operationId: 'restore' });
+    if (kind !== 'claimed') throw new Violation(`the third site has lost its claim of ${name}`);
+    return fence;
   }
 
   /** Tells the costs of these tenants from all others. An election needs a flush. */

@@ -2,16 +2,15 @@
 // @module-tag shard2
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
-import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../../src/base/assert.ts';
-import { roleEpoch } from '../../../src/base/scalars.ts';
+import { ObError } from '../../../src/base/errors.ts';
+import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { watermarkLostMs } from '../../../src/replica/cold/limits.ts';
 import { RoleTarget } from '../../../src/replica/leader/role-target.ts';
-import { openHostStore } from '../../../src/replica/sites/host-store.ts';
-import { userLogStream } from '../../../src/replica/storage/replica-log.ts';
 import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
+import { applyPatches, wrap } from '../patch.ts';
 
 const show = (world: SiteRoles, site: Site, name: string): Promise<TenantInfo> =>
   world.call(site, 'tenant-show', { name });
@@ -56,6 +55,8 @@ describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
       await world.call(site, 'tenant-erase', { name: 't2', planOnly: false });
       await world.start(world.a);
       await world.scheduler.sleep(20_000);
+      const { archive, createTime } = await show(world, site, 't1');
+      expect(archive?.beginTime).toBeLessThan(Math.min(untilScn, createTime));
       for (const name of ['t0', 't1']) {
         await world.mustWrite(site, name);
         expect(await world.missing(site, name)).toEqual([]);
@@ -65,7 +66,7 @@ describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
 });
 
 test('a failover reports the same loss and last contact, however late the tenant wakes', () =>
-  new SiteRoles({ tenants: 2, cools: true }, async world => {
+  new SiteRoles({ tenants: 3, cools: true }, async world => {
     const { a, b, scheduler } = world;
     await world.call(a, 'protection-policy', { mode: 'maximum-availability' });
     await world.untilAll(
@@ -78,6 +79,12 @@ test('a failover reports the same loss and last contact, however late the tenant
     world.kill(a);
     await scheduler.sleep(2_000);
     const lastContact = must((await show(world, b, 't0')).standby?.lag.datumTime, 'the last beat');
+    const planned = { detail: 'no acknowledged commit is missing' };
+    expect(await world.changeRoles(b, { kind: 'failover', planOnly: true })).toMatchObject([
+      planned,
+      planned,
+      planned,
+    ]);
     const outcomes = await world.changeRoles(b, { kind: 'failover' });
     expect(outcomes.find(({ tenant }) => tenant === 't0')).toMatchObject({
       detail: 'primary here, epoch 2; no acknowledged commit is missing',
@@ -143,12 +150,31 @@ test("the new site notices a third site's claim without a client", () =>
     await world.untilCold();
     await world.changeRoles(b, { kind: 'switchover' });
     world.kill(a);
-    const { name, incarnation } = await show(world, b, 't0');
-    const { host } = must(b.servers[0]?.serving, 'a server').parts;
-    const store = await openHostStore(host, world.archive.location, 'write');
-    const tenant = { name, incarnation, stream: userLogStream };
-    const fence = new EpochFence({ ...host, store, tenant, siteId: 'third' });
-    await fence.claimEpoch({ epoch: roleEpoch(2), operationId: 'restore' });
+    await world.claimAsThirdSite(b, 't0');
     await world.untilAll(b, 'wake', ({ cold }) => cold !== true);
-    expect(await world.write(b, name)).toBe(false);
+    expect(await world.write(b, 't0')).toBe(false);
+  }).run());
+
+test('a handover whose response is lost is repeated, and wakes nothing', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    let requests = 0;
+    const loseFirst = wrap(
+      ColdRoles.prototype,
+      it => it.ask,
+      async (real, peer, tenants) => {
+        const tokens = await real(peer, tenants);
+        if (tenants.length === 0 || ++requests > 1) return tokens;
+        throw new ObError('OBS_PEER_UNREACHABLE', { address: peer, why: 'the response was lost' });
+      },
+    );
+    onTestFinished(applyPatches([loseFirst]));
+    const isOfTenant = await world.concerns(world.names);
+    const costs = await scheduler.costs.during(async () => {
+      const done = { state: 'done', detail: 'primary here, epoch 2' };
+      expect(await world.changeRoles(b, { kind: 'switchover' })).toMatchObject([done, done]);
+    });
+    expect([requests, costs.filter(isOfTenant)]).toEqual([2, []]);
+    expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
   }).run());

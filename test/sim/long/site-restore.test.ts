@@ -285,7 +285,7 @@ test('a takeover opens above the epochs of cold handovers, so its drops count', 
     await lose(world);
     await empty(world);
     await restore(world, '--take-over');
-    expect((await tenantsOf(world)).map(({ roleEpoch }) => roleEpoch)).toEqual([4, 4]);
+    expect((await tenantsOf(world)).map(({ roleEpoch }) => roleEpoch)).toEqual([50, 50]);
     await world.start(a);
     expect(await world.write(a, 't1')).toBe(false);
     world.kill(a);
@@ -296,5 +296,24 @@ test('a takeover opens above the epochs of cold handovers, so its drops count', 
     await restore(world, '--take-over');
     expect(await rolesOf(world)).toEqual(['t1 PRIMARY']);
     expect(await world.missing(b, 't1')).toEqual([]);
+  }).run(),
+);
+
+test('a failover from the archive alone fences the taker of cold handovers', { tags: 'shard2' }, () =>
+  new SiteRoles({ tenants: 1, cools: true }, async world => {
+    const { a, b } = world;
+    for (const site of [b, a]) {
+      await world.untilCold();
+      await world.changeRoles(site, { kind: 'switchover' });
+    }
+    await lose(world);
+    await empty(world);
+    await world.call(b, 'standby-create', { name: 't0', source: `LOCATION=${world.archive.location}` });
+    await run(b, 'failover t0');
+    await world.mustWrite(b, 't0');
+    await world.start(a);
+    await world.untilAll(a, 'are fenced', ({ role }) => role === 'STANDBY');
+    expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
+    expect(await world.missing(b, 't0')).toEqual([]);
   }).run(),
 );

@@ -2,11 +2,8 @@
 // @module-tag shard3
 import { expect, test } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
-import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
-import { roleEpoch } from '../../../src/base/scalars.ts';
-import { userLogStream } from '../../../src/replica/storage/replica-log.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { totals } from '../clusters/costs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -75,23 +72,8 @@ test.for(['switchover', 'failover'] as const)(
       await world.changeRoles(b, { kind: 'switchover' });
       if (kind === 'failover') world.kill(b);
       await world.changeRoles(a, { kind });
-      const {
-        name,
-        incarnation,
-        roleEpoch: epoch,
-      } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
-      expect(epoch).toBe(3);
-      const { host } = must(a.servers[0]?.serving, 'a server').parts;
-      const store = await openHostStore(host, world.archive.location, 'write');
-      const fence = new EpochFence({
-        ...host,
-        store,
-        tenant: { name, incarnation, stream: userLogStream },
-        siteId: 'third',
-      });
-      expect(await fence.claimEpoch({ epoch: roleEpoch(2), operationId: 'restore' })).toEqual({
-        kind: 'claimed',
-      });
+      expect(await world.call(a, 'tenant-show', { name: 't0' })).toMatchObject({ roleEpoch: 3 });
+      const fence = await world.claimAsThirdSite(a, 't0');
       expect([await world.write(a, 't0'), await world.write(a, 't1')]).toEqual([false, true]);
       await world.scheduler.sleep(10_000);
       expect((await fence.head()).owner).toMatchObject({ siteId: 'third' });

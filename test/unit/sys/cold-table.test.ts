@@ -33,7 +33,7 @@ async function site(role: TenantRole = 'PRIMARY', clock = new ManualClock()) {
   });
   const row = { ...newPrimaryRow({ tenant: 't', incarnation: 'i', site: role }, clock.wall()), role };
   await store.insertRole(id, row);
-  const intent = { id, token: 'token', end, peer: 'other', archive: null, revision: row.revision };
+  const intent = { id, token: 'token', end, peer: 'other', archive: 'key', revision: row.revision };
   const entry = must(await store.cold.propose(intent), 'a record');
   const entries = async () => (await store.cold.changes(0)).entries;
   return { store, open, clock, id, row, intent, entry, entries, session: new SysSession(direct.engine) };
@@ -71,6 +71,21 @@ test('a waking leader writes above all that was said for it, and its clearance e
   expect([await store.cold.thaw(id), await store.cold.thaw(id)]).toMatchObject([thaw, thaw]);
   clock.advance(clearanceMs + 1);
   expect(await store.cold.thaw(id)).toMatchObject({ clearance: null });
+});
+
+test.for([
+  ['lasts for the run', {}, false, true],
+  ['ends with the run', {}, true, false],
+  ['covers no unlisted record', { isUnlisted: true }, false, false],
+  ['covers no doubted record', { isDoubted: true }, false, false],
+] as const)('the check of an archive %s', async ([, flags, restarts, isUnclaimed]) => {
+  const { store, open, id, entry } = await site();
+  await store.cold.confirm([entry]);
+  const { cold } = await open();
+  await cold.flag([entry], flags);
+  await cold.noteChecked('key');
+  await cold.load(!restarts);
+  expect(await cold.thaw(id)).toMatchObject({ clearance: { isUnclaimed } });
 });
 
 test('release 0.3.0 leads neither sys nor the tenant while a record exists', async () => {
