@@ -27,7 +27,7 @@ export class LoginDeadlines {
     this.#options = options;
   }
 
-  /** A login at that site, or from it, has succeeded. */
+  /** A login at that site, or from it, has shown that it is alive. */
   loggedIn(address: string): void {
     const now = this.#options.clock.now();
     for (const [each, until] of this.#aliveUntil) if (until <= now) this.#aliveUntil.delete(each);

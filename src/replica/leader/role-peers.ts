@@ -39,6 +39,7 @@ export interface RolePeersOptions {
   readonly redial?: (address: string, login: () => Promise<PeerLogin>) => Promise<PeerLogin>;
   /** Called when a site has responded to a fence notice. */
   readonly onFenceNoticed?: () => void;
+  /** Called when a site has accepted a login, or has responded to one that was then interrupted. */
   readonly onLogin?: (address: string) => void;
   /** The timeouts of the login and of the request. */
   readonly connectMs: (address: string, op: ControlRequest['op']) => number;
@@ -174,8 +175,13 @@ export class RolePeers implements Peers {
     const isCheck = op === 'vouch' && checkLogins !== undefined;
     const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();
     if (isCheck && this.#options.isWanted?.() === true) this.hurry();
-    const { connection } = await loggedIn;
-    this.#options.onLogin?.(address);
-    return connection;
+    try {
+      const { connection } = await loggedIn;
+      this.#options.onLogin?.(address);
+      return connection;
+    } catch (error) {
+      if (isObError(error, 'OBS_PEER_BROKE_OFF')) this.#options.onLogin?.(address);
+      throw error;
+    }
   }
 }

@@ -58,15 +58,19 @@ function* askAnyServer(address: string, request: ControlRequest): Procedure<Cont
   }
 }
 
-/** Repeats a search for up to `leaderAwaitedMs` while the site that it asks is electing a leader. */
+/** Repeats a search while the site that it asks is electing a leader, and once if an exchange broke off. */
 export function* searchLeader<S extends { readonly failure: ObError | null }>(
   context: RoleContext,
   search: (context: RoleContext) => Procedure<S>,
 ): Procedure<S> {
+  let brokenOff: S | null = null;
   for (let waitedMs = 0; ; ) {
     const result = yield* search(context);
     const { failure } = result;
-    if (failure === null || !isLeaderChange(failure) || waitedMs >= leaderAwaitedMs) return result;
+    if (failure !== null && isSilence(failure)) return brokenOff ?? result;
+    if (failure === null || waitedMs >= leaderAwaitedMs) return result;
+    if (brokenOff === null && failure.code === 'OBS_PEER_BROKE_OFF') brokenOff = result;
+    else if (!isLeaderChange(failure)) return result;
     waitedMs += yield* pauseForElection(context, waitedMs);
   }
 }

@@ -87,6 +87,26 @@ test('a site whose certificate has expired is not gone, and the refusal names th
 });
 
 test.each([
+  [1, 'B'],
+  [2, 'A'],
+])('a switchover whose first %i requests break off leaves %s the primary', (failures, primary) => {
+  const error = new ObError('OBS_PEER_BROKE_OFF', { address: 'A', why: 'the login took too long' });
+  let left = 0;
+  const mutant: Mutant = (site, { kind }) =>
+    site.name === 'B' && kind === 'peers.control' && left-- > 0
+      ? { outcome: { kind: 'failed', error } }
+      : undefined;
+  const world = new World({ sites: 2, transport: 'network', mutant });
+  left = failures;
+  const token = world.command('B', freshCommand(world, 'switchover'));
+  runUntil(world, () => {
+    world.wake();
+    return world.replies.has(token);
+  });
+  expect(world.primaries().map(({ name }) => name)).toEqual([primary]);
+});
+
+test.each([
   ['dies while it answers is gone when it is asked again', true],
   ['breaks off each time it is asked is alive', false],
 ] as const)('a site that %s', (_, dies) => {
