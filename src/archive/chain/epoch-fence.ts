@@ -96,9 +96,13 @@ export class EpochFence {
     readonly mustExist?: boolean;
     /** The epoch has written no log yet, so the archive's record of the preceding idle time stays valid. */
     readonly precedesWrites?: boolean;
+    /** The claim fails unless its notices are stored, because a cold primary may learn of it no other way. */
+    readonly mustNotify?: boolean;
   }): Promise<ClaimOutcome> {
     const { store, tenant, clock, inBackground } = this.#options;
     const siteId = claim.siteId ?? this.#options.siteId;
+    const notify = (): Promise<boolean> =>
+      claim.mustNotify === true ? this.#markers.announceClaim(claim.epoch) : this.announce(claim.epoch);
     let [head] = await Promise.all([this.#headBelow(claim.epoch), mustHaveKey(store, tenant.incarnation)]);
     if (claim.mustExist === true && head.state.number === 0)
       throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: tenant.name });
@@ -110,7 +114,7 @@ export class EpochFence {
       if (owner !== null && owner.epoch >= claim.epoch) {
         const same = mine?.siteId === siteId && mine.operationId === claim.operationId;
         if (!same || owner !== mine) return { kind: 'lost', to: claimOf(owner) };
-        await this.announce(claim.epoch);
+        await notify();
         return { kind: 'claimed' };
       }
       const cut = claim.cut ?? null;
@@ -124,7 +128,10 @@ export class EpochFence {
       });
       if (next !== 'lost') {
         this.#recent.note(store, next);
-        const following = this.#afterClaim(state, epoch, claim.precedesWrites === true ? cut : null);
+        // A sealed archiver has stopped, and was not idle at its end.
+        const notices = (owner?.sealed ?? null) === null ? notify() : Promise.resolve(false);
+        if (claim.mustNotify === true) await notices;
+        const following = this.#afterClaim(state, epoch, claim.precedesWrites === true ? cut : null, notices);
         if (inBackground === undefined) await following;
         else inBackground(following);
         return { kind: 'claimed' };
@@ -165,21 +172,24 @@ export class EpochFence {
   }
 
   /**
-   * Sends idle archivers a notice of a claim that was made; true if the tenant has markers. A failure must
-   * not stop a failover: they then find the claim in an audit.
+   * Sends idle archivers a notice of a claim that was made; true if the tenant has markers. After a
+   * failure, they find the claim in an audit.
    */
   async announce(epoch: RoleEpoch): Promise<boolean> {
     return (await optional(this.#markers.announceClaim(epoch))) === true;
   }
 
   /** `cut` is given if the epoch has written nothing yet. It may start writing as soon as this is called. */
-  async #afterClaim(before: ArchiveState, epoch: RoleEpoch, cut: LogPosition | null): Promise<void> {
+  async #afterClaim(
+    before: ArchiveState,
+    epoch: RoleEpoch,
+    cut: LogPosition | null,
+    notices: Promise<boolean>,
+  ): Promise<void> {
     const idleScnMax = this.#options.clock.wall() - closedScnMarginMs * 1_000;
     // Without the hint readers only search a little longer.
     const hinting = optional(this.#chain.hint(before.number + 1));
-    // A sealed archiver has stopped, and was not idle at its end.
-    const isSealed = (ownerOf(before)?.sealed ?? null) !== null;
-    const [, hasMarkers] = await Promise.all([hinting, !isSealed && this.announce(epoch)]);
+    const [, hasMarkers] = await Promise.all([hinting, notices]);
     if (hasMarkers && cut !== null) await optional(this.#keepIdleTime(before, epoch, cut, idleScnMax));
   }
 

@@ -3,6 +3,7 @@ import { type Heads, readHeads } from '../../archive/catalogue/inventory.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import type { ArchiveAccess } from '../../archive/archive-format.ts';
 import { idleArchiveMsDefault } from '../../archive/limits.ts';
+import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -45,10 +46,16 @@ export async function mustBeAbandoned(
 export async function fenceHistory(access: SiteAccess, heads: Heads, incarnation: string): Promise<void> {
   const head = heads.get(incarnation);
   if (isObError(head)) throw head;
-  if (head === undefined || head.owner?.siteId === access.siteId) return;
+  if (head === undefined) return;
+  if (head.owner?.siteId === access.siteId) {
+    // An earlier attempt may have failed between its claim and its notice.
+    await new QuietMarkers(access.store, incarnation).announceClaim(head.epoch);
+    return;
+  }
   const { tenant } = head;
   const fence = new EpochFence({ ...access, tenant });
   const { kind } = await fence.claimEpoch({
+    mustNotify: true,
     epoch: roleEpoch(head.epoch + 1),
     operationId: access.random.uuid(),
     cut: (await fence.head()).end,

@@ -238,7 +238,7 @@ export class TenantArchive implements ArchiveFence {
     claim: EpochClaim,
     mayStartChain = false,
   ): Promise<{ kind: 'claimed' } | { kind: 'lost'; to: EpochClaim }> {
-    const { log, openings } = this.#options;
+    const { log, openings, sourceLocation } = this.#options;
     const fence = await this.#openFence();
     const { epoch: next } = claim;
     const cut = log.state().end;
@@ -251,6 +251,7 @@ export class TenantArchive implements ArchiveFence {
       cut: await fence.sharedCut(history, cut),
       mustExist: !mayStartChain,
       precedesWrites: true,
+      mustNotify: sourceLocation() !== null,
     });
     if (outcome.kind === 'claimed') return outcome;
     const { epoch, siteId, operationId } = outcome.to;

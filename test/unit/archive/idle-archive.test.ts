@@ -13,6 +13,7 @@ import { openTickets, TicketBook } from '../../../src/archive/watermark/core.ts'
 import { decodeWatermark } from '../../../src/archive/watermark/format.ts';
 import { WatermarkWatcher } from '../../../src/archive/watermark/watcher.ts';
 import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
 import { roleEpoch, scn } from '../../../src/base/scalars.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { StandbyArchiveSource } from '../../../src/standby/archive-source.ts';
@@ -116,6 +117,23 @@ test('a claim without a notice is found at the first write', async () => {
   world.write(log, 1);
   // This is shorter than the time for which the archiver collects log.
   await clock.run(40);
+  expect(world.fenced).toBe(1);
+});
+
+test('a claim that needs its notice fails until that is stored', async () => {
+  const { world, end } = await idlePrimary();
+  const { time: clock, random } = world;
+  const order = { epoch: roleEpoch(2), operationId: 'f', cut: end, mustNotify: true };
+  const claim = store =>
+    clock.until(new EpochFence({ store, tenant, siteId: 'south', clock, random }).claimEpoch(order));
+  const failure = new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: 'south', why: 'it is slow' });
+  const failing = world.store('south');
+  const put = failing.put.bind(failing);
+  failing.put = (key, ...rest) => (key.startsWith('tenant-') ? put(key, ...rest) : Promise.reject(failure));
+  await expect(claim(failing)).rejects.toBe(failure);
+  await expect(claim(failing)).rejects.toBe(failure);
+  expect(await claim(Object.assign(failing, { put }))).toEqual({ kind: 'claimed' });
+  await clock.run(watermarkRoundMs + 100);
   expect(world.fenced).toBe(1);
 });
 
