@@ -5,7 +5,7 @@ import { ObError } from '../base/errors.ts';
 import { type TenantId, tenantId } from '../base/scalars.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { RowChange } from '../role/transition.ts';
-import { storeRole } from './role-store.ts';
+import { type RoleWrite, storeRoles } from './role-store.ts';
 import { groupsVersion } from './sys-schema.ts';
 import type { SysSession } from './sys-session.ts';
 
@@ -39,13 +39,13 @@ export class GroupTable {
   /** Stores all changes, or none if one of the rows is no longer as expected. */
   store(changes: readonly RowChange[]): Promise<boolean> {
     return this.#session.transaction(async statements => {
-      const checked: [TenantId, RowChange][] = [];
+      const checked: RoleWrite[] = [];
       for (const change of changes) {
         const [found] = await statements.query(`${roles} AND name = ?`, change.expected.tenant);
         if (found === undefined || !isAsExpected(String(found['row']), change.expected)) return false;
-        checked.push([tenantId(Number(found['id'])), change]);
+        checked.push({ ...change, id: tenantId(Number(found['id'])) });
       }
-      for (const [id, change] of checked) await storeRole(statements, id, change);
+      await storeRoles(statements, checked);
       return true;
     });
   }

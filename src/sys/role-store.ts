@@ -24,7 +24,9 @@ export class SysRoleStore implements RoleStore {
   }
 
   async load(): Promise<RoleRow> {
-    return roleRow(await this.#session.rowsOf('__obs_role', this.#id), this.#id);
+    const [stored] = await this.#session.rowsOf('__obs_role', this.#id);
+    if (stored === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: this.#id });
+    return parseRow(stored);
   }
 
   async compareAndSet(
@@ -32,19 +34,15 @@ export class SysRoleStore implements RoleStore {
     next: RoleRow,
     journal: readonly JournalEntry[],
   ): Promise<{ stored: boolean; row: RoleRow }> {
-    const outcome = await this.#session.transaction(async statements => {
-      if (!(await storeRole(statements, this.#id, { expected, next, journal }))) {
-        const rows = await statements.query('SELECT row FROM __obs_role WHERE tenant_id = ?', this.#id);
-        return { stored: false, row: roleRow(rows, this.#id) };
-      }
-      return { stored: true, row: next };
-    });
-    if (outcome.stored && next.step !== null && next.step !== expected.step) this.#onStep(next.step);
-    return outcome;
+    const row = await this.#session.batched(storeRoles, { id: this.#id, expected, next, journal });
+    if (row === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: this.#id });
+    if (row !== 'stored') return { stored: false, row };
+    if (next.step !== null && next.step !== expected.step) this.#onStep(next.step);
+    return { stored: true, row: next };
   }
 
   writeJournal(entries: readonly JournalEntry[]): Promise<void> {
-    return this.#session.transaction(statements => writeEntries(statements, this.#id, entries));
+    return this.#session.batched(writeJournals, { id: this.#id, journal: entries });
   }
 
   async readJournal(operationId: string): Promise<readonly JournalEntry[]> {
@@ -67,36 +65,42 @@ export class SysRoleStore implements RoleStore {
   }
 }
 
-/** The compare-and-set of one row, inside a transaction. */
-export async function storeRole(
-  statements: Statements,
-  id: TenantId,
-  { expected, next, journal }: RowChange,
-): Promise<boolean> {
-  const changed = await statements.run(
-    `UPDATE __obs_role SET revision = ?, role = ?, switchover_status = ?, epoch = ?, step = ?, row = ?
-     WHERE tenant_id = ? AND revision = ? AND role = ? AND switchover_status = ? AND epoch = ? AND step IS ?`,
-    next.revision,
-    next.role,
-    next.switchoverStatus,
-    next.epoch,
-    next.step,
-    JSON.stringify(next),
-    id,
-    expected.revision,
-    expected.role,
-    expected.switchoverStatus,
-    expected.epoch,
-    expected.step,
-  );
-  if (changed === 0) return false;
-  await writeEntries(statements, id, journal, expected.operation?.id);
-  if (next.group !== undefined && expected.group === undefined) await markGroups(statements);
-  if (next.group === undefined && expected.group !== undefined) await unmarkGroups(statements);
-  return true;
+interface JournalWrite {
+  readonly id: TenantId;
+  readonly journal: readonly JournalEntry[];
+  readonly expected?: RoleRow;
 }
 
-/** Replaces rows that this transaction has read. Their groups must be unchanged. */
+export type RoleWrite = JournalWrite & RowChange;
+
+const comparedFields = ['revision', 'role', 'switchoverStatus', 'epoch', 'step'] as const;
+
+/** Compares and sets rows in order. The result of a write that fails is the row that it found, if any. */
+export async function storeRoles(
+  statements: Statements,
+  writes: readonly RoleWrite[],
+): Promise<('stored' | RoleRow | undefined)[]> {
+  const found = await statements.query(
+    'SELECT tenant_id, row FROM __obs_role WHERE tenant_id IN (SELECT value FROM json_each(?))',
+    JSON.stringify(writes.map(({ id }) => id)),
+  );
+  const before = new Map(found.map(each => [Number(each['tenant_id']), parseRow(each)]));
+  const after = new Map<TenantId, RoleRow>();
+  const results = writes.map(({ id, expected, next }) => {
+    const row = after.get(id) ?? before.get(id);
+    if (comparedFields.some(field => row?.[field] !== expected[field])) return row;
+    after.set(id, next);
+    return 'stored';
+  });
+  const stored = writes.filter((_, index) => results[index] === 'stored');
+  await replaceRoles(statements, after);
+  await writeJournals(statements, stored);
+  if (stored.some(({ expected, next }) => next.group && !expected.group)) await markGroups(statements);
+  if (stored.some(({ expected, next }) => expected.group && !next.group)) await unmarkGroups(statements);
+  return results;
+}
+
+/** Replaces rows that this transaction has read. The caller marks any change of their groups. */
 export async function replaceRoles({ run }: Statements, rows: ReadonlyMap<TenantId, RoleRow>): Promise<void> {
   if (rows.size === 0) return;
   await run(
@@ -122,35 +126,35 @@ export async function unmarkGroups({ query, run }: Statements): Promise<void> {
 
 /**
  * The key is (operation, site, step). A repeat overwrites its entry in place. The oldest operations are
- * deleted, unless all entries belong to the `running` one.
+ * deleted, unless all entries belong to the one that is running.
  */
-async function writeEntries(
-  { run }: Statements,
-  id: TenantId,
-  entries: readonly JournalEntry[],
-  running?: string,
-): Promise<void> {
-  if (entries.length === 0) return;
-  await run(
-    `INSERT INTO __obs_role_journal (tenant_id, operation_id, site, step, begun, entry)
-     SELECT ?, value ->> 'operationId', value ->> 'site', value ->> 'step',
-       (SELECT coalesce(max(begun), 0) + 1 FROM __obs_role_journal WHERE tenant_id = ?) + key, value
-     FROM json_each(?) WHERE true ORDER BY key
-     ON CONFLICT (tenant_id, operation_id, site, step) DO UPDATE SET entry = excluded.entry`,
-    id,
-    id,
-    JSON.stringify(entries),
+async function writeJournals({ run }: Statements, writes: readonly JournalWrite[]): Promise<undefined[]> {
+  const entries = writes.flatMap(({ id, journal }) => journal.map(entry => [id, entry]));
+  if (entries.length > 0)
+    await run(
+      `INSERT INTO __obs_role_journal (tenant_id, operation_id, site, step, begun, entry)
+       SELECT value ->> 0, value ->> '$[1].operationId', value ->> '$[1].site', value ->> '$[1].step',
+         (SELECT coalesce(max(begun), 0) + 1 FROM __obs_role_journal WHERE tenant_id = value ->> 0) + key,
+         value ->> 1
+       FROM json_each(?) WHERE true ORDER BY key
+       ON CONFLICT (tenant_id, operation_id, site, step) DO UPDATE SET entry = excluded.entry`,
+      JSON.stringify(entries),
+    );
+  const grown = writes.filter(({ journal, expected }) =>
+    journal.some(({ operationId }) => operationId !== expected?.operation?.id),
   );
-  if (entries.every(({ operationId }) => operationId === running)) return;
-  await run(
-    `DELETE FROM __obs_role_journal WHERE tenant_id = ? AND operation_id NOT IN (${latestOperations})`,
-    id,
-    id,
-    roleJournalsMax,
-  );
+  if (grown.length > 0)
+    await run(
+      `DELETE FROM __obs_role_journal WHERE (tenant_id, operation_id) IN (
+         SELECT tenant_id, operation_id FROM (
+           SELECT tenant_id, operation_id,
+             row_number() OVER (PARTITION BY tenant_id ORDER BY max(begun) DESC) AS age
+           FROM __obs_role_journal WHERE tenant_id IN (SELECT value FROM json_each(?)) GROUP BY 1, 2
+         ) WHERE age > ?)`,
+      JSON.stringify(grown.map(({ id }) => id)),
+      roleJournalsMax,
+    );
+  return [];
 }
 
-function roleRow([row]: readonly SysRow[], id: TenantId): RoleRow {
-  if (row === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: id });
-  return JSON.parse(String(row['row'])) as RoleRow;
-}
+const parseRow = (stored: SysRow): RoleRow => JSON.parse(String(stored['row'])) as RoleRow;

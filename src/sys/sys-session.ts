@@ -37,6 +37,8 @@ export class SysSession {
   #settled: Promise<unknown> = Promise.resolve();
   /** Keyed by table. */
   readonly #readers = new Map<string, (id: TenantId) => Promise<ReadonlyMap<unknown, SysRow[]>>>();
+  /** The batches that have not started, keyed by their work. */
+  readonly #batches = new Map<unknown, { readonly items: unknown[]; readonly results: Promise<unknown[]> }>();
   #isClosed = false;
 
   constructor(engine: TenantEngine) {
@@ -89,6 +91,33 @@ export class SysSession {
     return this.#submit(work, false);
   }
 
+  /**
+   * As `transaction`, but one call of `work` takes all the items that wait for it, and returns a result for
+   * each. Every statement costs a turn of the event loop, which is long on a busy server. An item may overtake
+   * other changes that have not resolved.
+   */
+  async batched<Item, Result>(
+    work: (statements: Statements, items: readonly Item[]) => Promise<Result[]>,
+    item: Item,
+  ): Promise<Result> {
+    this.#mustBeOpen();
+    let batch = this.#batches.get(work);
+    if (batch === undefined || batch.items.length >= changesPerCommitMax) {
+      const items: Item[] = [];
+      const close = (): void => {
+        if (this.#batches.get(work)?.items === items) this.#batches.delete(work);
+      };
+      const results = this.transaction(statements => {
+        close();
+        return work(statements, items);
+      });
+      batch = { items, results: results.finally(close) };
+      this.#batches.set(work, batch);
+    }
+    const index = batch.items.push(item) - 1;
+    return (await batch.results)[index] as Result;
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#settled;
@@ -134,7 +163,10 @@ export class SysSession {
   }
 }
 
-/** Throws if the transaction cannot continue. COMMIT releases the savepoints, and ROLLBACK TO finds the newest one. */
+/**
+ * Throws if the transaction cannot continue. COMMIT releases the savepoints, and ROLLBACK TO finds the newest
+ * one.
+ */
 async function underSavepoint(writer: EngineSession, { work }: Change): Promise<Outcome> {
   const statements = statementsOf(writer);
   await statements.run('SAVEPOINT change');

@@ -11,6 +11,7 @@ import { newPrimaryRow, type RoleRow } from '../../../src/role/row.ts';
 import type { JournalEntry } from '../../../src/role/steps.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
 import { GroupTable } from '../../../src/sys/group-table.ts';
+import { SysRoleStore } from '../../../src/sys/role-store.ts';
 import { runSysCall } from '../../../src/sys/sys-calls.ts';
 import { sysMigrations } from '../../../src/sys/sys-schema.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
@@ -30,10 +31,10 @@ async function openStore(engine = new DirectEngine()): Promise<{ store: SysTable
   return { store: await SysTables.open(engine.engine, new SecretBox(key, nodeRandom)), engine };
 }
 
-async function withTenant(store: SysStore): Promise<{ id: TenantId; row: RoleRow }> {
+async function withTenant(store: SysStore, name = 'shop'): Promise<{ id: TenantId; row: RoleRow }> {
   const createTime = wallMicros(5);
-  const { id } = await store.addTenant({ name: 'shop', incarnation: 'i-1', createTime, pageBytes: 4096 });
-  const row = newPrimaryRow({ tenant: 'shop', incarnation: 'i-1', site: 'A' }, createTime);
+  const { id } = await store.addTenant({ name, incarnation: 'i-1', createTime, pageBytes: 4096 });
+  const row = newPrimaryRow({ tenant: name, incarnation: 'i-1', site: 'A' }, createTime);
   await store.insertRole(id, row);
   return { id, row };
 }
@@ -72,6 +73,30 @@ test('a change that reasoned about an older row is refused with the row that is 
   expect(answers.map(({ stored }) => stored)).toEqual([true, false]);
   expect(answers[1]?.row).toEqual(winner);
   expect((await roles.readJournal('op-1')).map(({ step }) => step)).toEqual(['T0']);
+});
+
+test('the concurrent role changes of 40 tenants take four statements, and each has its own result', async () => {
+  const { store, engine } = await openStore();
+  const tenants = await Promise.all(Array.from({ length: 40 }, (_, n) => withTenant(store, `t${n}`)));
+  const opening = vi.spyOn(engine.engine, 'openSession');
+  const session = new SysSession(engine.engine);
+  const executed = vi.spyOn(opening.mock.results[0].value, 'execute');
+  const outcomes = await Promise.all(
+    tenants.map(({ id, row }, n) =>
+      new SysRoleStore(session, id, () => {}).compareAndSet(
+        n === 7 ? { ...row, revision: 9 } : row,
+        { ...row, revision: 10 },
+        [{ ...entry('T0', 'done'), detail: row.tenant }],
+      ),
+    ),
+  );
+  expect(executed).toHaveBeenCalledTimes(4);
+  for (const [n, { id, row }] of tenants.entries()) {
+    const roles = store.roleStore(id, () => {});
+    const now = n === 7 ? row : { ...row, revision: 10 };
+    expect([outcomes[n], await roles.load()]).toEqual([{ stored: n !== 7, row: now }, now]);
+    expect(await roles.readJournal('op-1')).toMatchObject(n === 7 ? [] : [{ detail: row.tenant }]);
+  }
 });
 
 test('a step journaled again keeps its place and shows its newest state', async () => {
