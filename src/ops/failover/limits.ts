@@ -21,6 +21,8 @@ export const assuranceReviewMs = 5_000;
 /** Automatic promotions wait this long after a manual failover, to avoid colliding with `failover --all`. */
 export const manualQuietMs = 3_000;
 export const promotionsParallel = 32;
+/** How long a page of cold tenants waits for the running promotions of other tenants. */
+export const coldPageDelayMsMax = 3_000;
 export const reinstatementsParallel = 3;
 /** How long the role rows are reused for `status` and for planning: a minimum, and an amount per tenant. */
 export const rowsValidMs = 1_000;

@@ -1,7 +1,8 @@
 /** Handles tenants after a revocation: promotes them here, and reinstates them at the replaced site. */
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
-import { reviveError, unlessFailed } from '../../base/errors.ts';
+import { must } from '../../base/assert.ts';
+import { reviveError } from '../../base/errors.ts';
 import {
   type AutomaticOrder,
   blocksReturn,
@@ -12,6 +13,7 @@ import {
 import { isMember } from '../../role/group/membership.ts';
 import type { SiteCore } from '../../role/observer/site-core.ts';
 import { holdsWrites, type RoleRow } from '../../role/row.ts';
+import { ColdOrders } from './cold-orders.ts';
 import { promotionsParallel, reinstatementsParallel } from './limits.ts';
 import type { FailoverPorts } from './ports.ts';
 
@@ -24,12 +26,13 @@ function forEach(
   { clock }: FailoverPorts,
   rows: readonly RoleRow[],
   parallel: number,
-  action: (row: RoleRow) => Promise<unknown>,
+  action: (row: RoleRow, isDemanded: boolean) => Promise<unknown>,
   queue: FailoverPorts['promotions'] = { run: runBatch },
 ): Promise<TenantOutcome[]> {
   return queue.run(
     rows.map(row => ({ name: row.tenant, row })),
-    ({ row }) => action(row).then(() => ({ state: 'done' as const, detail: '' })),
+    ({ row }, isDemanded = false) =>
+      action(row, isDemanded).then(() => ({ state: 'done' as const, detail: '' })),
     { parallel, now: () => clock.now() },
   );
 }
@@ -85,21 +88,20 @@ export async function promoteTenants(
     ({ row }) => row.revision === revisions.get(row.tenant),
   );
   const coldNames = new Set(standbys.map(({ row }) => row.tenant));
-  const { warm = [], idle = [] } = Object.groupBy(due, ({ tenant }) =>
-    coldNames.has(tenant) ? 'idle' : 'warm',
-  );
+  const warm = due.filter(({ tenant }) => !coldNames.has(tenant));
+  const idle = standbys.map(({ row }) => row);
   // Where most tenants are cold, the others are those in use, and a listing would only delay them.
   const first = idle.length > warm.length ? warm : await byLastWrite(ports, warm);
   const time = ports.clock.wall();
-  const ordering = cold?.failOver(
-    standbys,
-    row => ({ time, overrides: guards.overrides, automatic: orderFor(row) }),
-    async () => core.confirms({ enrolment: enrolment.id, generation }),
+  const orders = new ColdOrders(ports.clock, standbys, page =>
+    must(cold, 'cold roles').failOver(
+      page,
+      row => ({ time, overrides: guards.overrides, automatic: orderFor(row) }),
+      async () => core.confirms({ enrolment: enrolment.id, generation }),
+    ),
   );
-  const ordered = ordering && unlessFailed(ordering).then(all => new Set(all?.map(({ tenant }) => tenant)));
   const promoteOne = async (row: RoleRow): Promise<void> => {
     const { tenant, operation, group } = row;
-    if (coldNames.has(tenant) && (await ordered)?.has(tenant) === true) return;
     if (group !== undefined) {
       const outcome = groups.get(group.name) ?? promoteGroup(group.name);
       groups.set(group.name, outcome);
@@ -108,7 +110,13 @@ export async function promoteTenants(
     } else if (operation?.kind === 'undo-activate') await operations.resume(tenant);
     else await operations.activateStandby(tenant, { ...guards, verify: false, automatic: orderFor(row) });
   };
-  return forEach(ports, [...first, ...idle], promotionsParallel, promoteOne, ports.promotions);
+  return forEach(
+    ports,
+    [...first, ...idle],
+    promotionsParallel,
+    (row, isDemanded) => orders.promote(row.tenant, isDemanded, () => promoteOne(row)),
+    ports.promotions,
+  );
 }
 
 /** The promoted tenants that the other site may still consider its own. They are woken to notify it. */

@@ -54,18 +54,18 @@ export class PromotionQueue {
   /** As `runBatch`. Promotions that start ahead of their turn do not count against `options.parallel`. */
   async run<Tenant extends { readonly name: string }, Result extends ActionResult>(
     tenants: readonly Tenant[],
-    promote: (tenant: Tenant) => Promise<Result>,
+    promote: (tenant: Tenant, isDemanded?: boolean) => Promise<Result>,
     options: BatchOptions<Tenant>,
   ): Promise<(TenantOutcome & Partial<Result>)[]> {
     if (tenants.length === 0) return [];
     const results = new Map<Tenant, Promise<Result>>();
-    const start = (tenant: Tenant): Promise<Result> => {
-      const result = results.get(tenant) ?? this.#track(tenant.name, promote(tenant));
+    const start = (tenant: Tenant, isDemanded = false): Promise<Result> => {
+      const result = results.get(tenant) ?? this.#track(tenant.name, promote(tenant, isDemanded));
       results.set(tenant, result);
       return result;
     };
     for (const tenant of tenants)
-      this.#pending.set(tenant.name, { start: () => start(tenant), isStarted: false, asks: 0 });
+      this.#pending.set(tenant.name, { start: () => start(tenant, true), isStarted: false, asks: 0 });
     this.#batch = this.#options.clock.wall();
     this.#polls.start({ runNow: true });
     try {
