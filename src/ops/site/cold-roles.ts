@@ -36,6 +36,7 @@ import type { ColdEntry, ColdRecord } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
+import { withLease } from './lapsed-lease.ts';
 import { coldRolesPageMax, coldSettleMs, handoverRetryMs } from './limits.ts';
 
 const token = z.string().max(64);
@@ -124,7 +125,7 @@ export class ColdRoles {
     const { table, view, clock, random } = this.#options;
     if (names.size === 0) return [];
     const ids = [...view.entries.values()].flatMap(({ id, role }) => (role === 'STANDBY' ? id : []));
-    return (await table.standing(ids)).flatMap(({ record, row }) => {
+    return (await withLease(clock, () => table.standing(ids))).flatMap(({ record, row }) => {
       if (!names.has(row.tenant) || this.#busy.has(record.id)) return [];
       const terms = { id: random.uuid(), time: clock.wall(), cut: record.end, run: table.site.run };
       const request = requestOf(row, record.peer, terms);
@@ -178,7 +179,7 @@ export class ColdRoles {
   switchOver(peer: string, standbys: readonly ColdStandby[], planOnly: boolean): Promise<RoleRow[]> {
     return this.#during(planOnly ? [] : standbys, async () => {
       if (!this.#options.hasLease() || !(await this.#responds(peer))) return [];
-      const fit = await this.#withArchive(standbys, planOnly);
+      const fit = await withLease(this.#options.clock, () => this.#withArchive(standbys, planOnly));
       if (planOnly) return fit.map(({ row, request }) => taken(row, request));
       const rows: RoleRow[] = [];
       for (const page of pagesOf(fit)) {
@@ -330,13 +331,16 @@ export class ColdRoles {
     standbys: readonly ColdStandby[],
     change: (row: RoleRow, standby: ColdStandby) => RoleRow | null,
   ): Promise<RoleRow[]> {
+    const { table, clock } = this.#options;
     const rows: RoleRow[] = [];
     for (const page of pagesOf(standbys)) {
       const byNumber = new Map(page.map(each => [each.record.number, each]));
-      const changed = await this.#options.table.rewrite(idsOf(page), (row, { number }) => {
-        const standby = byNumber.get(number);
-        return standby === undefined ? null : change(row, standby);
-      });
+      const changed = await withLease(clock, () =>
+        table.rewrite(idsOf(page), (row, { number }) => {
+          const standby = byNumber.get(number);
+          return standby === undefined ? null : change(row, standby);
+        }),
+      );
       rows.push(...changed);
     }
     return rows;

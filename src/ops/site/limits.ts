@@ -50,6 +50,8 @@ export const policyParallel = 16;
 export const coldRolesPageMax = 500;
 /** The interval at which stored orders and requests are sent to the paired site. */
 export const coldSettleMs = 1_000;
+/** How long a role change waits for a lapsed lease of `sys`. By then, another server would lead it. */
+export const leaseReturnMs = 5_000;
 /** The pause before a switchover repeats a failed request. The beat reconnects within it. */
 export const handoverRetryMs = 2_000;
 /** A policy moves a protected tenant only to a standby that lacks at most this much log. */

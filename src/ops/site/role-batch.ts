@@ -21,6 +21,7 @@ import { awakeStatus } from '../../api/status/awake-status.ts';
 import { type ChangeGroup, type RoleOperations, withGroups } from '../group/batch-operations.ts';
 import { changeColdRoles, type Order, type Outcome, type Result } from './cold-batch.ts';
 import type { ColdRoles } from './cold-roles.ts';
+import { withLease } from './lapsed-lease.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
 import type { PromotionQueue } from './promotion-queue.ts';
 import type { BatchJournal, SiteStore } from './site-store.ts';
@@ -99,7 +100,7 @@ export class RoleBatch {
     const { kind, pattern, parallel, planOnly } = request;
     const all = await operations.tenants();
     const tenants = selectTenants(all, pattern);
-    const stored = await store.roles();
+    const stored = await withLease(clock, () => store.roles());
     const groupOf = ({ tenantId }: TenantInfo): string | null => stored.get(tenantId)?.groupName ?? null;
     this.#roles = withGroups(operations, this.#options.changeGroup, Map.groupBy(all, groupOf), tenants);
     if (!planOnly && (kind === 'switchover' || kind === 'failover')) {
@@ -112,7 +113,7 @@ export class RoleBatch {
           : [];
       });
       const begun = { request, startTime: request.decidedAt, tenants: entries };
-      if (entries.length > 0) await store.update(() => ({ journal: begun }));
+      if (entries.length > 0) await withLease(clock, () => store.update(() => ({ journal: begun })));
     }
     const { journal } = store.state;
     const isFailover = !planOnly && (kind === 'resume' ? journal?.request.kind : kind) === 'failover';
@@ -136,7 +137,8 @@ export class RoleBatch {
     );
     const known = new Set((await operations.tenants()).map(({ name }) => name));
     const left = journal.tenants.filter(({ name }) => known.has(name) && !finished.has(name));
-    await store.update(() => ({ journal: left.length === 0 ? null : { ...journal, tenants: left } }));
+    const rest = left.length === 0 ? null : { ...journal, tenants: left };
+    await withLease(clock, () => store.update(() => ({ journal: rest })));
     return outcomes;
   }
 
@@ -288,6 +290,8 @@ const isColdAtRest = ({ cold, switchoverStatus }: TenantInfo): boolean =>
 const isInterrupted = ({ error }: RoleChangeOutcome): boolean =>
   error !== undefined &&
   (error.kind === 'unknown' ||
+    error.code === 'OBS_LOG_LEASE_LOST' ||
+    error.code === 'OBS_TENANT_NOT_LEADER' ||
     error.details['stoppedAt'] !== undefined ||
     /^OBS_(CLUSTER|NODE|ROLE_STOPPED)/.test(error.code));
 

@@ -5,8 +5,10 @@ import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
+import { SiteStore } from '../../../src/ops/site/site-store.ts';
 import { watermarkLostMs } from '../../../src/replica/cold/limits.ts';
 import { RoleTarget } from '../../../src/replica/leader/role-target.ts';
+import { ColdTable } from '../../../src/sys/cold-table.ts';
 import { runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -178,3 +180,27 @@ test('a handover whose response is lost is repeated, and wakes nothing', () =>
     expect([requests, costs.filter(isOfTenant)]).toEqual([2, []]);
     expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
   }).run());
+
+test.for(['switchover', 'failover'] as const)('a %s outlasts lapses of the sys lease', kind =>
+  new SiteRoles({ tenants: 3, cools: true }, async world => {
+    const { a, b } = world;
+    await world.untilCold();
+    if (kind === 'failover') world.kill(a);
+    const refused = new Set<string>();
+    const lapse = (target, name: string) =>
+      wrap(
+        target.prototype,
+        it => it[name],
+        async (real, ...call) => {
+          if (refused.has(name)) return real(...call);
+          refused.add(name);
+          throw new ObError('OBS_LOG_LEASE_LOST', { stream: 1 });
+        },
+      );
+    const patches = [lapse(ColdTable, 'standing'), lapse(ColdTable, 'rewrite')];
+    onTestFinished(applyPatches([...patches, lapse(SiteStore, 'roles'), lapse(SiteStore, 'update')]));
+    const outcomes = await world.changeRoles(b, { kind });
+    expect([outcomes.map(({ state }) => state), refused.size]).toEqual([['done', 'done', 'done'], 4]);
+    for (const name of world.names) await world.mustWrite(b, name);
+  }).run(),
+);
