@@ -45,11 +45,15 @@ export class PeerLink {
     return new PeerLink({ ...this.#options, isUnlisted: true });
   }
 
+  /** Returns the route with its site's latest addresses. The pairing's own logins establish those. */
+  current(stored: PeerRoute): PeerRoute {
+    return stored.tenant === 'sys' ? stored : (this.#options.host.siteMoves?.current(stored) ?? stored);
+  }
+
   /** One login at the node of the route that leads the tenant. Throws OBS_PEER_*. */
   connect(stored: PeerRoute, knownEpoch: RoleEpoch, timeoutMs?: number): Promise<PeerConnection> {
     const { host, localTenant, isShort = false } = this.#options;
-    // The pairing's own logins establish where its site is.
-    const route = stored.tenant === 'sys' ? stored : (host.siteMoves?.current(stored) ?? stored);
+    const route = this.current(stored);
     return connectLeader({
       ...this.#identity(route),
       addresses: route.addresses,
@@ -104,7 +108,7 @@ export class PeerLink {
     const { sourceServers } = this.#options.host;
     return new PeerNetworkSource({
       ...this.#identity(route),
-      addresses: route.addresses,
+      addresses: this.current(route).addresses,
       ...nodes,
       mayWait: () => !isUrgent(),
       inTurn: (address, login) =>

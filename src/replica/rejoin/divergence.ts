@@ -135,7 +135,7 @@ async function connectPrimary(
       const connection = await link.connect(route, row.epoch, timeoutMs);
       const { role, switchoverStatus, roleEpoch, cluster } = connection.peer;
       if (role === 'PRIMARY' && switchoverStatus === 'NORMAL' && roleEpoch >= row.epoch)
-        return { connection, route };
+        return { connection, route: link.current(route) };
       connection.close();
       failure ??= refused(tenant, `site ${cluster} is not its current primary`);
     } catch (error) {
