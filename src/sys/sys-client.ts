@@ -57,6 +57,7 @@ const remoteCallsMax = 96;
 export class SysClient implements SysStore {
   readonly #remoteCalls = new TaskLimiter(remoteCallsMax);
   readonly #options: SysClientOptions;
+  #respondedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: SysClientOptions) {
     this.#options = options;
@@ -197,9 +198,14 @@ export class SysClient implements SysStore {
     const { local, remote, box, clock } = this.#options;
     const store = local();
     if (store !== null) return runSysCall(store, method, parameters);
-    const body = await this.#remoteCalls.run(() =>
-      remote(sealSysRequest(box, method, parameters), Math.max(sysCallRetryMs, deadline - clock.now())),
-    );
+    const body = await this.#remoteCalls.run(async () => {
+      // While the leader responds, time in the queue does not count. Otherwise a long queue would leave no
+      // call the time to finish, and their repetitions would keep it long.
+      const leftMs = Math.max(deadline, this.#respondedAt + sysCallMs) - clock.now();
+      const reply = await remote(sealSysRequest(box, method, parameters), Math.max(sysCallRetryMs, leftMs));
+      this.#respondedAt = clock.now();
+      return reply;
+    });
     return openSysReply(box, body) as SysValue<Method>;
   }
 }

@@ -1,6 +1,7 @@
 /** The sys store of a node where the sys tenant does not lead: calls that get lost, doubled, or find no leader. */
 import { afterEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { sysCallMs } from '../../../src/base/limits.ts';
 import { lsn, roleEpoch, scn, type TenantId, wallMicros } from '../../../src/base/scalars.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
@@ -11,6 +12,7 @@ import { SysClient } from '../../../src/sys/sys-client.ts';
 import type { SysStore } from '../../../src/sys/sys-store.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import { DirectEngine } from '../../support/direct-engine.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 const key = new Uint8Array(32).fill(7);
 const opened: DirectEngine[] = [];
@@ -181,4 +183,18 @@ test('what is refused is refused at once: a role that is not there, a call that 
   await expect(serveSysCall(rig.tables, box, { sealed: 'AA' })).rejects.toMatchObject({ kind: 'invalid' });
   await expect(serveSysCall(rig.tables, box, null)).rejects.toMatchObject({ code: 'OBS_NODE_BAD_REQUEST' });
   await expect(rig.tables.role(id)).rejects.toMatchObject({ code: 'OBS_SERVER_TENANT_NO_ROLE' });
+});
+
+test('a call that has queued for long still has the time to finish', async () => {
+  const { tables } = await startRig();
+  const [box, clock, timeouts] = [new SecretBox(key, nodeRandom), new ManualClock(), []];
+  const remote = async (body: object, timeoutMs: number) => {
+    timeouts.push(timeoutMs);
+    const answer = await serveSysCall(tables, box, body);
+    clock.advance(100);
+    return answer;
+  };
+  const store = new SysClient({ local: () => null, remote, box, clock });
+  await Promise.all(Array.from({ length: 400 }, () => store.apiTokens()));
+  expect(Math.min(...timeouts.slice(200))).toBeGreaterThan(sysCallMs / 2);
 });
