@@ -52,6 +52,8 @@ interface Woken extends ColdClearance {
   readonly time: number;
 }
 
+type Removed = Stored & { readonly note?: Woken | null };
+
 export class ColdTable {
   /** The root service keeps this current. It is not stored. */
   readonly archives: Record<string, ColdArchive> = {};
@@ -113,21 +115,38 @@ export class ColdTable {
 
   /** Stores a pending record. Null if the role row has changed, or if the tenant has a record. */
   propose(intent: ColdIntent): Promise<ColdEntry | null> {
-    return this.#session.transaction(async statements => {
-      const { id, revision } = intent;
-      const [role] = await statements.query('SELECT row FROM __obs_role WHERE tenant_id = ?', id);
-      const row = parsed<RoleRow>(role, 'row');
-      if (row?.revision !== revision || (await read(statements, [id])).length > 0) return null;
-      const number = await this.#nextNumber(statements);
-      const record = { ...intent, number, time: this.#clock.wall(), isPending: true };
-      await put(statements, number, [{ id, record }]);
-      await statements.run(
-        'INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version',
-        coldVersion,
-      );
-      return entryOf({ record, row }, number);
-    });
+    return this.#session.batched(this.#proposeAll, intent);
   }
+
+  readonly #proposeAll = async (
+    statements: Statements,
+    intents: readonly ColdIntent[],
+  ): Promise<(ColdEntry | null)[]> => {
+    const roles = await statements.query(
+      `SELECT tenant_id, row FROM __obs_role LEFT JOIN __obs_cold USING (tenant_id)
+       WHERE tenant_id IN (SELECT value FROM json_each(?)) AND record IS NULL`,
+      JSON.stringify(intents.map(({ id }) => id)),
+    );
+    const rows = new Map(roles.map(each => [Number(each['tenant_id']), parsed<RoleRow>(each, 'row')]));
+    const first = await this.#nextNumber(statements);
+    const added: { id: TenantId; record: ColdRecord }[] = [];
+    const entries = intents.map(intent => {
+      const { id, revision } = intent;
+      const row = rows.get(id);
+      if (row?.revision !== revision) return null;
+      rows.delete(id);
+      const record = { ...intent, number: first + added.length, time: this.#clock.wall(), isPending: true };
+      added.push({ id, record });
+      return entryOf({ record, row }, record.number);
+    });
+    if (added.length === 0) return entries;
+    await put(statements, first, added);
+    await statements.run(
+      'INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version',
+      coldVersion,
+    );
+    return entries;
+  };
 
   /** Makes pending records stand. One whose role row has changed meanwhile is removed instead. */
   confirm(records: readonly Named[]): Promise<void> {
@@ -192,14 +211,10 @@ export class ColdTable {
   async thaw(id: TenantId): Promise<Thaw | null> {
     const [row] = await this.#session.rowsOf('__obs_cold', id);
     if (row === undefined) return null;
-    let removed: Stored | undefined;
+    const removed = row['record'] === null ? undefined : await this.#session.batched(this.#wake, id);
     const woken =
-      row['record'] === null
-        ? Number(row['change']) > this.#site.run && parsed<Woken>(row, 'note')
-        : await this.#session.transaction(async statements => {
-            [removed] = await read(statements, [id]);
-            return this.#wake(statements, removed);
-          });
+      removed?.note ??
+      (row['record'] === null && Number(row['change']) > this.#site.run && parsed<Woken>(row, 'note'));
     const isValid = woken && Math.abs(this.#clock.wall() - woken.time) <= clearanceMs * 1_000;
     return {
       floor: this.#close(),
@@ -219,8 +234,7 @@ export class ColdTable {
 
   /** Call in the transaction that removes the tenant, before its rows go. */
   async forget(statements: Statements, id: TenantId): Promise<void> {
-    const [stored] = await read(statements, [id]);
-    await this.#wake(statements, stored);
+    await this.#wake(statements, [id]);
   }
 
   /** Call once the records that this beat does not cover are removed or doubted. */
@@ -246,16 +260,23 @@ export class ColdTable {
     return this.#closedScn;
   }
 
-  async #wake(statements: Statements, stored: Stored | undefined): Promise<Woken | null> {
-    if (stored === undefined) return null;
-    const { record, row } = stored;
-    const clearance = clearanceOf(record, this.#site);
-    // It has not served in a role that it was given while it was cold.
-    const hasServed = clearance.hasServed && row.revision === record.revision;
-    const woken = row.role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
-    await this.#remove(statements, [stored], woken);
-    return woken;
-  }
+  /** Removes the tenants' records. A tenant that is named twice gets its record the first time. */
+  readonly #wake = async (
+    statements: Statements,
+    ids: readonly TenantId[],
+  ): Promise<(Removed | undefined)[]> => {
+    const removed = (await read(statements, ids)).map(({ record, row }) => {
+      const clearance = clearanceOf(record, this.#site);
+      // It has not served in a role that it was given while it was cold.
+      const hasServed = clearance.hasServed && row.revision === record.revision;
+      const note = row.role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
+      return { record, row, note };
+    });
+    await this.#remove(statements, removed);
+    return ids.map((id, at) =>
+      ids.indexOf(id) === at ? removed.find(({ record }) => record.id === id) : undefined,
+    );
+  };
 
   /** Skips a record that is gone, or was replaced by that of a later cold period. */
   async #change(records: readonly Named[], change: (stored: Stored) => ColdRecord | null): Promise<void> {
@@ -273,7 +294,7 @@ export class ColdTable {
           else changed.push(next);
         }
         await this.#replace(statements, changed);
-        await this.#remove(statements, removed, null);
+        await this.#remove(statements, removed);
       });
     }
   }
@@ -287,7 +308,7 @@ export class ColdTable {
    * A standby keeps the last heartbeat that covered it as its last contact. Earlier releases may lead once no
    * record remains.
    */
-  async #remove(statements: Statements, removed: readonly Stored[], note: Woken | null): Promise<void> {
+  async #remove(statements: Statements, removed: readonly Removed[]): Promise<void> {
     if (removed.length === 0) return;
     const ends = removed.flatMap(({ record: { id, peer, end, isPending }, row: { role, epoch } }) => {
       const contact = this.#site.contacts[peer ?? ''];
@@ -301,7 +322,7 @@ export class ColdTable {
          WHERE source_end ->> 'wall' < excluded.source_end ->> 'wall'`,
         JSON.stringify(ends),
       );
-    const rows = removed.map(({ record: { id } }) => ({ id, note }));
+    const rows = removed.map(({ record: { id }, note = null }) => ({ id, note }));
     await put(statements, await this.#nextNumber(statements), rows);
     await statements.run(
       'DELETE FROM __obs_version WHERE version = ? AND NOT EXISTS (SELECT 1 FROM __obs_cold WHERE record IS NOT NULL)',

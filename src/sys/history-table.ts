@@ -32,19 +32,13 @@ export interface HistoryQuery {
 
 export function insertHistory(session: SysSession, events: readonly NewHistoryEvent[]): Promise<void> {
   return session.transaction(async ({ run }) => {
-    for (const each of events)
-      await run(
-        `INSERT OR IGNORE INTO __obs_history (uuid, time, address, tenant_id, tenant, module, event, detail)
-         VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
-        each.uuid,
-        each.time,
-        each.address,
-        each.tenantId,
-        each.tenant,
-        each.module,
-        each.event,
-        JSON.stringify(each.detail),
-      );
+    await run(
+      `INSERT OR IGNORE INTO __obs_history (uuid, time, address, tenant_id, tenant, module, event, detail)
+       SELECT value ->> 'uuid', value ->> 'time', value ->> 'address', value ->> 'tenantId', value ->> 'tenant',
+         value ->> 'module', value ->> 'event', value -> 'detail'
+       FROM json_each(?) ORDER BY key`,
+      JSON.stringify(events),
+    );
     for (const module of new Set(events.map(each => each.module)))
       await run(
         `DELETE FROM __obs_history WHERE module = ?

@@ -33,7 +33,7 @@ import {
   sysMigrations,
   tenantTables,
 } from './sys-schema.ts';
-import { type SysRow, SysSession } from './sys-session.ts';
+import { type Statements, type SysRow, SysSession } from './sys-session.ts';
 import type {
   KnownFollower,
   RoleSummary,
@@ -355,18 +355,8 @@ export class SysTables implements SysStore {
 
   // --- events ---
 
-  async addEvent(id: TenantId, event: StoredEvent): Promise<void> {
-    await this.#session.transaction(async ({ run }) => {
-      await run(
-        'INSERT INTO __obs_event (tenant_id, time, module, event, detail) VALUES (?, ?, ?, ?, ?)',
-        id,
-        event.time,
-        event.module,
-        event.event,
-        JSON.stringify(event.detail),
-      );
-      await run('DELETE FROM __obs_event WHERE id <= (SELECT max(id) FROM __obs_event) - ?', sysEventsMax);
-    });
+  addEvent(id: TenantId, event: StoredEvent): Promise<void> {
+    return this.#session.batched(insertEvents, { ...event, id });
   }
 
   async events(id: TenantId): Promise<StoredEvent[]> {
@@ -423,3 +413,17 @@ const storedTenant = (row: SysRow): StoredTenant => ({
   createTime: wallMicros(Number(row['create_time'])),
   pageBytes: Number(row['page_bytes']),
 });
+
+async function insertEvents(
+  { run }: Statements,
+  events: readonly (StoredEvent & { id: TenantId })[],
+): Promise<undefined[]> {
+  await run(
+    `INSERT INTO __obs_event (tenant_id, time, module, event, detail)
+     SELECT value ->> 'id', value ->> 'time', value ->> 'module', value ->> 'event', value -> 'detail'
+     FROM json_each(?) ORDER BY key`,
+    JSON.stringify(events),
+  );
+  await run('DELETE FROM __obs_event WHERE id <= (SELECT max(id) FROM __obs_event) - ?', sysEventsMax);
+  return [];
+}

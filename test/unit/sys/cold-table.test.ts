@@ -88,6 +88,16 @@ test.for([
   expect(await cold.thaw(id)).toMatchObject({ clearance: { isUnclaimed } });
 });
 
+test('of the requests that share a transaction, one removes a record and one stores the next', async () => {
+  const { store, id, intent, entry, entries } = await site();
+  await store.cold.confirm([entry]);
+  const thaws = await Promise.all([store.cold.thaw(id), store.cold.thaw(id)]);
+  expect(thaws.map(({ standby }) => standby?.site)).toEqual(['other', undefined]);
+  const intents = [{ ...intent, revision: 9 }, intent, intent];
+  const proposed = await Promise.all(intents.map(each => store.cold.propose(each)));
+  expect(proposed).toEqual([null, ...(await entries()), null]);
+});
+
 test('release 0.3.0 leads neither sys nor the tenant while a record exists', async () => {
   const { store, id, session } = await site();
   const marks = () => session.query('SELECT 1 FROM __obs_version WHERE version = ?', coldVersion);
