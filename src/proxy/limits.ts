@@ -4,6 +4,8 @@
 export const probeGapMs = 20;
 /** After a probe for many tenants, the gap is this long for each. */
 export const probeGapMsPerTenant = 4;
+/** The tenants in one probe whose replicas were not open. More would slow the server that is opening them. */
+export const probedUnopenedMax = 64;
 /** Probe timeouts after which the connection to a hung server is replaced: the network may have dropped it. */
 export const hungReconnectTimeouts = 5;
 /** How long the route table may lack a tenant or its primary before a client is told so, and the polling interval. */

@@ -9,7 +9,7 @@ import { proxyCommand, replicaReportSchema } from '../mysql/proxy-frames.ts';
 import { decodeJson } from '../mysql/proxy-login.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
-import { hungReconnectTimeouts, probeGapMs, probeGapMsPerTenant } from './limits.ts';
+import { hungReconnectTimeouts, probedUnopenedMax, probeGapMs, probeGapMsPerTenant } from './limits.ts';
 import { type LinkOptions, type LinkOwner, ServerLink } from './server-link.ts';
 import type { ProxySettings } from './settings.ts';
 
@@ -32,6 +32,8 @@ export class ServerProbe implements LinkOwner {
   readonly #listeners = new Map<ProbeListener, string>();
   /** The next probe asks only for these, unless one for all tenants is due. */
   readonly #hurried = new Set<ProbeListener>();
+  /** The listeners whose replicas were not open, in the order of their last reports. */
+  readonly #unopened = new Set<ProbeListener>();
   #allDueAt = 0;
   #link: ServerLink | undefined;
   #response: Buffer[] = [];
@@ -54,6 +56,7 @@ export class ServerProbe implements LinkOwner {
   /** Returns true if this was the last listener; the probe has stopped then. */
   unlisten(listener: ProbeListener): boolean {
     this.#listeners.delete(listener);
+    this.#unopened.delete(listener);
     if (this.#listeners.size > 0) return false;
     this.#isStopped = true;
     this.#link?.close('the probe stopped');
@@ -86,7 +89,9 @@ export class ServerProbe implements LinkOwner {
     while (!this.#isStopped) {
       this.#wake = Promise.withResolvers();
       const isForAll = this.#failure !== null || clock.now() >= this.#allDueAt;
-      const asked = [...this.#listeners].filter(([listener]) => isForAll || this.#hurried.has(listener));
+      const isDue = (listener: ProbeListener): boolean => isForAll || this.#hurried.has(listener);
+      const postponed = new Set([...this.#unopened].filter(isDue).slice(probedUnopenedMax));
+      const asked = [...this.#listeners].filter(([listener]) => isDue(listener) && !postponed.has(listener));
       this.#hurried.clear();
       if (isForAll) this.#allDueAt = Number.POSITIVE_INFINITY;
       const timers = [
@@ -131,8 +136,12 @@ export class ServerProbe implements LinkOwner {
       this.#options.logger.info({ server: this.#member.address }, 'server re-admitted');
     if (this.#failure !== null && asked.length < this.#listeners.size) this.hurry();
     this.#failure = null;
-    for (const [index, [listener]] of asked.entries())
-      if (this.#listeners.has(listener)) listener(reports[index] ?? 'dead', '');
+    for (const [index, [listener]] of asked.entries()) {
+      if (!this.#listeners.has(listener)) continue;
+      this.#unopened.delete(listener);
+      if (reports[index]?.identity === null) this.#unopened.add(listener);
+      listener(reports[index] ?? 'dead', '');
+    }
     return null;
   }
 
@@ -141,6 +150,7 @@ export class ServerProbe implements LinkOwner {
     if (failure !== this.#failure)
       this.#options.logger.warn({ server: this.#member.address, reason: failure, why }, 'server blocklisted');
     this.#failure = failure;
+    this.#unopened.clear();
     for (const listener of this.#listeners.keys()) listener(failure, why);
   }
 }
