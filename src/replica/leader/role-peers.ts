@@ -166,11 +166,17 @@ export class RolePeers implements Peers {
 
   async #login(link: PeerLink, address: string, op: ControlRequest['op']): Promise<PeerConnection> {
     const { checkLogins, knownEpoch, connectMs, routesTo, redial } = this.#options;
-    const routes = await routesTo(address);
+    // Routes are read from the sys tenant, and most notices to a dead site are never dialled.
+    const routes = op === 'fence-notice' ? null : await routesTo(address);
     // A notice that is not dialled counts too, or it would take long until one allows for a slow link.
     const noticeMs = op === 'fence-notice' ? connectMs(address, op) : null;
-    const dial = (): Promise<PeerLogin> =>
-      link.login(address, routes, knownEpoch(), noticeMs ?? connectMs(address, op));
+    const dial = async (): Promise<PeerLogin> =>
+      link.login(
+        address,
+        routes ?? (await routesTo(address)),
+        knownEpoch(),
+        noticeMs ?? connectMs(address, op),
+      );
     const login = op === 'fence-notice' && redial !== undefined ? () => redial(address, dial) : dial;
     const isCheck = op === 'vouch' && checkLogins !== undefined;
     const loggedIn = isCheck ? checkLogins.run(address, login, this) : login();
