@@ -104,6 +104,11 @@ export class UserTenant {
     return this.log.isDormant || (this.#isNew && this.log.state().leader === null);
   }
 
+  /** The replica leads, but has not taken its role yet. */
+  get isTakingLead(): boolean {
+    return this.replica.leads && this.leadership?.isTakingRole !== false;
+  }
+
   /**
    * The time without demand, sessions, operations or new log. Read it regularly, because the last three are
    * sampled.
@@ -164,8 +169,7 @@ export class UserTenant {
     while (!this.#closed && replica.problem === null && clock.now() < deadline) {
       const state = log.state();
       end ??= state.leader === null || log.isDormant ? null : state.end.lsn;
-      const isSettled = !replica.leads || this.leadership?.isTakingRole === false;
-      if (end !== null && replica.hasEngine && isSettled) {
+      if (end !== null && replica.hasEngine && !this.isTakingLead) {
         const { applied, delayMs } = replica.apply;
         if (applied.lsn >= end || replica.apply.isLimited || (delayMs > 0 && Number.isFinite(delayMs)))
           return;

@@ -11,6 +11,7 @@
 import { join } from 'node:path';
 import { pipelined } from '../../archive/store/pipeline.ts';
 import { isObError, isSurvivable } from '../../base/errors.ts';
+import { admitWaitMs } from '../../base/limits.ts';
 import { type NodeId, type TenantId, tenantId } from '../../base/scalars.ts';
 import { blockIdOfFileName } from '../../codec/block-header.ts';
 import { decodePalfMessage } from '../../codec/palf-message-codec.ts';
@@ -108,6 +109,7 @@ export class DormantReplicas {
     if (replica?.dormant === undefined) return;
     const { dormant, file } = replica;
     const { messages, priority, closedSince, leaveNet } = dormant;
+    if (dormant.demand === 'client') this.#holdClients(replica);
     try {
       await this.#options.open({ ...file, priority, late: { closedSince, messages, onListening: leaveNet } });
     } finally {
@@ -117,6 +119,22 @@ export class DormantReplicas {
     if (this.#isClosed) return;
     if (dormant.demand !== null) replica.userTenant?.want(askerOf(dormant.demand));
     await replica.userTenant?.replica.engineAttempted();
+  }
+
+  /** A long election does not count, because the tenant may lack a majority. */
+  #holdClients(replica: HostedReplica): void {
+    const { clock, onFatal } = this.#options.host;
+    let openedAt: number | undefined;
+    const isStarting = (): boolean => {
+      const tenant = replica.userTenant;
+      if (this.#isClosed) return false;
+      if (tenant === undefined) return openedAt === undefined && replica.dormant !== undefined;
+      openedAt ??= clock.now();
+      return (
+        tenant.isTakingLead || (tenant.log.state().leader === null && clock.now() < openedAt + admitWaitMs)
+      );
+    };
+    this.#queue.holdWhile(isStarting).catch(onFatal);
   }
 
   /**

@@ -8,8 +8,8 @@
  */
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import { backgroundOpenPause, openingsAtOnce, openTurnMsMax } from '../limits.ts';
+import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
+import { backgroundOpenPause, openingsAtOnce, openTurnMsMax, startingReplicas } from '../limits.ts';
 
 /**
  * - `client`: a client or an operator waits.
@@ -29,7 +29,7 @@ interface Lane {
 export class OpenQueue {
   readonly #clock: Clock;
   readonly #open: (id: TenantId) => Promise<void>;
-  /** The replicas whose open has not begun, with the highest demand for each. */
+  /** The replicas whose open has not begun, and the demand for each. That of a peer is kept. */
   readonly #waiting = new Map<TenantId, Demand | null>();
   readonly #clients = new Set<TenantId>();
   readonly #owed = new Set<TenantId>();
@@ -37,10 +37,14 @@ export class OpenQueue {
   readonly #peers: TenantId[] = [];
   #background: TenantId[] = [];
   readonly #lanes: readonly Lane[] = [
-    { free: openingsAtOnce.client, take: () => first(this.#clients) },
+    {
+      free: openingsAtOnce.client,
+      take: () => (this.#starting < startingReplicas.max ? first(this.#clients) : undefined),
+    },
     { free: openingsAtOnce.peer, take: () => this.#pop(this.#peers) ?? first(this.#owed) },
   ];
   #pause: Timer | null = null;
+  #starting = 0;
 
   /** `open` must not reject. */
   constructor(clock: Clock, open: (id: TenantId) => Promise<void>) {
@@ -55,14 +59,27 @@ export class OpenQueue {
   /** Does nothing for a replica whose open has begun. */
   want(id: TenantId, demand: Demand): void {
     const before = this.#waiting.get(id);
-    if (before === undefined || before === 'client' || (before === 'peer' && demand === 'owed')) return;
-    this.#waiting.set(id, demand);
+    if (before === undefined || (before !== null && demand === 'owed')) return;
+    // It may wait in two lanes, because another server's election must not wait for this one's clients.
+    if (before !== 'peer') this.#waiting.set(id, demand);
     if (demand === 'client') this.#clients.add(id);
     else if (demand === 'owed') this.#owed.add(id);
     else {
       if (before === 'peer') this.#peers.splice(this.#peers.lastIndexOf(id), 1);
       this.#peers.push(id);
     }
+    this.#admit();
+  }
+
+  /**
+   * Counts a replica against the client lane while `isStarting` holds. If a crowd of tenants started
+   * together, each would miss its deadlines and begin again.
+   */
+  async holdWhile(isStarting: () => boolean): Promise<void> {
+    const deadline = this.#clock.now() + startingReplicas.msMax;
+    this.#starting += 1;
+    while (isStarting() && this.#clock.now() < deadline) await sleep(this.#clock, startingReplicas.pollMs);
+    this.#starting -= 1;
     this.#admit();
   }
 

@@ -14,7 +14,12 @@ import { nodeDisk } from '../../../src/platform/disk.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { flushArchives } from '../../../src/replica/lifecycle/final-flush.ts';
 import { LeaderTerm } from '../../../src/replica/leader-term.ts';
-import { eagerReplicasMax, openingsAtOnce, openTurnMsMax } from '../../../src/replica/limits.ts';
+import {
+  eagerReplicasMax,
+  openingsAtOnce,
+  openTurnMsMax,
+  startingReplicas,
+} from '../../../src/replica/limits.ts';
 import { OpenQueue } from '../../../src/replica/lifecycle/open-queue.ts';
 import { writeReplicaFile } from '../../../src/replica/storage/replica-file.ts';
 import { ReplicaSet } from '../../../src/replica/lifecycle/replica-set.ts';
@@ -220,6 +225,22 @@ test('clients do not wait behind other servers, whose newest request goes first,
   clock.advance(openTurnMsMax);
   await turn();
   expect(begun).toEqual([30, 31, 4, 5]);
+});
+
+test('starting replicas hold clients back for a bounded time, but no election of another server', async () => {
+  const [clock, begun] = [new ManualClock(), []];
+  const queue = new OpenQueue(clock, async id => void begun.push(id));
+  for (let n = 0; n < startingReplicas.max; n += 1) void queue.holdWhile(() => true);
+  for (const id of [1, 2]) {
+    queue.add(id);
+    queue.want(id, 'client');
+  }
+  queue.want(2, 'peer');
+  await turn();
+  expect(begun).toEqual([2]);
+  clock.advance(startingReplicas.msMax);
+  await turn();
+  expect(begun).toEqual([2, 1]);
 });
 
 test('the background pauses for longer when opens take longer', async () => {
