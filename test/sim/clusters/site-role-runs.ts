@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';
 import { Violation } from './history.ts';
@@ -173,6 +174,8 @@ const takenBack: Script = async world => {
 const untouched: Script = async world => {
   const { a, b, scheduler } = world;
   await world.untilCold();
+  // The next round settles the tickets that the tenants had while they were warm.
+  await scheduler.sleep(watermarkRoundMs);
   // A failover wakes the tenant with the latest write, to check the primary's site.
   const isOfUntouched = await world.concerns(world.names.slice(0, -1));
   const ofTenants = async (work: () => Promise<unknown>): Promise<Cost[]> => {
