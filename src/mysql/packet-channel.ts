@@ -118,15 +118,18 @@ export class PacketChannel {
     this.#settle();
   }
 
-  /** Stops reading and returns the socket, which the caller must destroy. Undefined while I/O is buffered. */
+  /**
+   * Stops reading and returns the socket, which the caller must destroy. Returns undefined while I/O is
+   * buffered, or if the socket could not be stopped and was closed instead.
+   */
   detach(): Socket | undefined {
     assert(!this.encrypted && !this.closed, 'only an open plain socket can change its owner');
     if (this.#reader.bufferedBytes + this.#socket.readableLength + this.#socket.writableLength > 0)
       return undefined;
     this.#ended = true;
-    stopReading(this.#socket);
+    const hasStopped = stopReading(this.#socket);
     this.#settle();
-    return this.#socket;
+    return hasStopped ? this.#socket : undefined;
   }
 
   /** Answers the SSL request just read: everything from the next byte on is TLS. */

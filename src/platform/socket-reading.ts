@@ -29,9 +29,15 @@ export const copyingTo = (listener: (chunk: Buffer) => void): OnReadOpts => ({
 
 /**
  * Leaves all further input in the kernel, for the process that the socket is passed to. Node has no public
- * call for this: a paused socket keeps reading into its buffer, and those bytes would be lost.
+ * call for this: a paused socket keeps reading into its buffer, and those bytes would be lost. Only a socket
+ * with `onread` stops when paused, and one that arrives from another process cannot have that option.
+ *
+ * If the private call is missing or fails, this closes the socket and returns false. The client then sees a
+ * lost connection, and no process reads a command that lacks its first bytes.
  */
-export function stopReading(socket: Socket): void {
+export function stopReading(socket: Socket): boolean {
   socket.pause();
-  (socket as { _handle?: { readStop(): void } | null })._handle?.readStop();
+  const hasStopped = (socket as { _handle?: { readStop?(): number } | null })._handle?.readStop?.() === 0;
+  if (!hasStopped) socket.destroy();
+  return hasStopped;
 }

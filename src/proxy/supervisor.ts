@@ -271,8 +271,7 @@ export class Supervisor<Update, Report> {
   }
 
   #relay(snapshot: unknown, socket: Socket | undefined): void {
-    if (socket === undefined) return;
-    stopReading(socket);
+    if (socket === undefined || !stopReading(socket)) return;
     socket.on('error', () => socket.destroy());
     if (this.#stopped !== null) return void socket.destroy();
     this.#waiting.push({ socket, snapshot, since: this.#options.clock.now() });

@@ -36,9 +36,19 @@ test.for(['', 'first'])(
         onChunk(accepted, resolve);
         client.write(first);
       });
-    stopReading(accepted);
+    expect(stopReading(accepted)).toBe(true);
     await new Promise(resolve => client.write('rest', resolve));
     for (let turn = 0; turn < 20; turn++) await nextTurn();
     expect(accepted.bytesRead).toBe(first.length);
   },
 );
+
+test.for([
+  ['is missing', undefined],
+  ['fails', () => -1],
+] as const)("the client is disconnected if Node's private call %s", async ([, readStop]) => {
+  const { accepted, client } = await connected();
+  Object.defineProperty(Reflect.get(accepted, '_handle'), 'readStop', { value: readStop });
+  expect(stopReading(accepted)).toBe(false);
+  await once(client.resume(), 'close');
+});
