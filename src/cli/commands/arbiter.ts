@@ -7,13 +7,7 @@ import {
   startArbiter,
 } from '../../server/arbiter/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
-import {
-  configPath,
-  type ProgramOptions,
-  processEnvironment,
-  validText,
-  withProgramOptions,
-} from '../options/program-options.ts';
+import { configToRun, type ProgramOptions, withProgramOptions } from '../options/program-options.ts';
 
 export function addArbiter(program: CliCommand): void {
   withProgramOptions(program.command('arbiter'), 'arbiter')
@@ -28,16 +22,8 @@ export function addArbiter(program: CliCommand): void {
       '\nExample:\n  obstandby arbiter --sample > arbiter.yaml\n  obstandby arbiter --config arbiter.yaml\n\nThen register it with the cluster:\n  obstandby cluster arbiter add HOST:PORT --config server-1.yaml',
     )
     .run(async (output, options: ProgramOptions & { forget?: string }) => {
-      if (options.sample === true) {
-        process.stdout.write(sampleArbiterConfig());
-        return 0;
-      }
-      const path = configPath(options, 'arbiter');
-      const config = readArbiterConfig(path, processEnvironment);
-      if (options.check === true) {
-        output.result({ ok: true, config: path }, validText(path));
-        return 0;
-      }
+      const config = await configToRun(output, options, 'arbiter', sampleArbiterConfig, readArbiterConfig);
+      if (config === undefined) return 0;
       if (options.forget !== undefined) {
         const knew = await forgetCluster(config, options.forget);
         output.result(

@@ -2,13 +2,7 @@
 import { flushCompileCache } from 'node:module';
 import { readObserverConfig, sampleObserverConfig } from '../../server/observer/config.ts';
 import type { CliCommand } from '../cli-command.ts';
-import {
-  configPath,
-  type ProgramOptions,
-  processEnvironment,
-  validText,
-  withProgramOptions,
-} from '../options/program-options.ts';
+import { configToRun, type ProgramOptions, withProgramOptions } from '../options/program-options.ts';
 
 export function addObserver(program: CliCommand): void {
   withProgramOptions(program.command('observer'), 'observer')
@@ -16,16 +10,8 @@ export function addObserver(program: CliCommand): void {
     .description('Run an observer, the third party that automatic failover between two sites needs')
     .examples('observer --sample > observer.yaml', 'observer --config observer.yaml')
     .run(async (output, options: ProgramOptions) => {
-      if (options.sample === true) {
-        process.stdout.write(sampleObserverConfig());
-        return 0;
-      }
-      const path = configPath(options, 'observer');
-      const config = readObserverConfig(path, processEnvironment);
-      if (options.check === true) {
-        output.result({ ok: true, config: path }, validText(path));
-        return 0;
-      }
+      const config = await configToRun(output, options, 'observer', sampleObserverConfig, readObserverConfig);
+      if (config === undefined) return 0;
       const { startObserver } = await import('../../server/observer/compose.ts');
       const { announcement, ended } = await startObserver(config);
       const { address, httpAddress, secretFile } = announcement;

@@ -21,11 +21,9 @@ import { passwordFrom } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import {
-  configPath,
+  configToRun,
   libsqlText,
   type ProgramOptions,
-  processEnvironment,
-  validText,
   withProgramOptions,
 } from '../options/program-options.ts';
 import { connectTarget } from '../options/target.ts';
@@ -119,14 +117,12 @@ export function addProxy(program: CliCommand): void {
 }
 
 export async function runProxyCommand(output: Output, options: ProgramOptions): Promise<undefined> {
-  if (options.sample === true) return void process.stdout.write(sampleProxyConfig());
-  const path = configPath(options, 'proxy');
-  const config = readProxyConfig(path, processEnvironment);
-  if (options.check === true) {
-    await checkProxyFiles(config);
-    output.result({ ok: true, config: path }, validText(path));
-    return;
-  }
+  const config = await configToRun(output, options, 'proxy', sampleProxyConfig, async (path, environment) => {
+    const read = readProxyConfig(path, environment);
+    if (options.check === true) await checkProxyFiles(read);
+    return read;
+  });
+  if (config === undefined) return;
   await runProxy(config, addresses =>
     output.result(
       { ok: true, ready: true, ...addresses, pid: process.pid },

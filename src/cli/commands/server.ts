@@ -6,11 +6,9 @@ import { readConfig, sampleConfig, startServer } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import type { Output } from '../output.ts';
 import {
-  configPath,
+  configToRun,
   libsqlText,
   type ProgramOptions,
-  processEnvironment,
-  validText,
   withProgramOptions,
 } from '../options/program-options.ts';
 
@@ -23,19 +21,14 @@ export function addServer(program: CliCommand): void {
       '\nExample:\n  obstandby init && obstandby server\n  obstandby server --config site-a.yaml',
     )
     .run(async (output, options: ProgramOptions) => {
-      if (options.sample === true) {
-        process.stdout.write(sampleConfig());
-        return 0;
-      }
-      const path = configPath(options, 'server');
-      const config = readConfig(path, processEnvironment);
-      firstSysPassword(config);
-      checkedArchive(config);
-      if (options.check === true) {
-        output.result({ ok: true, config: path }, validText(path));
-        return 0;
-      }
-      return (await serve(output, path, config))?.ended ?? 0;
+      const found = await configToRun(output, options, 'server', sampleConfig, (path, environment) => {
+        const config = readConfig(path, environment);
+        firstSysPassword(config);
+        checkedArchive(config);
+        return { path, config };
+      });
+      if (found === undefined) return 0;
+      return (await serve(output, found.path, found.config))?.ended ?? 0;
     });
 }
 

@@ -4,6 +4,7 @@ import type { Environment } from '../../server/config/file.ts';
 import { type Program, prefixes, variableOf } from '../../server/config/variables.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { usageError } from '../exit-codes.ts';
+import type { Output } from '../output.ts';
 
 export interface ProgramOptions {
   readonly config?: string | undefined;
@@ -73,7 +74,21 @@ export const processEnvironment: Environment = {
     ),
 };
 
-export const validText = (path: string | null): string => `${path ?? 'The configuration'} is valid`;
+/** Reads the configuration to run with. Returns undefined if it has answered `--sample` or `--check`. */
+export async function configToRun<Config>(
+  output: Output,
+  options: ProgramOptions,
+  program: Program,
+  sample: () => string,
+  read: (path: string | null, environment: Environment) => Config | Promise<Config>,
+): Promise<Config | undefined> {
+  if (options.sample === true) return void process.stdout.write(sample());
+  const path = configPath(options, program);
+  const config = await read(path, processEnvironment);
+  if (options.check !== true) return config;
+  output.result({ ok: true, config: path }, `${path ?? 'The configuration'} is valid`);
+  return undefined;
+}
 
 /** The end of a server's or a proxy's ready line. */
 export const libsqlText = ({ libsqlAddress }: { readonly libsqlAddress?: string }): string =>
