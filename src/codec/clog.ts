@@ -3,13 +3,15 @@
  *
  * A group is a 40-byte header and a payload of entries (`clog-entry.ts`), all little-endian:
  *
- *   0 magic 'GR' u16 · 2 version u8 · 3 flags u8 (1 padding, 2 raw write) · 4 payload bytes u32 · 8 proposal id u64
- *   16 committed end u64 · 24 max SCN u64 · 32 chained payload checksum u32 · 36 header checksum u32
+ *   0 magic 'GR' u16 · 2 version u8 · 3 flags u8 (1 padding, 2 raw write) · 4 payload bytes u32
+ *   8 proposal id u64 · 16 committed end u64 · 24 max SCN u64 · 32 chained payload checksum u32
+ *   36 header checksum u32
  *
- * The chained checksum covers only payload bytes, from LSN 0 on, so a site that stores another site's groups can rewrite
- * `committedEnd` and the raw-write flag without forking the chain. Padding groups (at the end of a block) leave the chain
- * unchanged. The header checksum is seeded with the group's LSN. `committedEnd` never exceeds the group's own start. It proves
- * which earlier bytes were once durable, which is how the scanner distinguishes corruption from a torn tail.
+ * The chained checksum covers only payload bytes, from LSN 0 on, so a site that stores another site's groups
+ * can rewrite `committedEnd` and the raw-write flag without forking the chain. Padding groups (at the end of
+ * a block) leave the chain unchanged. The header checksum is seeded with the group's LSN. `committedEnd`
+ * never exceeds the group's own start. It proves which earlier bytes were once durable, which is how the
+ * scanner distinguishes corruption from a torn tail.
  *
  * Decoding never throws on untrusted bytes; it returns a problem. Maintains L1, L2 and L6.
  */
@@ -30,12 +32,12 @@ export interface GroupHeader {
   readonly padding: boolean;
   readonly rawWrite: boolean;
   readonly payloadBytes: number;
-  /** of the primary that wrote the group, on every site */
+  /** Every site keeps the proposal of the primary that wrote the group. */
   readonly proposalId: ProposalId;
-  /** what the writing replica knew to be committed before this group */
+  /** The writing replica knew the log to be committed up to here. */
   readonly committedEnd: Lsn;
   readonly maxScn: Scn;
-  /** chained over all payloads up to and including this one */
+  /** The checksum is chained over all payloads up to and including this one. */
   readonly checksum: number;
 }
 
@@ -44,7 +46,7 @@ export interface Group {
   readonly header: GroupHeader;
   readonly start: LogPosition;
   readonly end: LogPosition;
-  /** header and payload; a view into the decoded bytes */
+  /** The header and the payload, as a view into the decoded bytes. */
   readonly bytes: Uint8Array;
   readonly payload: Uint8Array;
 }
@@ -52,7 +54,7 @@ export interface Group {
 export interface ClogProblem {
   readonly kind: 'problem';
   readonly lsn: Lsn;
-  /** true: well-formed as far as it goes, more bytes are needed */
+  /** The group is well-formed so far, but more bytes are needed. */
   readonly incomplete: boolean;
   readonly what: string;
 }
@@ -67,8 +69,8 @@ export const problem = (at: Lsn, what: string, incomplete = false): ClogProblem 
 const positionBytes = 8;
 const uncheckedBytes = 4;
 /**
- * A header behind its position, as its checksum covers them, so that a group that was written, or copied, to a wrong place does not
- * pass. One piece of memory for all: every commit writes a header, and every replica reads it.
+ * The header's checksum covers the position and then the header, so a group in the wrong place is rejected.
+ * All calls share this buffer, because every commit writes a header and every replica reads it.
  */
 const placed = new Uint8Array(positionBytes + groupHeaderBytes);
 const placedView = new DataView(placed.buffer);
@@ -191,8 +193,8 @@ export const samePosition = (a: LogPosition, b: LogPosition): boolean =>
   a.lsn === b.lsn && a.scn === b.scn && a.checksum === b.checksum;
 
 /**
- * A copy of a group with the two fields a storing site owns rewritten: its own committed end, and the raw-write flag.
- * Payload, proposal id, SCN and chained checksum stay.
+ * A copy of a group with the two fields a storing site owns rewritten: its own committed end, and the
+ * raw-write flag. Payload, proposal id, SCN and chained checksum stay.
  */
 export function adoptGroup(group: Group, committedEnd: Lsn): Uint8Array {
   const bytes = new Uint8Array(group.bytes);

@@ -1,6 +1,6 @@
 /**
- * A single server on this machine: a data directory and a real process on loopback. The demo, the benchmarks and the process
- * tests use it to start, pause, kill and restart servers.
+ * A single server on this machine: a data directory and a real process on loopback. The demo, the benchmarks
+ * and the process tests use it to start, pause, kill and restart servers.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,9 @@ export class LocalSite extends LocalProcess {
   #addresses: Addresses | undefined;
   #serving: Promise<StartLine> | undefined;
 
-  /** `settings`: configuration keys and sections beside addresses and directory, as the schema spells them. */
+  /**
+   * `settings`: configuration keys and sections beside addresses and directory, as the schema spells them.
+   */
   constructor(
     name: string,
     parent: string,

@@ -1,14 +1,15 @@
 /**
  * The block files of one log stream: maps LSNs to files and writes them durably.
  *
- * A block is created when the log reaches it, and is zero-filled ahead in growing steps, so that a log write changes no file
- * metadata and an idle stream uses little disk. A block file exists only after all earlier log is durable; the scanner relies
- * on that. A write never crosses a block boundary. Disk-full errors occur before the log is touched (when creating or
- * zero-filling a block), and are retried unless the log is closed or replaced. Any other failed write or rewrite is fatal for
- * the owner, and so is any failed flush, whatever the cause.
+ * A block is created when the log reaches it, and is zero-filled ahead in growing steps, so that a log write
+ * changes no file metadata and an idle stream uses little disk. A block file exists only after all earlier
+ * log is durable; the scanner relies on that. A write never crosses a block boundary. Disk-full errors occur
+ * before the log is touched (when creating or zero-filling a block), and are retried unless the log is closed
+ * or replaced. Any other failed write or rewrite is fatal for the owner, and so is any failed flush, whatever
+ * the cause.
  *
- * Must never: touch a file after it is closed, leave log after a truncation point, or write log into a block whose header is
- * invalid or not durable.
+ * Must never: touch a file after it is closed, leave log after a truncation point, or write log into a block
+ * whose header is invalid or not durable.
  */
 import { assert } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
@@ -109,7 +110,10 @@ export class BlockStore {
     this.#waitingForSpace.wake();
   }
 
-  /** Until `waitAgain`, a write that finds no space throws `WriteGivenUp`. Used while the log is being replaced. */
+  /**
+   * Until `waitAgain`, a write that finds no space throws `WriteGivenUp`. Used while the log is being
+   * replaced.
+   */
   giveUpWaiting(): void {
     if (this.#whenFull === 'wait') this.#whenFull = 'give up';
     this.#waitingForSpace.wake();
@@ -145,7 +149,10 @@ export class BlockStore {
     if (block.filledTo - end < aheadMin && block.filledTo < blockBytes) this.#fillAhead(block);
   }
 
-  /** Closes the open file until the next write. Not during an `append`. False: it is being zero-filled, and stays open. */
+  /**
+   * Closes the open file until the next write. Not during an `append`. False: it is being zero-filled, and
+   * stays open.
+   */
   release(): boolean {
     if (this.#filling !== undefined) return false;
     if (this.#writing === undefined) return true;
@@ -185,7 +192,10 @@ export class BlockStore {
     }
   }
 
-  /** Syncs the blocks between `from` and `end`. A killed process may have repaired any of them without flushing it. */
+  /**
+   * Syncs the blocks between `from` and `end`. A killed process may have repaired any of them without
+   * flushing it.
+   */
   async sync(from: Lsn, end: Lsn): Promise<void> {
     const oldest = blockIdOf(from, this.blockBytes);
     for (const blockId of await this.list()) {
@@ -214,9 +224,10 @@ export class BlockStore {
   }
 
   /**
-   * Removes all log from `to` on. Later blocks are removed first, so that a crash leaves a shorter log and never a
-   * hole.
-   * @param isHeaderLost the block that holds `to` has no valid header, and nothing before `to` in it is needed
+   * Removes all log from `to` on. Later blocks are removed first, so that a crash leaves a shorter log and
+   * never a hole.
+   * @param isHeaderLost the block that holds `to` has no valid header, and nothing before `to` in it is
+   * needed
    */
   async truncate(to: LogPosition, isHeaderLost = false): Promise<void> {
     await this.#closeWriting();
@@ -267,9 +278,10 @@ export class BlockStore {
   }
 
   /**
-   * Durably restores damaged log: whole groups that begin at `start`, inside one block. A failure is fatal for the
-   * owner. The page cache may then show the log as repaired, but the evidence of the damage stays and is found again. A
-   * full disk is not waited for, since the log is no worse than before and the reader retries.
+   * Durably restores damaged log: whole groups that begin at `start`, inside one block. A failure is fatal
+   * for the owner. The page cache may then show the log as repaired, but the evidence of the damage stays and
+   * is found again. A full disk is not waited for, since the log is no worse than before and the reader
+   * retries.
    * @param withHeader the block has no valid header, and its log begins here
    * @param quietTo concurrent writes go only after this LSN
    */
@@ -355,7 +367,10 @@ export class BlockStore {
     }
   }
 
-  /** Validates a block's header. Throws OBS_LOG_CORRUPT, because recovery would miss log written after a bad one. */
+  /**
+   * Validates a block's header. Throws OBS_LOG_CORRUPT, because recovery would miss log written after a bad
+   * one.
+   */
   #checked(bytes: Uint8Array, blockId: number): Uint8Array {
     const { stream, incarnation, blockBytes } = this.#options;
     const header = decodeBlockHeader(bytes);
@@ -386,8 +401,9 @@ export class BlockStore {
   async #fill(block: WriteBlock, needed: number): Promise<void> {
     const { blockBytes } = this.#options;
     const to = Math.min(blockBytes, Math.max(needed, block.filledTo + block.step));
-    // The page cache groups the bytes of one write, and walks the whole group for each later small write there. So
-    // writes are small, except ahead of a large waiting write, whose flush many round trips would make look slow.
+    // The page cache groups the bytes of one write, and walks the whole group for each later small write
+    // there. So writes are small, except ahead of a large waiting write, whose flush many round trips would
+    // make look slow.
     for (let at = block.filledTo; at < to; ) {
       const isLarge = needed - at >= zeroFillLargeBytes;
       const length = Math.min(to - at, isLarge ? Math.min(needed - at, zeroFillBytesMax) : zeroFillBytesMin);
@@ -397,8 +413,8 @@ export class BlockStore {
     try {
       await block.file.sync();
     } catch (error) {
-      // The kernel had accepted these bytes, and may have lost more of the file, so this is not a full disk to wait
-      // for.
+      // The kernel had accepted these bytes, and may have lost more of the file, so this is not a full disk
+      // to wait for.
       this.#fillError = error;
       throw error;
     }

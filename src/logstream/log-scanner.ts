@@ -1,11 +1,11 @@
 /**
  * Finds the end of a log at startup, and distinguishes a torn write from corruption (L10).
  *
- * A crash may interrupt the last write anywhere, with its sectors written in any order. An invalid record there is a torn
- * tail, and may be truncated because none of it was acknowledged. It is corruption, and never treated as unwritten, if
- * anything proves that the bytes were once durable: a later block exists, a later group or the meta image records a commit
- * beyond this position, or the record has no hole. Log is written only over zeros, so a torn write leaves a hole: a sector, or
- * the end of the record, that is still zero.
+ * A crash may interrupt the last write anywhere, with its sectors written in any order. An invalid record
+ * there is a torn tail, and may be truncated because none of it was acknowledged. It is corruption, and never
+ * treated as unwritten, if anything proves that the bytes were once durable: a later block exists, a later
+ * group or the meta image records a commit beyond this position, or the record has no hole. Log is written
+ * only over zeros, so a torn write leaves a hole: a sector, or the end of the record, that is still zero.
  */
 import { must } from '../base/assert.ts';
 import { flushBytesMax, groupBytesMax } from '../base/limits.ts';
@@ -33,7 +33,10 @@ import { blockReadBytes } from './limits.ts';
 
 /** What a disk writes whole or not at all. */
 const sectorBytes = 512;
-/** A write that was cut inside a sector (a killed process, not a disk) leaves at least this many zeros, mostly more. */
+/**
+ * A write that was cut inside a sector (a killed process, not a disk) leaves at least this many zeros, mostly
+ * more.
+ */
 const holeBytesMin = 64;
 
 /** The result of scanning the valid part of a log. */
@@ -52,7 +55,10 @@ interface ScannedLog {
 
 export type ScanVerdict =
   | (ScannedLog & {
-      /** `ok`: zeros follow. `torn-tail`: an unfinished write follows, and must be erased before the next write. */
+      /**
+       * `ok`: zeros follow. `torn-tail`: an unfinished write follows, and must be erased before the next
+       * write.
+       */
       readonly kind: 'ok' | 'torn-tail';
       /** A block file after the end whose creation was interrupted. */
       readonly unborn: number | undefined;
@@ -62,7 +68,8 @@ export type ScanVerdict =
   | { readonly kind: 'foreign'; readonly lsn: Lsn; readonly what: string };
 
 /**
- * Durably restores the damaged log after `end`, with a new block header if `isHeaderLost`. Returns false on failure.
+ * Durably restores the damaged log after `end`, with a new block header if `isHeaderLost`. Returns false on
+ * failure.
  */
 export type Mend = (end: LogPosition, isHeaderLost: boolean) => Promise<boolean>;
 
@@ -78,8 +85,8 @@ const missing = (what: string): Damage => ({ kind: 'missing', what, isHeaderLost
 
 /**
  * Scans from the base of `meta` to the end. Throws only what the disk throws.
- * @param mend set for a replicated log. Missing log below the base is then ignored, and later damage is repaired if
- * possible.
+ * @param mend set for a replicated log. Missing log below the base is then ignored, and later damage is
+ * repaired if possible.
  */
 export async function scanLog(store: BlockStore, meta: MetaImage, mend?: Mend): Promise<ScanVerdict> {
   const walk = new LogWalk(meta);
@@ -165,7 +172,10 @@ class LogWalk {
   #history: readonly ProposalEra[];
   #committed: LogPosition;
   #tail: LogPosition[] = [];
-  /** The live entries start at `#lastFrom` and total `#lastBytes`. Earlier ones are dropped once they are as large. */
+  /**
+   * The live entries start at `#lastFrom` and total `#lastBytes`. Earlier ones are dropped once they are as
+   * large.
+   */
   #last: Uint8Array[] = [];
   #lastFrom = 0;
   #lastBytes = 0;
@@ -206,8 +216,8 @@ class LogWalk {
   }
 
   /**
-   * Keeps the groups that a failed write may have contained. One write is in flight at a time, inside one block and
-   * within `flushBytesMax`. A write that ended before the image was written had succeeded.
+   * Keeps the groups that a failed write may have contained. One write is in flight at a time, inside one
+   * block and within `flushBytesMax`. A write that ended before the image was written had succeeded.
    */
   #keep(start: LogPosition, bytes: Uint8Array): void {
     if (this.#end.lsn <= this.#durableEnd) return;
@@ -236,7 +246,9 @@ class LogWalk {
   }
 }
 
-/** Checks a block's header against the stream; `end` is where the scan stands, in this block or at its start. */
+/**
+ * Checks a block's header against the stream; `end` is where the scan stands, in this block or at its start.
+ */
 async function checkHeader(
   store: BlockStore,
   meta: MetaImage,
@@ -297,8 +309,8 @@ async function scanBlock(store: BlockStore, walk: LogWalk): Promise<string | und
     for (;;) {
       const group = decodeGroup(bytes, offset, walk.end);
       if (group.kind === 'problem') {
-        // If the buffer ends inside a group, the next read starts at that group. If the file ends there, the scan
-        // stops.
+        // If the buffer ends inside a group, the next read starts at that group. If the file ends there, the
+        // scan stops.
         if (group.incomplete && offset > 0) break;
         return group.what;
       }

@@ -6,18 +6,28 @@ export const probeGapMs = 20;
 export const probeGapMsPerTenant = 4;
 /** The tenants in one probe whose replicas were not open. More would slow the server that is opening them. */
 export const probedUnopenedMax = 64;
-/** Probe timeouts after which the connection to a hung server is replaced: the network may have dropped it. */
+/**
+ * Probe timeouts after which the connection to a hung server is replaced: the network may have dropped it.
+ */
 export const hungReconnectTimeouts = 5;
-/** How long the route table may lack a tenant or its primary before a client is told so, and the polling interval. */
+/**
+ * How long the route table may lack a tenant or its primary before a client is told so, and the polling
+ * interval.
+ */
 export const unknownTenantWaitMs = 1_000;
 export const unknownTenantPollMs = 100;
 /** How long a tenant's servers are still probed after its last session has ended. */
 export const watchLingerMs = 60_000;
 /** How long a session reads from the leader after it could not log in to a replica. */
 export const replicaRetryMs = 1_000;
-/** The least time between two logins of an idle session at one leader, so that a failure cannot repeat itself. */
+/**
+ * The least time between two logins of an idle session at one leader, so that a failure cannot repeat itself.
+ */
 export const attachRetryMs = 1_000;
-/** Probe intervals for which two sites must both accept writes. Reports of one switchover can overlap for one interval. */
+/**
+ * Probe intervals for which two sites must both accept writes. Reports of one switchover can overlap for one
+ * interval.
+ */
 export const twoPrimariesIntervals = 3;
 /** Connection ids of proxied sessions are random in this range, above those that a server counts up. */
 export const connectionIdMin = 2 ** 30;
@@ -28,7 +38,10 @@ export const checkMs = 10_000;
 /** The part of a statement that its digest is made of, and the digest's length. */
 export const digestedBytesMax = 2_048;
 export const digestCharactersMax = 300;
-/** Between two reports, a worker digests this many statements, then one in `sampleWeight`, and never more than the maximum. */
+/**
+ * Between two reports, a worker digests this many statements, then one in `sampleWeight`, and never more than
+ * the maximum.
+ */
 export const exactDigestsPerReport = 50;
 export const sampleWeight = 128;
 export const digestsPerReportMax = 2_000;

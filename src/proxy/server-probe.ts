@@ -1,6 +1,7 @@
 /**
- * Probes one server for all watched tenants that have a replica on it. Each server has its own connection and deadline, so a
- * hung server delays no other. Probes continue while a server is blocklisted: no client's request is spent on re-admission.
+ * Probes one server for all watched tenants that have a replica on it. Each server has its own connection and
+ * deadline, so a hung server delays no other. Probes continue while a server is blocklisted: no client's
+ * request is spent on re-admission.
  */
 import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
@@ -28,7 +29,7 @@ const probeLogin = { name: '', schema: null, capabilities: 0 };
 export class ServerProbe implements LinkOwner {
   readonly #options: ProbeOptions;
   readonly #member: Member;
-  /** the tenant's name at this server, for each listener */
+  /** Maps each listener to its tenant's name at this server. */
   readonly #listeners = new Map<ProbeListener, string>();
   /** The next probe asks only for these, unless one for all tenants is due. */
   readonly #hurried = new Set<ProbeListener>();

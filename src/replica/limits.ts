@@ -1,6 +1,9 @@
 /** Fixed limits on queues, loops, waits and messages in `replica`. */
 
-/** Retry delays of a leader that cannot serve yet: short if a dependency is unreachable, long if an operator must act. */
+/**
+ * Retry delays of a leader that cannot serve yet: short if a dependency is unreachable, long if an operator
+ * must act.
+ */
 export const leadRetryMs = 100;
 export const leadRetryHopelessMs = 5_000;
 /** If a leader of the same log was serving this recently, its restart check still counts. */
@@ -12,17 +15,28 @@ export const leaderPollRetryMs = 100;
 export const closedScnRefreshMs = 400;
 /** An export waits this long for its replica to become current, and then warns of its age. */
 export const exportCatchUpMs = 3_000;
-/** The timeout of a request for the closed SCNs of another server's leaders, and the tenants that one names. */
+/**
+ * The timeout of a request for the closed SCNs of another server's leaders, and the tenants that one names.
+ */
 export const followerScnsWaitMs = 500;
 export const followerScnsMax = 2_000;
-/** Interval at which the last contacts of quiet standbys are saved: at least this, and longer with many tenants. */
+/**
+ * Interval at which the last contacts of quiet standbys are saved: at least this, and longer with many
+ * tenants.
+ */
 export const contactsSaveMs = 10_000;
 export const contactsSaveMsPerTenant = 20;
-/** Log that an archive or a standby lacks for this long counts as unshipped. Below `writtenOwingMs`, which covers the time until then. */
+/**
+ * Log that an archive or a standby lacks for this long counts as unshipped. Below `writtenOwingMs`, which
+ * covers the time until then.
+ */
 export const shippingWaitMs = 5_000;
 /** Polls in flight from this server to one other. */
 export const leaderPollsMax = 32;
-/** Interval at which leaders check whether they have news for their quiet followers. Well below `leaderPollMs`. */
+/**
+ * Interval at which leaders check whether they have news for their quiet followers. Well below
+ * `leaderPollMs`.
+ */
 export const leaderSweepMs = 1_000;
 /** A leader gets this many sweeps after a commit or a change, and more until it is quiet. */
 export const sweepsAfterTouch = 5;
@@ -37,7 +51,10 @@ export const rebuildHoldMs = 600_000;
 export const rebuildWatchMs = 1_000;
 /** Read size when counting a lost log suffix. */
 export const suffixReadBytes = 4_194_304;
-/** Time limit for a new standby to pull the log that its snapshot needs. For an archive source, the limit without progress. */
+/**
+ * Time limit for a new standby to pull the log that its snapshot needs. For an archive source, the limit
+ * without progress.
+ */
 export const standbyPullMs = 3_600_000;
 /** A restore ends rather than leave less disk space than this to the other tenants. */
 export const restoreReserveBytes = 8_388_608;
@@ -55,11 +72,16 @@ export const uploadsMax = 64;
 /** Exports that one server copies at once, and the disk space that they leave free. */
 export const exportsMax = 16;
 export const exportReserveBytes = 134_217_728;
-/** How long a source holds a standby's protection poll: in maximum performance, with a bounded RPO, and at most while it renews a lease. */
+/**
+ * How long a source holds a standby's protection poll: in maximum performance, with a bounded RPO, and at
+ * most while it renews a lease.
+ */
 export const protectionIdlePollMs = 3_600_000;
 export const protectionPollMs = 10_000;
 export const protectionRenewMs = 1_000;
-/** Interval at which a protected primary checks its timeouts, while a reply waits or its level is changing. */
+/**
+ * Interval at which a protected primary checks its timeouts, while a reply waits or its level is changing.
+ */
 export const protectionTickMs = 200;
 /** How long a planned leader transfer waits for the standby to confirm the last commits. */
 export const transferStandbyWaitMs = 1_000;
@@ -89,13 +111,18 @@ export const startingReplicas = { max: 16, msMax: 60_000, pollMs: 100 } as const
 export const openTurnMsMax = 1_000;
 /** The pause after a background open: this multiple of its duration, and at least this long. */
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
-/** A replica counts as in use before a restart if it was written this shortly before the server's last write. */
+/**
+ * A replica counts as in use before a restart if it was written this shortly before the server's last write.
+ */
 export const inUseBeforeStartMs = 30_000;
 /** Replica directories that a starting server reads at once. */
 export const startFileReadsMax = 16;
 /** A tenant's takeover and restart check go first for this long after a request for it. */
 export const wantedMs = 10_000;
-/** Interval between the retries of a server's role managers, and how long a tenant that was asked for is exempt. */
+/**
+ * Interval between the retries of a server's role managers, and how long a tenant that was asked for is
+ * exempt.
+ */
 export const roleRetryGapMs = 20;
 export const roleRetryHurryMs = 3_000;
 /** The interval at which a site renews its lease for automatic failover, and a server its share of it. */

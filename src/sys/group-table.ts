@@ -1,5 +1,6 @@
 /**
- * The role rows of the tenants that belong to groups. A group has no row of its own: one transaction changes those of its members.
+ * The role rows of the tenants that belong to groups. A group has no row of its own: one transaction changes
+ * those of its members.
  */
 import { ObError } from '../base/errors.ts';
 import { type TenantId, tenantId } from '../base/scalars.ts';

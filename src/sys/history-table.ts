@@ -1,7 +1,7 @@
 /**
- * The cluster's event history in the sys tenant: audit records, leader changes, role changes and server starts. Each module has
- * its own retention, so a burst in one does not evict another's events. Degrades and upgrades have a table of their own, which the
- * root service writes.
+ * The cluster's event history in the sys tenant: audit records, leader changes, role changes and server
+ * starts. Each module has its own retention, so a burst in one does not evict another's events. Degrades and
+ * upgrades have a table of their own, which the root service writes.
  */
 import { degradeFoldMicros, historyPerModuleMax } from '../base/limits.ts';
 import { sysTenantId, type TenantId, tenantId } from '../base/scalars.ts';
@@ -64,8 +64,8 @@ export async function readHistory(session: SysSession, query: HistoryQuery): Pro
 }
 
 /**
- * Degrades and upgrades, newest first. A server that fails is degraded in all its tenants at about the same time. Those events are
- * folded into one, with the count in `detail.tenants`.
+ * Degrades and upgrades, newest first. A server that fails is degraded in all its tenants at about the same
+ * time. Those events are folded into one, with the count in `detail.tenants`.
  */
 export async function readDegrades(session: SysSession, query: HistoryQuery): Promise<StoredHistoryEvent[]> {
   const rows = await session.query(

@@ -1,10 +1,11 @@
 /**
- * A session of the root service in the sys tenant. Changes run in order, and each is durable when its promise resolves. Those
- * that wait during a commit share the next one, each under a savepoint. Queries do not queue behind them. The session closes
- * when the leadership ends, so work that comes later is told to go to the next leader.
+ * A session of the root service in the sys tenant. Changes run in order, and each is durable when its promise
+ * resolves. Those that wait during a commit share the next one, each under a savepoint. Queries do not queue
+ * behind them. The session closes when the leadership ends, so work that comes later is told to go to the
+ * next leader.
  *
- * Must never report the outcome of a change, even a refusal, before its group has committed: it may rest on an earlier change
- * of that group.
+ * Must never report the outcome of a change, even a refusal, before its group has committed: it may rest on
+ * an earlier change of that group.
  */
 import { assert, must } from '../base/assert.ts';
 import type { Cell } from '../base/cell.ts';
@@ -66,8 +67,9 @@ export class SysSession {
   }
 
   /**
-   * The rows of one tenant. Concurrent calls share a query: after a server fails, thousands of new leaders ask at once. It waits
-   * for the changes submitted earlier, because one of them may come from the tenant's previous leader.
+   * The rows of one tenant. Concurrent calls share a query: after a server fails, thousands of new leaders
+   * ask at once. It waits for the changes submitted earlier, because one of them may come from the tenant's
+   * previous leader.
    */
   async rowsOf(table: string, id: TenantId): Promise<readonly SysRow[]> {
     await this.#settled;
@@ -86,15 +88,15 @@ export class SysSession {
     return this.#submit(({ run }) => run(sql, ...parameters), true);
   }
 
-  /** All of `work`'s statements or none; committed when it resolves. `work` must not catch the error of a statement. */
+  /** Commits all of `work`'s statements or none, then resolves. `work` must not catch their errors. */
   transaction<Value>(work: (statements: Statements) => Promise<Value>): Promise<Value> {
     return this.#submit(work, false);
   }
 
   /**
    * As `transaction`, but one call of `work` takes all the items that wait for it, and returns a result for
-   * each. Every statement costs a turn of the event loop, which is long on a busy server. An item may overtake
-   * other changes that have not resolved.
+   * each. Every statement costs a turn of the event loop, which is long on a busy server. An item may
+   * overtake other changes that have not resolved.
    */
   async batched<Item, Result>(
     work: (statements: Statements, items: readonly Item[]) => Promise<Result[]>,
@@ -173,7 +175,8 @@ async function underSavepoint(writer: EngineSession, { work }: Change): Promise<
   try {
     return { value: await work(statements) };
   } catch (error) {
-    // With a notice, the error may be the change's own, and the next statement throws the reason that applies to all.
+    // With a notice, the error may be the change's own, and the next statement throws the reason that applies
+    // to all.
     if (!writer.inTransaction && !writer.owesNotice) throw error;
     await statements.run('ROLLBACK TO change');
     return { error };

@@ -1,4 +1,7 @@
-/** `obstandby bench <name>`: runs one benchmark. Progress goes to standard error, and the report is one line of JSON. */
+/**
+ * `obstandby bench <name>`: runs one benchmark. Progress goes to standard error, and the report is one line
+ * of JSON.
+ */
 import { tmpdir } from 'node:os';
 import type { CliCommand } from '../cli-command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';

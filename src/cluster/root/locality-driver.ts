@@ -1,6 +1,6 @@
 /**
- * Runs one locality task: performs the observations and commands that its core requests, one at a time, until the task is
- * finished or this server is no longer the root service leader.
+ * Runs one locality task: performs the observations and commands that its core requests, one at a time, until
+ * the task is finished or this server is no longer the root service leader.
  */
 import { unreachable } from '../../base/assert.ts';
 import { isSurvivable, type ObError } from '../../base/errors.ts';

@@ -1,6 +1,7 @@
 /**
- * The benchmark framework. Figures are medians of interleaved rounds, and each ratio compares with a baseline measured in
- * the same run on the same machine. The report is one line of JSON: `{bench, figures, goals, ok, machine}`.
+ * The benchmark framework. Figures are medians of interleaved rounds, and each ratio compares with a baseline
+ * measured in the same run on the same machine. The report is one line of JSON:
+ * `{bench, figures, goals, ok, machine}`.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,20 +12,20 @@ export type Figures = Record<string, number>;
 interface Goal {
   readonly atLeast?: number;
   readonly atMost?: number;
-  /** the figure is left out, with a note, where a tool for it is missing */
+  /** The figure is left out, with a note, where a tool for it is missing. */
   readonly optional?: true;
-  /** applies only if the figure `tenants` is at least this: with fewer, a server's fixed cost dominates */
+  /** The goal applies from this many tenants. With fewer, a server's fixed cost dominates. */
   readonly fromTenants?: number;
 }
 
 export interface BenchContext {
   note(text: string): void;
   readonly rounds: number;
-  /** take more and longer samples; otherwise the benchmark takes a few minutes */
+  /** Takes more and longer samples. Otherwise the benchmark takes a few minutes. */
   readonly long: boolean;
   readonly directory: string;
   readonly small: boolean;
-  /** length of the timed phase; null selects the benchmark's default */
+  /** The length of the timed phase. Null selects the benchmark's default. */
   readonly minutes: number | null;
   readonly tenants: number | null;
   /** A directory in which the data that was set up outlasts the run. */
@@ -36,9 +37,9 @@ export interface Bench {
   readonly name: string;
   readonly description: string;
   readonly goals: Readonly<Record<string, Goal>>;
-  /** goals with `--small`, if that measures something else */
+  /** The goals with `--small`, if that measures something else. */
   readonly smallGoals?: Readonly<Record<string, Goal>>;
-  /** rounds without `--long` or `--rounds`, if the usual number would take too long */
+  /** The rounds without `--long` or `--rounds`, if the usual number would take too long. */
   readonly shortRounds?: number;
   readonly run: (context: BenchContext) => Promise<Figures>;
 }
@@ -51,7 +52,10 @@ export interface BenchReport {
   readonly machine: Machine;
 }
 
-/** Works in a new directory below `context.directory`. After an error or a missed goal, only the logs stay there. */
+/**
+ * Works in a new directory below `context.directory`. After an error or a missed goal, only the logs stay
+ * there.
+ */
 export async function runBench(bench: Bench, context: BenchContext): Promise<BenchReport> {
   const directory = mkdtempSync(join(context.directory, 'obstandby-bench-'));
   let report: BenchReport | undefined;

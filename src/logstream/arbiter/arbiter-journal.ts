@@ -1,11 +1,13 @@
 /**
- * The only data file of an arbiter or an observer: an append-only key-value journal in which the newest value of each key wins.
- * Each batch is durable before anything acts on it. Changes made while a batch is being written share the next write.
+ * The only data file of an arbiter or an observer: an append-only key-value journal in which the newest value
+ * of each key wins. Each batch is durable before anything acts on it. Changes made while a batch is being
+ * written share the next write.
  *
- * Each batch is stored twice in a row: {magic u32, sequence u32, payload bytes u32, crc32 u32 over the first 12 header bytes
- * and the payload}, then the payload as JSON. A final batch with no intact copy is a torn write and is truncated; nothing
- * acted on it. If a later batch follows it, durable promises are lost and the journal is rejected (A2); the damage is never
- * skipped. When the disk is full, the batch is retried at the same offset until it succeeds.
+ * Each batch is stored twice in a row: {magic u32, sequence u32, payload bytes u32, crc32 u32 over the first
+ * 12 header bytes and the payload}, then the payload as JSON. A final batch with no intact copy is a torn
+ * write and is truncated; nothing acted on it. If a later batch follows it, durable promises are lost and the
+ * journal is rejected (A2); the damage is never skipped. When the disk is full, the batch is retried at the
+ * same offset until it succeeds.
  *
  * Must never lose a value that was reported as durable, or repair by guessing.
  */
@@ -128,7 +130,9 @@ export class ArbiterJournal {
     };
   }
 
-  /** Stores a value, or deletes it if null. `durable` is called once it is durable, in the order of the calls. */
+  /**
+   * Stores a value, or deletes it if null. `durable` is called once it is durable, in the order of the calls.
+   */
   put(key: string, value: string | null, durable: () => void): void {
     if (this.#failed) return;
     this.#waiting.push({ change: [key, value], durable });
@@ -137,7 +141,9 @@ export class ArbiterJournal {
     this.#running = this.#run();
   }
 
-  /** Flushes and closes the file. Changes that find no space are dropped; they were never reported as durable. */
+  /**
+   * Flushes and closes the file. Changes that find no space are dropped; they were never reported as durable.
+   */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#waitingForSpace.wake();
@@ -298,7 +304,8 @@ export class ArbiterJournal {
     // What was read may be in the page cache alone, left there by a process that was killed.
     await this.#file.sync();
     if (!isWhole) return this.#compact();
-    // The last write may have failed. The kernel reported that only to the old process, and marks the pages clean.
+    // The last write may have failed. The kernel reported that only to the old process, and marks the pages
+    // clean.
     let from = at - last.reduce((sum, copy) => sum + copy.length, 0);
     for (const copy of last) {
       await this.#file.writeDurable(from, [copy]);

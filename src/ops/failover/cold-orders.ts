@@ -1,6 +1,6 @@
 /**
- * Promotes the cold standbys of an automatic failover, a page at a time. Each page delays the `sys` commits of
- * tenants that clients wait for, so those go between the pages.
+ * Promotes the cold standbys of an automatic failover, a page at a time. Each page delays the `sys` commits
+ * of tenants that clients wait for, so those go between the pages.
  */
 import { unlessFailed } from '../../base/errors.ts';
 import { type Clock, within } from '../../platform/clock.ts';
@@ -34,7 +34,9 @@ export class ColdOrders {
     }
   }
 
-  /** Promotes a tenant with its page. Calls `alone` if that fails, or if it is warm or demanded before then. */
+  /**
+   * Promotes a tenant with its page. Calls `alone` if that fails, or if it is warm or demanded before then.
+   */
   async promote(name: string, isDemanded: boolean, alone: () => Promise<void>): Promise<void> {
     const page = this.#pages.get(name);
     if (page !== undefined) {

@@ -1,7 +1,7 @@
 /**
- * An online copy of the database file, read through the already open descriptor while writes and checkpoints continue. The
- * copy is fuzzy. It becomes consistent when the log is redone over it, from the durable checkpoint at its start to at least
- * the newest LSN copied into the file while it was being read.
+ * An online copy of the database file, read through the already open descriptor while writes and checkpoints
+ * continue. The copy is fuzzy. It becomes consistent when the log is redone over it, from the durable
+ * checkpoint at its start to at least the newest LSN copied into the file while it was being read.
  *
  * The log from `start` onwards must be retained (L7) until that redo is complete.
  */

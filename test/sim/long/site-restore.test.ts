@@ -1,4 +1,6 @@
-/** `restore --all` on whole sites under virtual time. Site b loses its disks, and is rebuilt from the archive. */
+/**
+ * `restore --all` on whole sites under virtual time. Site b loses its disks, and is rebuilt from the archive.
+ */
 import { cpSync, globSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';

@@ -1,4 +1,7 @@
-/** Flashbacks that some replicas hear of late: while they are away, while they lag, while the leader's disk is slow. */
+/**
+ * Flashbacks that some replicas hear of late: while they are away, while they lag, while the leader's disk is
+ * slow.
+ */
 import { expect, onTestFinished, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { configCutsMax } from '../../../src/base/limits.ts';
@@ -237,8 +240,8 @@ test('what a leader was told as a follower, before it cut the log, is not commit
 });
 
 /**
- * Of five, the leader and `count - 1` others make a cut and crash. The next leader knows nothing of it: its log gets to those of them
- * that `returning` picks, its record to nobody, and it crashes too.
+ * Of five, the leader and `count - 1` others make a cut and crash. The next leader knows nothing of it: its
+ * log gets to those of them that `returning` picks, its record to nobody, and it crashes too.
  */
 function overrunCut(rig: PalfRig, count: number, returning: (few: RigNode[]) => RigNode[]) {
   const first = rig.elect();

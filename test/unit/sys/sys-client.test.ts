@@ -1,4 +1,7 @@
-/** The sys store of a node where the sys tenant does not lead: calls that get lost, doubled, or find no leader. */
+/**
+ * The sys store of a node where the sys tenant does not lead: calls that get lost, doubled, or find no
+ * leader.
+ */
 import { afterEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { sysCallMs } from '../../../src/base/limits.ts';
