@@ -18,6 +18,8 @@ import type { LocalSite } from '../local-site.ts';
 import { waitFor } from '../wait.ts';
 
 export const password = 'bench-password';
+/** By default, mysql2 allocates room for 16,000 prepared statements on each attempt to connect. */
+const login = { host: '127.0.0.1', password, maxPreparedStatements: 1 };
 const parallelCreates = 8;
 const retryMs = 50;
 const giveUpMs = 300_000;
@@ -191,7 +193,7 @@ export class Fleet {
       const server =
         (attempt === 0 || first === this.proxy ? first : undefined) ?? running[attempt % running.length];
       const port = must(server, 'a running server').sqlPort;
-      const connection = await createConnection({ host: '127.0.0.1', port, user: `root@${name}`, password });
+      const connection = await createConnection({ ...login, port, user: `root@${name}` });
       connection.on('error', () => {});
       try {
         let rows: RowDataPacket[] = [];
