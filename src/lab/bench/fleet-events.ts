@@ -21,8 +21,6 @@ const activeMax = 50;
 const crowdMax = 1_000;
 /** Idle tenants that get their first write right after a fault. */
 const dormantSamples = 10;
-/** Idle tenants that are written and checked at the end. Those that were asked for earlier come first. */
-const checkedMax = 5_000;
 const parallelWrites = 16;
 /** The active clients can saturate a small machine, so they rest if other work takes longer than this. */
 const loadedMsMax = 120_000;
@@ -140,9 +138,10 @@ export class FleetEvents {
     const crowd = visitors.byRest.slice(0, crowdMax);
     this.#record('crowdTenants', crowd.length);
     await this.#event('crowdPauseSeconds', () =>
-      this.#timed('crowdSeconds', () => this.#finish(forEach(crowd, crowdMax, visit))),
+      this.#timed('crowdSeconds', () => this.#finish(visitors.visitTogether(crowd))),
     );
-    const checked = visitors.byRest.toReversed().slice(0, checkedMax);
+    const checked = visitors.written;
+    this.#record('checkedTenants', checked.length);
     await this.#timed('writtenSeconds', () => this.#finish(forEach(checked, parallelWrites, visit)));
     await this.#clients.stop();
     await this.#countLost('lostCommits');

@@ -64,7 +64,8 @@ export class Fleet {
   readonly cluster: LocalCluster;
   readonly standby: LocalCluster;
   readonly #observer: LocalObserver;
-  readonly #archive: string;
+  /** Null for single servers, so that more tenants fit on one machine. */
+  readonly #archive: string | null;
   readonly #routes = new Map<string, TenantRoute>();
   readonly #nodes = new Map<string, LocalSite>();
   readonly #cursors = new Map<LocalSite, string>();
@@ -73,7 +74,7 @@ export class Fleet {
   private constructor(
     cluster: LocalCluster,
     standby: LocalCluster,
-    { tenants, data, directory }: FleetOptions,
+    { tenants, servers, data, directory }: FleetOptions,
   ) {
     this.names = Array.from({ length: tenants }, (_, index) => `tenant${index}`);
     this.cluster = cluster;
@@ -82,7 +83,7 @@ export class Fleet {
     this.#observer = new LocalObserver('observer', directory);
     this.servers = [...cluster.servers, ...standby.servers];
     mkdirSync(join(data, 'archive'), { recursive: true });
-    this.#archive = pathToFileURL(join(data, 'archive')).href;
+    this.#archive = servers === 1 ? null : pathToFileURL(join(data, 'archive')).href;
   }
 
   static async make(options: FleetOptions): Promise<Fleet> {
@@ -131,7 +132,9 @@ export class Fleet {
       await this.#untilNone(`of ${site.name} are not protected, archived and cold`, async () => {
         const ready = (await site.call('tenant-list', {})).filter(
           ({ cold, protection, role, logMode }) =>
-            cold === true && protection?.level === mode && (role === 'STANDBY' || logMode === 'ARCHIVELOG'),
+            cold === true &&
+            protection?.level === mode &&
+            (role === 'STANDBY' || this.#archive === null || logMode === 'ARCHIVELOG'),
         );
         return this.names.length - ready.length;
       });
@@ -149,7 +152,8 @@ export class Fleet {
   /** Each tenant gets a table `beat` with one row, and a primary zone. The pairing does the rest. */
   async createTenants(note: (text: string) => void): Promise<void> {
     const { cluster, standby, names } = this;
-    for (const site of this.sites) await site.call('archive-default', { dest: this.#archive });
+    const dest = this.#archive;
+    if (dest !== null) for (const site of this.sites) await site.call('archive-default', { dest });
     await standby.call('standby-follow', await cluster.call('standby-credential', { site: standby.name }));
     await this.#retried(() => cluster.call('protection-policy', { mode }));
     const apis = cluster.servers.map(({ api }) => api);

@@ -31,6 +31,27 @@ export class Visitors {
     return [...this.#rows.keys()];
   }
 
+  /** The tenants that a visit has written to, latest first. */
+  get written(): string[] {
+    return [...this.#rows].flatMap(([name, rows]) => (rows.length > 1 ? name : [])).reverse();
+  }
+
+  /** These tenants wake in turns, so a visit gives up only if no other has succeeded while it tried. */
+  async visitTogether(names: readonly string[]): Promise<void> {
+    let done = 0;
+    const visit = async (name: string): Promise<void> => {
+      const before = done;
+      try {
+        await this.visit(name);
+        done += 1;
+      } catch (error) {
+        if (done === before) throw error;
+        await visit(name);
+      }
+    };
+    await Promise.all(names.map(visit));
+  }
+
   /** Returns the milliseconds that it took, with the login through the proxy and any retries. */
   async visit(name: string): Promise<number> {
     const rows = this.#rows.get(name) ?? [1];
