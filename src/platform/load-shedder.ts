@@ -13,6 +13,8 @@ const sampleMs = 100;
 const smoothing = 0.2;
 /** The server is saturated while the average delay exceeds this share of a lease. */
 const leaseShare = 0.1;
+/** The server is busy while the average delay exceeds this. */
+const busyMs = 10;
 /** Admissions per kind and sample after saturation ends. Admitting the whole queue would bring it back. */
 const drainPerSample = 32;
 const statementsPerTurn = 8;
@@ -50,6 +52,10 @@ export class LoadShedder {
     this.#leaseMs = leaseMs;
     this.#sampledAt = clock.now();
     this.#samples = new Periodic(clock, sampleMs, () => this.#sample()).start();
+  }
+
+  get isBusy(): boolean {
+    return this.#delayMs > busyMs;
   }
 
   get isSaturated(): boolean {

@@ -105,8 +105,11 @@ export const quickStartReplicasMax = 8;
 export const eagerReplicasMax = 64;
 /** Replicas that a server opens at once: before it listens, for clients, and for other servers. */
 export const openingsAtOnce = { start: 8, client: 16, peer: 4 } as const;
-/** A server opens no replica for a client while `max` are starting. Each counts for up to `msMax`. */
-export const startingReplicas = { max: 16, msMax: 60_000, pollMs: 100 } as const;
+/**
+ * A server opens no replica for a client while `max` are starting. Each counts for up to `msMax`, or until
+ * the server has not been busy for `calmMs`.
+ */
+export const startingReplicas = { max: 16, msMax: 60_000, calmMs: 3_000, pollMs: 100 } as const;
 /** An open that takes longer than this no longer counts towards those limits. */
 export const openTurnMsMax = 1_000;
 /** The pause after a background open: this multiple of its duration, and at least this long. */

@@ -42,6 +42,7 @@ import { SourceServers } from '../standby/network/source-servers.ts';
 import { refreshFollowerScns } from '../replica/follower/follower-scns.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
+import { internalStepMs } from '../tenant/limits.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { advertisedAddresses, reachable, siteAddress } from './network/advertised.ts';
 import { watchCertificates } from './security/certificate-watch.ts';
@@ -319,7 +320,9 @@ async function join(
 function createTenants(context: Context, cluster: Cluster | null): Tenants {
   const { config, directory, version, logger, onFatal, instruments, listeners, addresses } = context;
   const { peer } = context.certificates;
+  const load = new LoadShedder(nodeClock, config.palf.leaseMs);
   const pool = new WorkerPool({
+    blockMs: () => (load.isBusy ? internalStepMs : 0),
     budget: new ResourceBudget(nodeClock, logger),
     workers: config.tenant.workerThreads,
     extraWorkers: config.tenant.dedicatedThreadsMax,
@@ -327,7 +330,6 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
     onFatal,
   });
   context.shutdown.add('worker threads', () => pool.close());
-  const load = new LoadShedder(nodeClock, config.palf.leaseMs);
   context.shutdown.add('load shedder', () => load.stop());
   const siteNames = new SiteNames();
   siteNames.learn(directory.siteId, config.clusterName);

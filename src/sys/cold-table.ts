@@ -115,7 +115,7 @@ export class ColdTable {
 
   /** Stores a pending record. Null if the role row has changed, or if the tenant has a record. */
   propose(intent: ColdIntent): Promise<ColdEntry | null> {
-    return this.#session.batched(this.#proposeAll, intent);
+    return this.#session.batched(this.#proposeAll, intent, intent.id);
   }
 
   readonly #proposeAll = async (
@@ -211,7 +211,7 @@ export class ColdTable {
   async thaw(id: TenantId): Promise<Thaw | null> {
     const [row] = await this.#session.rowsOf('__obs_cold', id);
     if (row === undefined) return null;
-    const removed = row['record'] === null ? undefined : await this.#session.batched(this.#wake, id);
+    const removed = row['record'] === null ? undefined : await this.#session.batched(this.#wake, id, id);
     const woken =
       removed?.note ??
       (row['record'] === null && Number(row['change']) > this.#site.run && parsed<Woken>(row, 'note'));

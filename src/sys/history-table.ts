@@ -5,7 +5,7 @@
  */
 import { degradeFoldMicros, historyPerModuleMax } from '../base/limits.ts';
 import { sysTenantId, type TenantId, tenantId } from '../base/scalars.ts';
-import type { SysRow, SysSession } from './sys-session.ts';
+import type { Statements, SysRow, SysSession } from './sys-session.ts';
 
 export interface HistoryEvent {
   readonly time: number;
@@ -30,24 +30,27 @@ export interface HistoryQuery {
   readonly limit: number;
 }
 
-export function insertHistory(session: SysSession, events: readonly NewHistoryEvent[]): Promise<void> {
-  return session.transaction(async ({ run }) => {
+export async function insertHistory(
+  { run }: Statements,
+  lists: readonly (readonly NewHistoryEvent[])[],
+): Promise<undefined[]> {
+  const events = lists.flat();
+  await run(
+    `INSERT OR IGNORE INTO __obs_history (uuid, time, address, tenant_id, tenant, module, event, detail)
+     SELECT value ->> 'uuid', value ->> 'time', value ->> 'address', value ->> 'tenantId', value ->> 'tenant',
+       value ->> 'module', value ->> 'event', value -> 'detail'
+     FROM json_each(?) ORDER BY key`,
+    JSON.stringify(events),
+  );
+  for (const module of new Set(events.map(each => each.module)))
     await run(
-      `INSERT OR IGNORE INTO __obs_history (uuid, time, address, tenant_id, tenant, module, event, detail)
-       SELECT value ->> 'uuid', value ->> 'time', value ->> 'address', value ->> 'tenantId', value ->> 'tenant',
-         value ->> 'module', value ->> 'event', value -> 'detail'
-       FROM json_each(?) ORDER BY key`,
-      JSON.stringify(events),
+      `DELETE FROM __obs_history WHERE module = ?
+       AND id <= (SELECT id FROM __obs_history WHERE module = ? ORDER BY id DESC LIMIT 1 OFFSET ?)`,
+      module,
+      module,
+      historyPerModuleMax,
     );
-    for (const module of new Set(events.map(each => each.module)))
-      await run(
-        `DELETE FROM __obs_history WHERE module = ?
-         AND id <= (SELECT id FROM __obs_history WHERE module = ? ORDER BY id DESC LIMIT 1 OFFSET ?)`,
-        module,
-        module,
-        historyPerModuleMax,
-      );
-  });
+  return [];
 }
 
 /** Newest first. */

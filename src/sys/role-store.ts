@@ -34,7 +34,7 @@ export class SysRoleStore implements RoleStore {
     next: RoleRow,
     journal: readonly JournalEntry[],
   ): Promise<{ stored: boolean; row: RoleRow }> {
-    const row = await this.#session.batched(storeRoles, { id: this.#id, expected, next, journal });
+    const row = await this.#session.batched(storeRoles, { id: this.#id, expected, next, journal }, this.#id);
     if (row === undefined) throw new ObError('OBS_SERVER_TENANT_NO_ROLE', { tenant: this.#id });
     if (row !== 'stored') return { stored: false, row };
     if (next.step !== null && next.step !== expected.step) this.#onStep(next.step);
@@ -42,7 +42,7 @@ export class SysRoleStore implements RoleStore {
   }
 
   writeJournal(entries: readonly JournalEntry[]): Promise<void> {
-    return this.#session.batched(writeJournals, { id: this.#id, journal: entries });
+    return this.#session.batched(writeJournals, { id: this.#id, journal: entries }, this.#id);
   }
 
   async readJournal(operationId: string): Promise<readonly JournalEntry[]> {

@@ -36,6 +36,8 @@ export class SysSession {
   readonly #commit = coalesced((group: readonly Change[]) => this.#commitGroup(group), changesPerCommitMax);
   /** Resolves when the changes submitted so far have ended. */
   #settled: Promise<unknown> = Promise.resolve();
+  /** The same, for the changes that `rowsOf` must wait for. */
+  readonly #readHolds = new Map<TenantId | 'all', Promise<void>>();
   /** Keyed by table. */
   readonly #readers = new Map<string, (id: TenantId) => Promise<ReadonlyMap<unknown, SysRow[]>>>();
   /** The batches that have not started, keyed by their work. */
@@ -68,11 +70,11 @@ export class SysSession {
 
   /**
    * The rows of one tenant. Concurrent calls share a query: after a server fails, thousands of new leaders
-   * ask at once. It waits for the changes submitted earlier, because one of them may come from the tenant's
-   * previous leader.
+   * ask at once. It waits for the earlier changes that may concern the tenant, because one of them may come
+   * from its previous leader.
    */
   async rowsOf(table: string, id: TenantId): Promise<readonly SysRow[]> {
-    await this.#settled;
+    await Promise.all([this.#readHolds.get('all'), this.#readHolds.get(id)]);
     const read =
       this.#readers.get(table) ??
       coalesced(
@@ -85,22 +87,26 @@ export class SysSession {
   }
 
   run(sql: string, ...parameters: Cell[]): Promise<number> {
-    return this.#submit(({ run }) => run(sql, ...parameters), true);
+    return this.#holdReads(
+      'all',
+      this.#submit(({ run }) => run(sql, ...parameters), true),
+    );
   }
 
-  /** Commits all of `work`'s statements or none, then resolves. `work` must not catch their errors. */
+  /** Commits all of `work`'s statements or none. `work` must not catch the error of a statement. */
   transaction<Value>(work: (statements: Statements) => Promise<Value>): Promise<Value> {
-    return this.#submit(work, false);
+    return this.#holdReads('all', this.#submit(work, false));
   }
 
   /**
    * As `transaction`, but one call of `work` takes all the items that wait for it, and returns a result for
-   * each. Every statement costs a turn of the event loop, which is long on a busy server. An item may
-   * overtake other changes that have not resolved.
+   * each. An item may overtake other changes that have not resolved. Of the rows that `rowsOf` reads, it must
+   * change only those of `tenant`, or none if that is null.
    */
   async batched<Item, Result>(
     work: (statements: Statements, items: readonly Item[]) => Promise<Result[]>,
     item: Item,
+    tenant: TenantId | null,
   ): Promise<Result> {
     this.#mustBeOpen();
     let batch = this.#batches.get(work);
@@ -109,21 +115,30 @@ export class SysSession {
       const close = (): void => {
         if (this.#batches.get(work)?.items === items) this.#batches.delete(work);
       };
-      const results = this.transaction(statements => {
+      const results = this.#submit(statements => {
         close();
         return work(statements, items);
-      });
+      }, false);
       batch = { items, results: results.finally(close) };
       this.#batches.set(work, batch);
     }
     const index = batch.items.push(item) - 1;
-    return (await batch.results)[index] as Result;
+    const results = tenant === null ? batch.results : this.#holdReads(tenant, batch.results);
+    return (await results)[index] as Result;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#settled;
     await this.#writer.close();
+  }
+
+  #holdReads<Value>(key: TenantId | 'all', change: Promise<Value>): Promise<Value> {
+    const ended = Promise.allSettled([this.#readHolds.get(key), change]).then(() => {
+      if (this.#readHolds.get(key) === ended) this.#readHolds.delete(key);
+    });
+    this.#readHolds.set(key, ended);
+    return change;
   }
 
   #mustBeOpen(): void {

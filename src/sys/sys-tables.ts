@@ -250,21 +250,11 @@ export class SysTables implements SysStore {
 
   // --- sources, destinations, followers ---
 
-  async setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void> {
-    if (source === null) {
-      await this.#session.run('DELETE FROM __obs_restore_source WHERE tenant_id = ?', id);
-      return;
-    }
-    const json = JSON.stringify({
-      ...source,
-      service: source.service === null ? null : routeToJson(source.service),
-    });
-    const sealed = this.#box.seal(json, `source ${id}`);
-    await this.#session.run(
-      'INSERT OR REPLACE INTO __obs_restore_source (tenant_id, sealed) VALUES (?, ?)',
-      id,
-      sealed,
-    );
+  setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void> {
+    const json =
+      source && JSON.stringify({ ...source, service: source.service && routeToJson(source.service) });
+    const hex = json && Buffer.from(this.#box.seal(json, `source ${id}`)).toString('hex');
+    return this.#session.batched(storeSources, [id, hex], id);
   }
 
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void> {
@@ -356,7 +346,7 @@ export class SysTables implements SysStore {
   // --- events ---
 
   addEvent(id: TenantId, event: StoredEvent): Promise<void> {
-    return this.#session.batched(insertEvents, { ...event, id });
+    return this.#session.batched(insertEvents, { ...event, id }, null);
   }
 
   async events(id: TenantId): Promise<StoredEvent[]> {
@@ -370,7 +360,7 @@ export class SysTables implements SysStore {
   }
 
   addHistory(events: readonly NewHistoryEvent[]): Promise<void> {
-    return insertHistory(this.#session, events);
+    return this.#session.batched(insertHistory, events, null);
   }
 
   history(query: HistoryQuery): Promise<StoredHistoryEvent[]> {
@@ -425,5 +415,24 @@ async function insertEvents(
     JSON.stringify(events),
   );
   await run('DELETE FROM __obs_event WHERE id <= (SELECT max(id) FROM __obs_event) - ?', sysEventsMax);
+  return [];
+}
+
+/** Takes each tenant's encrypted source in hexadecimal, or null to remove it. */
+async function storeSources(
+  { run }: Statements,
+  sources: readonly [TenantId, string | null][],
+): Promise<undefined[]> {
+  const json = JSON.stringify([...new Map(sources)]);
+  if (sources.some(([, hex]) => hex === null))
+    await run(
+      'DELETE FROM __obs_restore_source WHERE tenant_id IN (SELECT value ->> 0 FROM json_each(?))',
+      json,
+    );
+  await run(
+    `INSERT OR REPLACE INTO __obs_restore_source (tenant_id, sealed)
+     SELECT value ->> 0, unhex(value ->> 1) FROM json_each(?) WHERE value ->> 1 IS NOT NULL`,
+    json,
+  );
   return [];
 }

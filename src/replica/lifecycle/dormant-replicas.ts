@@ -18,7 +18,7 @@ import { decodePalfMessage } from '../../codec/palf-message-codec.ts';
 import { sleep } from '../../platform/clock.ts';
 import type { TenantHost } from '../host.ts';
 import { type Dormancy, type HostedReplica, newDormancy } from './hosted-replica.ts';
-import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from '../limits.ts';
+import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax, startingReplicas } from '../limits.ts';
 import { askerOf, type Demand, OpenQueue } from './open-queue.ts';
 import type { ReplicaFile } from '../storage/replica-file.ts';
 import { type ReplicaBirth, userLogStream } from '../storage/replica-log.ts';
@@ -121,13 +121,18 @@ export class DormantReplicas {
     await replica.userTenant?.replica.engineAttempted();
   }
 
-  /** A long election does not count, because the tenant may lack a majority. */
+  /**
+   * A long election does not count, because the tenant may lack a majority. Nor does a long start on a server
+   * that has time to spare, because the tenant waits for something else.
+   */
   #holdClients(replica: HostedReplica): void {
-    const { clock, onFatal } = this.#options.host;
+    const { clock, load, onFatal } = this.#options.host;
+    let busyAt = clock.now();
     let openedAt: number | undefined;
     const isStarting = (): boolean => {
       const tenant = replica.userTenant;
-      if (this.#isClosed) return false;
+      if (load?.isBusy === true) busyAt = clock.now();
+      if (this.#isClosed || clock.now() > busyAt + startingReplicas.calmMs) return false;
       if (tenant === undefined) return openedAt === undefined && replica.dormant !== undefined;
       openedAt ??= clock.now();
       return (

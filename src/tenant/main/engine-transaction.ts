@@ -283,7 +283,8 @@ export class EngineTransaction {
           pending.skipsStandby = allowsReads => skipsStandby(open, request.statement, settled, allowsReads);
         pending.settle(settled);
       };
-      host.channel.send('step', request, { settle, limit, holdsWriter: open.kind === 'write' });
+      const holdsWriter = open.kind === 'write';
+      host.channel.send('step', request, { settle, limit, holdsWriter, isInternal: this.#internal });
     });
   }
 
@@ -389,7 +390,11 @@ export class EngineTransaction {
         };
         pipeline.settle(settled.sequence, { release, undone: reject }, true);
       };
-      channel.send('commit', { session: this.#session, isFinal }, { settle, holdsWriter: true });
+      channel.send(
+        'commit',
+        { session: this.#session, isFinal },
+        { settle, holdsWriter: true, isInternal: this.#internal },
+      );
       if (isFinal) open.turn.release();
     });
   }

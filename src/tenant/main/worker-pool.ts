@@ -53,6 +53,8 @@ export interface WorkerPoolOptions {
   readonly clock?: Clock;
   /** Without it, any number of databases may be open. */
   readonly budget?: ResourceBudget;
+  /** How long the main thread may block for one step of an internal transaction. By default it never does. */
+  readonly blockMs?: () => number;
   /** Called once, when a worker exits, fails or is stuck. */
   readonly onFatal: (error: Error) => void;
 }
@@ -74,6 +76,8 @@ export interface Settler<Value> {
   readonly limit?: StatementLimit | undefined;
   /** Other writers wait for this request, so it does not wait for other requests. */
   readonly holdsWriter?: boolean;
+  /** It is a step of one of the server's own write transactions. */
+  readonly isInternal?: boolean;
 }
 
 export interface Captured {
@@ -122,6 +126,10 @@ interface Line extends PlacedWorker {
   longTenant: TenantHandle | undefined;
   /** Counts the messages sent and the long statements begun. */
   progress: number;
+  /** Counts the messages that the worker has finished. */
+  finished: number;
+  /** The latest internal step, until it is answered. */
+  internalStep: number | undefined;
   isStopped: boolean;
 }
 
@@ -131,6 +139,7 @@ export class WorkerPool {
   readonly #placement: Placement<Line>;
   readonly #clock: Clock;
   readonly #stuckMs: number | undefined;
+  readonly #blockMs: () => number;
   readonly #pending = new AwaitedReplies<Settler<never>>();
   readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
   readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
@@ -148,6 +157,7 @@ export class WorkerPool {
     this.#onFatal = options.onFatal;
     this.#clock = options.clock ?? nodeClock;
     this.#stuckMs = options.stuckMs;
+    this.#blockMs = options.blockMs ?? (() => 0);
     this.#placement = new Placement({
       clock: this.#clock,
       workers: options.workers,
@@ -228,11 +238,14 @@ export class WorkerPool {
       longRequest: 0,
       longTenant: undefined,
       progress: 0,
+      finished: 0,
+      internalStep: undefined,
       isStopped: false,
     };
     port.on('message', (flat: FlatMessage) => {
       const { finished, replies } = unflattenReplies(flat);
       if (finished) {
+        line.finished += 1;
         line.busySinceMs = undefined;
         line.longTenant = undefined;
       }
@@ -240,6 +253,7 @@ export class WorkerPool {
       // The worker continues while the responses are written.
       this.#postIfUrgent(line, 1);
       this.#flush(line);
+      if (this.#blockMs() > 0) afterMicrotasks(() => this.#awaitInternalStep(line));
     });
     worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
     worker.on('exit', code => {
@@ -288,6 +302,7 @@ export class WorkerPool {
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
     line.hasWrites ||= kind === 'write' || kind === 'transaction';
     line.holdsWriter ||= settler.holdsWriter === true;
+    if (settler.isInternal === true) line.internalStep = id;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
     this.#flush(line);
   }
@@ -300,7 +315,7 @@ export class WorkerPool {
     if (line.busySinceMs !== undefined || (line.outgoing.length === 0 && !line.hasBacklog)) return;
     if (isUrgent(line, readsGatheredMax)) {
       // After all microtasks, so that a COMMIT travels with the first statement of the writer's next holder.
-      queueMicrotask(() => process.nextTick(() => this.#postIfUrgent(line, readsGatheredMax)));
+      afterMicrotasks(() => this.#postIfUrgent(line, readsGatheredMax));
       return;
     }
     line.gathering ??= setImmediate(() => {
@@ -309,6 +324,17 @@ export class WorkerPool {
         this.#post(line);
       });
     });
+  }
+
+  /**
+   * A reply that arrives before the port's listener returns is delivered in the same turn of the event loop.
+   * Otherwise each statement costs a turn. On a busy server, a transaction of the sys tenant would then take
+   * seconds, and all wakes and role changes wait for it.
+   */
+  #awaitInternalStep(line: Line): void {
+    if (line.internalStep === undefined || line.longTenant !== undefined) return;
+    this.#postIfUrgent(line, readsGatheredMax);
+    if (line.busySinceMs !== undefined) line.signals.awaitFinish(line.finished, this.#blockMs());
   }
 
   #postIfUrgent(line: Line, readsMin: number): void {
@@ -345,6 +371,7 @@ export class WorkerPool {
         continue;
       }
       const settler = this.#pending.take(reply.id);
+      if (reply.id === line.internalStep) line.internalStep = undefined;
       if (reply.kind === 'answer') {
         settler.settle({ kind: 'answer', sequence: reply.sequence, value: reply.value as never });
       } else {
@@ -386,6 +413,8 @@ export class WorkerPool {
     }
   }
 }
+
+const afterMicrotasks = (work: () => void): void => queueMicrotask(() => process.nextTick(work));
 
 const isUrgent = ({ holdsWriter, hasWrites, outgoing, ungathered }: Line, readsMin: number): boolean =>
   (holdsWriter || (!hasWrites && outgoing.length >= readsMin)) && ungathered < ungatheredMessagesMax;

@@ -24,7 +24,8 @@ import type {
   WorkerStart,
 } from '../worker-messages.ts';
 
-const { port, signals } = workerData as WorkerStart;
+const { port, signals: memory } = workerData as WorkerStart;
+const signals = new WorkerSignals(memory);
 const handlers = new Map<TenantHandle, TenantRequestHandler>();
 const queue = new FairQueue<WorkerRequest>();
 const meter = new LoadMeter(performance.now(), cpuMs());
@@ -123,7 +124,7 @@ function serveLateReads(reads: readonly ReadRequest[]): void {
 }
 
 superviseStatements({
-  signals: new WorkerSignals(signals),
+  signals,
   onLong(id, tenant) {
     replies.push({ kind: 'long', id, tenant });
     send(false);
@@ -145,6 +146,7 @@ port.on('message', (message: FlatMessage | OvertakingReads) => {
   if (!queue.isEmpty) replies.push({ kind: 'backlog' });
   isServing = false;
   send(true);
+  signals.finish();
 });
 
 reply({ kind: 'started' });

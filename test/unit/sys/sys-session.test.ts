@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { tenantId } from '../../../src/base/scalars.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
+import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { outcomeOf, TenantSite } from '../../support/tenant-site.ts';
 import { until } from '../../support/wait.ts';
 
@@ -82,6 +83,43 @@ test('a query passes an unfinished change, but the rows of one tenant wait for i
   resumed.resolve();
   expect(await rows).toEqual([{ tenant_id: 7 }]);
   await change;
+});
+
+test('the rows of a tenant wait for its own batched change, but not for that of another', async () => {
+  const resumed = Promise.withResolvers<void>();
+  const work = async ({ run }, ids) => {
+    await resumed.promise;
+    return [await run('INSERT INTO t VALUES (?)', ids[0])];
+  };
+  const change = session.batched(work, 7, tenantId(7));
+  const rows = session.rowsOf('t', tenantId(7));
+  expect(await session.rowsOf('t', tenantId(8))).toEqual([]);
+  resumed.resolve();
+  expect(await rows).toEqual([{ tenant_id: 7 }]);
+  await change;
+});
+
+test('on a busy server, the statements of a transaction share turns of the event loop', async () => {
+  const pool = new WorkerPool({
+    workers: 1,
+    blockMs: () => 10_000,
+    onFatal: error => site.fatal.push(error),
+  });
+  const busy = await TenantSite.open({ pool });
+  const writer = new SysSession(busy.engine);
+  const turns = new Set();
+  await writer.transaction(async ({ query }) => {
+    for (let n = 0; n < 100; n += 1) {
+      await query('SELECT length(randomblob(200000))');
+      turns.add(performance.nodeTiming.uvMetricsInfo.loopCount);
+    }
+  });
+  await writer.close();
+  await busy.close();
+  await pool.close();
+  // Other work still gets its turns.
+  expect(turns.size).toBeGreaterThanOrEqual(3);
+  expect(turns.size).toBeLessThanOrEqual(6);
 });
 
 test('closing lets earlier changes finish, and sends later work to the next leader', async () => {
