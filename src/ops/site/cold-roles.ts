@@ -27,6 +27,7 @@ import {
   taken,
   withArchiveFound,
 } from '../../role/deferred.ts';
+import { leaseAtDecision } from '../../role/failover/failover-loss.ts';
 import { handoverEpochsMax } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { isPrimaryAtRest, protectionOf, withChange } from '../../role/protection/record.ts';
@@ -158,11 +159,12 @@ export class ColdRoles {
     });
   }
 
-  /** The standby's row with an undecided order, judged now. It stores nothing. */
+  /** The standby's row with an undecided order, judged as of its command (Z6). It stores nothing. */
   withOrder({ record, row, request }: ColdStandby, terms: Terms): RoleRow {
-    const { site, leases } = this.#options.table;
-    const order = { ...request, ...terms, heardAt: lastContactOf(record, site) };
-    return ordered(row, order, leases.get(record.peer)?.(row, record) ?? null);
+    const { table, clock } = this.#options;
+    const order = { ...request, ...terms, heardAt: lastContactOf(record, table.site) };
+    const lease = table.leases.get(record.peer)?.(row, record) ?? null;
+    return ordered(row, order, leaseAtDecision(lease, order.heardAt, order.time, clock.wall()));
   }
 
   /** Lets these tenants' decided commands skip an archive that has since been lost. `settle` rechecks it. */

@@ -6,7 +6,7 @@ import type { judgeAutomatic } from '../observer/promotion.ts';
 import { type Failover, skips } from './overrides.ts';
 import type { LocalObservation } from '../ports.ts';
 import type { RoleContext } from '../procedure.ts';
-import { judgeProtection } from '../protection/verdict.ts';
+import { type HeldLease, judgeProtection } from '../protection/verdict.ts';
 import { decidedOrder, type RoleRow, type SiteAddress, type SourceContact } from '../row.ts';
 
 type Limits = Failover & { readonly maxLagMs: number | null; readonly force: boolean };
@@ -22,12 +22,18 @@ export function asOfDecision(
   now: WallMicros,
 ): { readonly local: LocalObservation; readonly now: WallMicros } {
   if (decidedAt === undefined || !covers(decidedAt, local.contact.time ?? 0, now)) return { local, now };
-  const { lease = null } = local;
-  const queuedMs = (now - decidedAt) / 1_000;
-  return {
-    local: { ...local, lease: lease && { ...lease, ageMs: Math.max(0, lease.ageMs - queuedMs) } },
-    now: decidedAt,
-  };
+  const lease = leaseAtDecision(local.lease ?? null, local.contact.time ?? 0, decidedAt, now);
+  return { local: { ...local, lease }, now: decidedAt };
+}
+
+export function leaseAtDecision(
+  lease: HeldLease | null,
+  heardAt: number,
+  decidedAt: WallMicros,
+  now: WallMicros,
+): HeldLease | null {
+  if (lease === null || !covers(decidedAt, heardAt, now)) return lease;
+  return { ...lease, ageMs: Math.max(0, lease.ageMs - (now - decidedAt) / 1_000) };
 }
 
 const covers = (decidedAt: WallMicros, heardAt: number, now: WallMicros): boolean =>
