@@ -97,8 +97,9 @@ const listingRequest = z.object({
   after: z.string(),
   protection: sharedPolicy.optional(),
 });
-/** A full page of tenants with obstacles must fit one message. */
+/** A full page of tenants with obstacles must fit one message, so only the first ones have their text. */
 const problemLengthMax = 100;
+const problemsMax = 100;
 /** An obstacle of a kind that a later release adds is ignored. */
 const listedObstacle = z
   .object({ kind: z.enum(obstacleKinds), problem: z.string().max(problemLengthMax) })
@@ -492,16 +493,21 @@ const isNewAddress = ({ from, advertised }: Pairing, announced: string): boolean
   announced !== from && announced !== advertised;
 
 /** Ordered by name. */
-const listed = (tenants: readonly TenantInfo[]): RemoteTenant[] =>
-  tenants
+const listed = (tenants: readonly TenantInfo[]): RemoteTenant[] => {
+  let problems = 0;
+  return tenants
     .toSorted((one, two) => (one.name < two.name ? -1 : 1))
     .map(info => {
       const { name, incarnation, role, roleEpoch, status } = info;
       const found = obstacleOf(info);
-      const obstacle = found && { ...found, problem: found.problem.slice(0, problemLengthMax) };
+      const obstacle = found && {
+        ...found,
+        problem: ++problems > problemsMax ? 'it is not ready' : found.problem.slice(0, problemLengthMax),
+      };
       const isKnown = status === 'NORMAL' && roleEpoch > 0 && (role === 'PRIMARY' || role === 'STANDBY');
       return { name, incarnation, role: isKnown ? role : null, ...(obstacle && { obstacle }) };
     });
+};
 
 const withoutKeys = (location: string | null): string | null =>
   location === null ? null : publicLocation(location);

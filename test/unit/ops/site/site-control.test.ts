@@ -1,7 +1,10 @@
 import { expect, test, vi } from 'vitest';
+import { peerControlBytesMax } from '../../../../src/base/limits.ts';
 import { newCredential, userOf } from '../../../../src/ops/site/credential.ts';
+import { listingPageMax } from '../../../../src/ops/site/limits.ts';
 import { SiteControl } from '../../../../src/ops/site/site-control.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
+import { tenantInfo } from '../../../support/tenant-info.ts';
 
 vi.mock('../../../../src/ops/site/reconciler.ts');
 
@@ -32,4 +35,19 @@ test.each([
     error => error.code,
   );
   expect(await result).toBe(outcome);
+});
+
+test('a full page of tenants with long names and obstacles fits one response', async () => {
+  const secret = newCredential(nodeRandom);
+  const standby = { obstacle: { kind: 'refused', problem: 'é'.repeat(200) } };
+  const tenants = Array.from({ length: listingPageMax }, (_, n) =>
+    tenantInfo({ name: `${n}`.padStart(64, 't'), incarnation: nodeRandom.uuid(), role: 'STANDBY', standby }),
+  );
+  const control = new SiteControl({
+    store: { state: { pairings: [{ site: 'b', secret }], defaultArchive: null } },
+    ports: { tenants: async () => tenants },
+  });
+  const page = await control.serveListing(userOf(secret), { from: null, pattern: '*', after: '' });
+  expect(page.tenants.filter(({ obstacle }) => obstacle?.kind === 'refused')).toHaveLength(listingPageMax);
+  expect(Buffer.byteLength(JSON.stringify(page))).toBeLessThan(peerControlBytesMax / 2);
 });
