@@ -24,6 +24,8 @@ export class SimArchive {
   latencyMs = 0;
   /** The archive is silent for these processes alone. */
   cutOff: readonly (SimProcess | undefined)[] = [];
+  /** Requests for these keys time out. */
+  failingKeys: RegExp | null = null;
   readonly #path: string;
   readonly #directories = new WeakMap<SimProcess, Map<string, ObjectDirectory>>();
   readonly #running = new Set<Promise<unknown>>();
@@ -62,7 +64,8 @@ export class SimArchive {
     dest,
     what,
   }: MediaCall): Promise<unknown> {
-    if (this.state === 'silent' || this.cutOff.includes(processOf(clock))) {
+    const isFailing = this.failingKeys?.test(String(parameters[0])) === true;
+    if (isFailing || this.state === 'silent' || this.cutOff.includes(processOf(clock))) {
       await sleep(clock, withinMs);
       throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest, why: `${what} took longer than ${withinMs} ms` });
     }

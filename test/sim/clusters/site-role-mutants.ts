@@ -1,4 +1,5 @@
 /** Mistakes in the role changes of a whole site. Each seed is the script of `site-role-runs.ts` that finds it. */
+import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
@@ -159,6 +160,19 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^W1: t0/,
     seed: 11,
+    seedsMax,
+  },
+  {
+    mistake: 'a failover from the archive opens without its notice',
+    patches: [
+      wrap(
+        EpochFence.prototype,
+        it => it.claimEpoch,
+        (real, claim) => real({ ...claim, mustNotify: false }),
+      ),
+    ],
+    caughtBy: /^W1: t0/,
+    seed: 12,
     seedsMax,
   },
 ];
