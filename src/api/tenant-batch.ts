@@ -57,6 +57,10 @@ export interface BatchOptions<Tenant> {
   readonly parallel: number;
   /** Tenants with higher values start first. */
   readonly priority?: (tenant: Tenant) => number;
+  /** Asked once in a tenant's turn. If true, the tenant moves to the end of the queue. */
+  readonly postpones?: (tenant: Tenant) => boolean;
+  /** A tenant starts in its turn only once this has resolved. */
+  readonly whenReady?: (tenant: Tenant) => Promise<unknown> | undefined;
   /** Milliseconds on a monotonic clock. */
   readonly now: () => number;
   readonly onOutcome?: (outcome: TenantOutcome, ended: number, total: number) => void;
@@ -66,16 +70,20 @@ export interface BatchOptions<Tenant> {
 export async function runBatch<Tenant extends { readonly name: string }, Result extends ActionResult>(
   tenants: readonly Tenant[],
   action: (tenant: Tenant) => Promise<Result>,
-  { parallel, priority = () => 0, now, onOutcome }: BatchOptions<Tenant>,
+  { parallel, priority = () => 0, postpones, whenReady, now, onOutcome }: BatchOptions<Tenant>,
 ): Promise<(TenantOutcome & Partial<Result>)[]> {
   const outcomes: TenantOutcome[] = [];
-  const waiting = [...tenants.entries()]
-    .sort(([, one], [, other]) => priority(other) - priority(one))
-    .values();
+  const queue = [...tenants.entries()].sort(([, one], [, other]) => priority(other) - priority(one));
+  const waiting = queue.entries();
   let ended = 0;
   const work = async (): Promise<void> => {
-    for (const [index, tenant] of waiting) {
+    for (const [turn, [index, tenant]] of waiting) {
+      if (turn < tenants.length && postpones?.(tenant) === true) {
+        queue.push([index, tenant]);
+        continue;
+      }
       const started = now();
+      if (whenReady !== undefined) await whenReady(tenant);
       const result = await action(tenant).catch(failure);
       const outcome = { ...result, tenant: tenant.name, ms: Math.round(now() - started) };
       outcomes[index] = outcome;

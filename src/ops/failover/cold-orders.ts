@@ -10,7 +10,7 @@ import { coldRolesPageMax } from '../site/limits.ts';
 import { coldPageDelayMsMax } from './limits.ts';
 
 /** Returns the rows of those standbys that it has promoted. */
-type StoreOrders = (standbys: readonly ColdStandby[]) => Promise<readonly RoleRow[]>;
+type StoreOrders = (standbys: readonly ColdStandby[], isLast: boolean) => Promise<readonly RoleRow[]>;
 
 interface Page {
   readonly standbys: Map<string, ColdStandby>;
@@ -23,6 +23,7 @@ export class ColdOrders {
   readonly #store: StoreOrders;
   readonly #pages = new Map<string, Page>();
   readonly #running = new Set<Promise<void>>();
+  #pagesLeft = 0;
 
   constructor(clock: Clock, standbys: readonly ColdStandby[], store: StoreOrders) {
     this.#clock = clock;
@@ -31,6 +32,7 @@ export class ColdOrders {
       const members = standbys.slice(start, start + coldRolesPageMax);
       const page = { standbys: new Map(members.map(each => [each.row.tenant, each])), isBegun: false };
       for (const name of page.standbys.keys()) this.#pages.set(name, page);
+      this.#pagesLeft += 1;
     }
   }
 
@@ -52,7 +54,8 @@ export class ColdOrders {
     if (this.#pages.size > coldRolesPageMax)
       await within(this.#clock, coldPageDelayMsMax, Promise.allSettled(this.#running));
     page.isBegun = true;
-    const rows = await unlessFailed(this.#store([...page.standbys.values()]));
+    this.#pagesLeft -= 1;
+    const rows = await unlessFailed(this.#store([...page.standbys.values()], this.#pagesLeft === 0));
     return new Set(rows?.map(({ tenant }) => tenant));
   }
 }

@@ -93,11 +93,12 @@ export async function promoteTenants(
   // Where most tenants are cold, the others are those in use, and a listing would only delay them.
   const first = idle.length > warm.length ? warm : await byLastWrite(ports, warm);
   const time = ports.clock.wall();
-  const orders = new ColdOrders(ports.clock, standbys, page =>
+  const orders = new ColdOrders(ports.clock, standbys, (page, isLast) =>
     must(cold, 'cold roles').failOver(
       page,
       row => ({ time, overrides: guards.overrides, automatic: orderFor(row) }),
       async () => core.confirms({ enrolment: enrolment.id, generation }),
+      isLast,
     ),
   );
   const promoteOne = async (row: RoleRow): Promise<void> => {

@@ -7,7 +7,7 @@ import type { RoleChangeOutcome, SiteRoleChange } from '../../api/site/site-type
 import type { ActionResult } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import { coldLagMs } from '../../role/failover/failover-loss.ts';
 import { skips } from '../../role/failover/overrides.ts';
@@ -18,8 +18,16 @@ import type { ColdRoles, ColdStandby } from './cold-roles.ts';
 export type Order = SiteRoleChange & { readonly decidedAt: WallMicros };
 export type Result = ActionResult & Pick<RoleChangeOutcome, 'certificate'>;
 
-/** Resolves with null if the tenant must be woken after all. */
-export type Outcome = (name: string) => Promise<Result | null>;
+/** The role change of the standbys that share a primary site and an archive. */
+interface ColdChange {
+  /** Never rejects. */
+  readonly ended: Promise<unknown>;
+  /** Null if the tenant must be woken after all. That includes a failover's tenant before `ended`. */
+  readonly resultOf: (name: string) => Promise<Result | null>;
+}
+
+/** By tenant name. */
+export type ColdChanges = ReadonlyMap<string, ColdChange>;
 
 export interface ColdBatchOptions {
   readonly cold: ColdRoles;
@@ -41,7 +49,7 @@ const siteRefusals: ReadonlySet<string> = new Set([
 export async function changeColdRoles(
   options: ColdBatchOptions,
   tenants: readonly TenantInfo[],
-): Promise<Outcome> {
+): Promise<ColdChanges> {
   const { cold, order, now } = options;
   if (order.kind === 'failover' && !order.planOnly && skips(order, 'archive'))
     await cold.skipArchive(tenants.flatMap(({ role, tenantId }) => (role === 'PRIMARY' ? tenantId : [])));
@@ -56,52 +64,56 @@ export async function changeColdRoles(
     limitMs === null || (lags.get(name) ?? Number.POSITIVE_INFINITY) <= limitMs ? name : [],
   );
   const standbys = await cold.standbys(new Set(names));
-  const outcomes = new Map<string, Outcome>();
+  const changes = new Map<string, ColdChange>();
   for (const alike of Map.groupBy(
     standbys,
     ({ record }) => `${record.peer} ${record.archived?.location}`,
   ).values()) {
-    const outcome = order.kind === 'failover' ? failOver(options, alike, lags) : switchOver(options, alike);
-    for (const { row } of alike) outcomes.set(row.tenant, outcome);
+    const change = order.kind === 'failover' ? failOver(options, alike, lags) : switchOver(options, alike);
+    for (const { row } of alike) changes.set(row.tenant, change);
   }
-  return async name => (await outcomes.get(name)?.(name)) ?? null;
+  return changes;
 }
 
 /** A failure is thrown to each tenant in its turn. */
 function byName(changing: Promise<readonly RoleRow[]>): Promise<ReadonlyMap<string, RoleRow>> {
-  const rows = changing.then(all => new Map(all.map(row => [row.tenant, row])));
-  rows.catch(() => {});
-  return rows;
+  return changing.then(all => new Map(all.map(row => [row.tenant, row])));
 }
 
-function switchOver({ cold, order }: ColdBatchOptions, standbys: readonly ColdStandby[]): Outcome {
+function switchOver({ cold, order }: ColdBatchOptions, standbys: readonly ColdStandby[]): ColdChange {
   const { site } = must(standbys[0], 'a standby').request.from;
   const rows = byName(cold.switchOver(site, standbys, order.planOnly));
-  return async name => {
+  const resultOf: ColdChange['resultOf'] = async name => {
     const row = (await rows).get(name);
     if (row === undefined) return null;
     if (order.planOnly) return { state: 'planned', detail: 'idle, with equal logs at both sites' };
     return { state: 'done', detail: `primary here, epoch ${row.epoch}` };
   };
+  return { ended: Promise.allSettled([rows]), resultOf };
 }
 
 function failOver(
   { cold, order, isSourceSilent, promote }: ColdBatchOptions,
   standbys: readonly ColdStandby[],
   lags: ReadonlyMap<string, number | null>,
-): Outcome {
-  const [latest, ...others] = standbys.toSorted((one, other) => other.record.end.scn - one.record.end.scn);
-  const first = must(latest, 'a standby');
-  let promotion: Promise<Result> | null = null;
+): ColdChange {
+  const byLastWrite = standbys.toSorted((one, other) => other.record.end.scn - one.record.end.scn);
+  const others = byLastWrite.slice(1);
+  const demanded = new Set<string>();
+  let check: { readonly name: string; readonly result: Promise<Result> } | null = null;
   let refusal: ObError | null = null;
   const isLost = async (): Promise<boolean> => {
+    // The probes of a demanded tenant may have begun before the orders were stored (Z3).
+    const first = byLastWrite.find(({ row }) => !demanded.has(row.tenant));
+    if (first === undefined) return false;
+    const name = first.row.tenant;
+    // A site that responds may have lost only this tenant.
+    const silence = skips(order, 'primary') ? Promise.resolve(true) : isSourceSilent(name);
+    check = { name, result: unlessFailed(silence).then(() => promote(name)) };
     try {
-      // A site that responds may have lost only this tenant.
-      const isSilent = skips(order, 'primary') || (await isSourceSilent(first.row.tenant));
-      promotion = promote(first.row.tenant);
-      const { state, certificate } = await promotion;
+      const { state, certificate } = await check.result;
       return (
-        isSilent &&
+        (await silence) &&
         (state === 'planned' || (state === 'done' && certificate?.newEpoch === first.request.epoch))
       );
     } catch (error) {
@@ -117,9 +129,15 @@ function failOver(
   const rows = byName(
     planned ? isLost().then(is => (is ? planned : [])) : cold.failOver(others, () => terms, isLost),
   );
-  return async name => {
+  let hasEnded = false;
+  const resultOf: ColdChange['resultOf'] = async name => {
+    if (name === check?.name) return check.result;
+    if (!hasEnded) {
+      // Its leader withdraws an undecided order, and carries out a decided one.
+      demanded.add(name);
+      return null;
+    }
     const row = (await rows).get(name);
-    if (name === first.row.tenant) return promotion;
     if (refusal !== null)
       throw new ObError(refusal.code, { ...refusal.details, tenant: name, nextStep: undefined });
     if (row === undefined) return null;
@@ -131,6 +149,7 @@ function failOver(
       certificate: row.certificate,
     };
   };
+  return { ended: Promise.allSettled([rows]).then(() => (hasEnded = true)), resultOf };
 }
 
 function lossText({ order, certificate }: RoleRow, lagMs: number | null): string {

@@ -121,6 +121,10 @@ export class ColdRoles {
     return rows.map(({ tenant }) => tenant);
   }
 
+  isCold(id: TenantId): boolean {
+    return this.#options.view.entries.has(id);
+  }
+
   /** The cold standbys among the tenants with these names. */
   async standbys(names: ReadonlySet<string>): Promise<ColdStandby[]> {
     const { table, view, clock, random } = this.#options;
@@ -136,14 +140,16 @@ export class ColdRoles {
 
   /**
    * Stores an order for each standby, and decides them if `isLost` then finds their primaries lost. Returns
-   * the rows of the decided ones, as promoted. A tenant that wakes meanwhile is left out.
+   * the rows of the decided ones, as promoted. A tenant that wakes meanwhile is left out. Only the last call
+   * of a failover waits for the other servers, because a hung one would delay every call.
    */
   failOver(
     standbys: readonly ColdStandby[],
     termsOf: (row: RoleRow) => Terms,
     isLost: () => Promise<boolean>,
+    isLast: boolean = true,
   ): Promise<RoleRow[]> {
-    return this.#during(standbys, async () => {
+    return this.#during(standbys, isLast, async () => {
       await this.#rewrite(standbys, (row, standby) =>
         row.revision === standby.row.revision && row.handover === undefined
           ? this.withOrder(standby, termsOf(row))
@@ -179,7 +185,7 @@ export class ColdRoles {
 
   /** Returns the rows of the standbys that have become primary, or would. */
   switchOver(peer: string, standbys: readonly ColdStandby[], planOnly: boolean): Promise<RoleRow[]> {
-    return this.#during(planOnly ? [] : standbys, async () => {
+    return this.#during(planOnly ? [] : standbys, true, async () => {
       if (!this.#options.hasLease() || !(await this.#responds(peer))) return [];
       const fit = await withLease(this.#options.clock, () => this.#withArchive(standbys, planOnly));
       if (planOnly) return fit.map(({ row, request }) => taken(row, request));
@@ -348,11 +354,15 @@ export class ColdRoles {
     return rows;
   }
 
-  async #during(standbys: readonly ColdStandby[], work: () => Promise<RoleRow[]>): Promise<RoleRow[]> {
+  async #during(
+    standbys: readonly ColdStandby[],
+    publishes: boolean,
+    work: () => Promise<RoleRow[]>,
+  ): Promise<RoleRow[]> {
     for (const id of idsOf(standbys)) this.#busy.add(id);
     try {
       const rows = await work();
-      await this.#options.publish();
+      await (publishes ? this.#options.publish() : unlessFailed(this.#options.view.refresh()));
       return rows;
     } finally {
       for (const id of idsOf(standbys)) this.#busy.delete(id);

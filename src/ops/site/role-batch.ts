@@ -19,7 +19,7 @@ import type { WallMicros } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import { type ChangeGroup, type RoleOperations, withGroups } from '../group/batch-operations.ts';
-import { changeColdRoles, type Order, type Outcome, type Result } from './cold-batch.ts';
+import { changeColdRoles, type ColdChanges, type Order, type Result } from './cold-batch.ts';
 import type { ColdRoles } from './cold-roles.ts';
 import { withLease } from './lapsed-lease.ts';
 import { overridesValidMs, probeValidMs } from './limits.ts';
@@ -96,7 +96,7 @@ export class RoleBatch {
   }
 
   async #run(request: Order, progress: Progress): Promise<RoleChangeOutcome[]> {
-    const { store, operations, promotions, clock } = this.#options;
+    const { store, operations, promotions, coldRoles, clock } = this.#options;
     const { kind, pattern, parallel, planOnly } = request;
     const all = await operations.tenants();
     const tenants = selectTenants(all, pattern);
@@ -121,11 +121,28 @@ export class RoleBatch {
     const entries = new Map(journal?.tenants.map(entry => [entry.name, entry]));
     const entryOf = ({ name, incarnation }: TenantInfo): JournalEntry | undefined =>
       entries.get(name)?.incarnation === incarnation ? entries.get(name) : undefined;
-    const whileCold = await this.#changeCold(tenants, request, journal, entryOf);
-    const change = async (info: TenantInfo): Promise<Result> =>
-      (await whileCold?.(info.name)) ?? this.#change(info, request, journal, entryOf(info));
+    const listedCold = tenants.filter(({ cold }) => cold === true);
+    const whileCold = await this.#changeCold(listedCold, request, journal, entryOf);
+    // Standbys that have cooled by their turn in a switchover share a second handover at the end.
+    const cooled = new Set<TenantInfo>();
+    let later: Promise<ColdChanges | null> | undefined;
+    const postpones = (info: TenantInfo): boolean => {
+      const isLeft = kind === 'switchover' && info.role === 'STANDBY' && whileCold?.has(info.name) === false;
+      if (isLeft && coldRoles?.()?.isCold(info.tenantId) === true) cooled.add(info);
+      return cooled.has(info);
+    };
+    const change = async (info: TenantInfo): Promise<Result> => {
+      const changes = cooled.has(info)
+        ? await (later ??= this.#changeCold([...cooled], request, journal, entryOf))
+        : whileCold;
+      const result = await changes?.get(info.name)?.resultOf(info.name);
+      return result ?? this.#change(info, request, journal, entryOf(info));
+    };
     const outcomes = await queue.run(tenants, change, {
       parallel,
+      postpones,
+      // Until then the tenant has not started, so a client's demand can start it alone.
+      whenReady: ({ name }) => whileCold?.get(name)?.ended,
       // The tenants in use do not wait for thousands of idle ones, whose logs stand still.
       priority: ({ log }) => log.endScn,
       now: () => clock.now(),
@@ -148,7 +165,7 @@ export class RoleBatch {
     request: Order,
     journal: BatchJournal | null,
     entryOf: (info: TenantInfo) => JournalEntry | undefined,
-  ): Promise<Outcome | null> {
+  ): Promise<ColdChanges | null> {
     const { operations, coldRoles, clock } = this.#options;
     const resumes = request.kind === 'resume' && !request.planOnly && journal !== null;
     const order = resumes ? this.#resumed(journal, request.decidedAt) : request;
@@ -158,9 +175,7 @@ export class RoleBatch {
       (await this.#silentSource(await awakeStatus(operations, name), 0)) !== null;
     const promote = async (name: string): Promise<Result> =>
       this.#promote(await awakeStatus(operations, name), order);
-    const standbys = tenants.filter(
-      info => info.cold === true && (!resumes || entryOf(info)?.epoch === info.roleEpoch),
-    );
+    const standbys = tenants.filter(info => !resumes || entryOf(info)?.epoch === info.roleEpoch);
     return changeColdRoles({ cold, order, now: clock.wall(), isSourceSilent, promote }, standbys);
   }
 
@@ -191,7 +206,7 @@ export class RoleBatch {
     const steps = isColdAtRest(info) ? [] : await this.#roles.resume(info.name);
     if (steps.length > 0) return resultFor(info, steps, 'role change completed');
     // The tenant may have had no leader when the site was listed.
-    const now = owed === null ? info : await operations.tenant(info.name);
+    const now = owed === null ? info : await awakeStatus(operations, info.name);
     if (owed !== null && entry?.epoch !== 0 && now.roleEpoch === entry?.epoch)
       return this.#promote(now, owed);
     // Without the epoch that the operator saw, it is unknown whether the command still applies.

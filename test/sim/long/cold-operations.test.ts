@@ -204,3 +204,70 @@ test.for(['switchover', 'failover'] as const)('a %s outlasts lapses of the sys l
     for (const name of world.names) await world.mustWrite(b, name);
   }).run(),
 );
+
+/** Delays each page of orders, as thousands of other tenants would. */
+function delayPages({ scheduler }: SiteRoles, ms: number): void {
+  const slow = wrap(
+    ColdTable.prototype,
+    it => it.rewrite,
+    (real, ...call) => scheduler.sleep(ms).then(() => real(...call)),
+  );
+  onTestFinished(applyPatches([slow]));
+}
+
+test('Z6: an order that is stored after the lease has ended has the verdict of its command', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    const mode = 'maximum-availability';
+    await world.call(a, 'protection-policy', { mode });
+    await world.untilAll(b, 'are protected', ({ protection }) => protection?.level === mode);
+    await world.untilCold();
+    await scheduler.sleep(20_000);
+    world.kill(a);
+    delayPages(world, 15_000);
+    const outcomes = await world.changeRoles(b, { kind: 'failover' });
+    expect(outcomes.map(each => each.certificate?.protection?.verdict)).toEqual(['certified', 'certified']);
+  }).run());
+
+test('a tenant in demand does not wait for the orders of the others', () =>
+  new SiteRoles({ tenants: 4, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    await scheduler.sleep(15_000);
+    await world.untilCold();
+    world.kill(a);
+    await scheduler.sleep(15_000);
+    delayPages(world, 20_000);
+    const failover = world.changeRoles(b, { kind: 'failover' });
+    await scheduler.sleep(3_000);
+    // No order is stored yet. This tenant has the latest write, so it would have checked the old site.
+    expect(await world.write(b, 't3')).toBe(true);
+    await scheduler.sleep(22_000);
+    // This one has an undecided order.
+    expect(await world.write(b, 't1')).toBe(true);
+    expect((await failover).map(({ state }) => state)).toEqual(['done', 'done', 'done', 'done']);
+    expect(await show(world, b, 't0')).toMatchObject({ cold: true, role: 'PRIMARY' });
+    for (const name of world.names) {
+      await world.mustWrite(b, name);
+      expect(await world.missing(b, name)).toEqual([]);
+    }
+  }).run());
+
+test('a switchover does not wake a tenant that has cooled since it was listed', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    await world.mustWrite(a, 't0');
+    await world.eventually('t0 wakes', async () => (await show(world, b, 't0')).cold !== true);
+    const slow = wrap(
+      SiteStore.prototype,
+      it => it.roles,
+      real => scheduler.sleep(30_000).then(real),
+    );
+    onTestFinished(applyPatches([slow]));
+    const done = { state: 'done', detail: 'primary here, epoch 2' };
+    expect(await world.changeRoles(b, { kind: 'switchover' })).toMatchObject([done, done]);
+    expect(await show(world, b, 't0')).toMatchObject({ cold: true });
+    expect([await world.write(a, 't0'), await world.write(b, 't0')]).toEqual([false, true]);
+    expect(await world.missing(b, 't0')).toEqual([]);
+  }).run());

@@ -8,8 +8,9 @@ import { ManualClock } from '../../../support/manual-clock.ts';
 function failover() {
   const [clock, steps] = [new ManualClock(), []];
   const standbys = Array.from({ length: 1_000 }, (_, n) => ({ row: { tenant: `t${n}` } }));
-  const orders = new ColdOrders(clock, standbys, async page => {
+  const orders = new ColdOrders(clock, standbys, async (page, isLast) => {
     steps.push(page.length);
+    if (isLast) steps.push('publish');
     return page.map(({ row }) => row).filter(({ tenant }) => tenant !== 't1');
   });
   const promote = (name, isDemanded = false) =>
@@ -22,7 +23,7 @@ test('a tenant is promoted once: with its page, or alone if it is demanded earli
   for (const name of ['t0', 't1']) await promote(name);
   for (const name of ['t2', 't999']) await promote(name, true);
   await promote('t500');
-  expect(steps).toEqual([500, 't1', 't999', 499]);
+  expect(steps).toEqual([500, 't1', 't999', 499, 'publish']);
 });
 
 test('a page waits for a tenant in use, but not for ever', async () => {
