@@ -243,6 +243,23 @@ test('starting replicas hold clients back for a bounded time, but no election of
   expect(begun).toEqual([2, 1]);
 });
 
+test('tenants that cannot start hold other clients back only while the server is busy', async () => {
+  const { host, registry, hurried, opened } = await restarted();
+  host.load = { isBusy: true };
+  for (let n = 0; n < startingReplicas.max; n += 1) {
+    await registry.whenElected(`t${n}`);
+    registry.find(`t${n}`).isTakingLead = true;
+  }
+  registry.want('t60', 'client');
+  host.clock.advance(2 * startingReplicas.calmMs);
+  await turn();
+  expect(registry.replica('t60').kind).toBe('dormant');
+  host.load.isBusy = false;
+  host.clock.advance(2 * startingReplicas.calmMs);
+  await opened('t60');
+  expect(hurried).toContain('t60');
+});
+
 test('the background pauses for longer when opens take longer', async () => {
   const clock = new ManualClock();
   const begunAt = [];
