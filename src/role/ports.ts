@@ -209,7 +209,10 @@ export interface KnownArchives {
   inspect(name: string, needsClosedScn?: boolean): Promise<ChainHead>;
   /** Appends and applies archived log that continues the local log up to `until`. Pulling must be stopped. */
   copyLog(name: string, until: Scn): Promise<void>;
-  /** Claims an epoch that began at `cut`, unless the archive has that epoch or a later one. */
+  /**
+   * Claims an epoch that began at `cut`, unless the archive has that epoch or a later one. Either way, it
+   * fails unless the notices to idle primaries of earlier epochs are stored.
+   */
   claim(name: string, claim: EpochClaim, cut: LogPosition): Promise<void>;
 }
 

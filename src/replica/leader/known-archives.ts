@@ -8,6 +8,7 @@ import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import { checkKeptMs } from '../../archive/limits.ts';
 import { ArchiveReader, type ArchiveReaderOptions, type CompleteHead } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
+import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs } from '../../base/limits.ts';
 import type { LogPosition, LogRawWriter, LogReader } from '../../base/log-access.ts';
@@ -125,10 +126,20 @@ export class SiteArchives implements KnownArchives {
     return this.#using(name, 'write', undefined, async store => {
       term.mustLast();
       const fence = new EpochFence({ store, tenant, siteId: site, clock: host.clock, random: host.random });
+      if ((await fence.head()).epoch >= epoch) {
+        await new QuietMarkers(store, tenant.incarnation).announceClaim(epoch);
+        return;
+      }
       const history = { log, openings: row().openings };
       await fence.claimMissed(history, { epoch, cut });
       const shared = await fence.sharedCut(history, cut);
-      await fence.claimEpoch({ epoch, operationId: operationId ?? '', cut: shared, mustExist: true });
+      await fence.claimEpoch({
+        epoch,
+        operationId: operationId ?? '',
+        cut: shared,
+        mustExist: true,
+        mustNotify: true,
+      });
     });
   }
 

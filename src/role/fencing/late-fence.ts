@@ -62,7 +62,8 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
   }
   try {
     let head = yield* call('archives', 'inspect', archive);
-    if (head.epoch < epoch) {
+    // This site's own claim may have been stored without its notices.
+    if (head.epoch < epoch || head.site === context.row().site) {
       yield* call('archives', 'claim', archive, { epoch, site: context.row().site, operationId }, cut);
       head = yield* call('archives', 'inspect', archive);
     }

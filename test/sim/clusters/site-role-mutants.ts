@@ -175,4 +175,17 @@ export const siteRoleMutants: readonly Mutant[] = [
     seed: 12,
     seedsMax,
   },
+  {
+    mistake: 'a late claim counts as a fence without its notice',
+    patches: [
+      wrap(
+        SiteArchives.prototype,
+        it => it.claim,
+        (real, ...claim) => real(...claim).catch(() => {}),
+      ),
+    ],
+    caughtBy: /^W1: t0/,
+    seed: 13,
+    seedsMax,
+  },
 ];

@@ -294,30 +294,47 @@ const archiveOutage =
     check(await world.write(site, 't2'), 'Z7: t2 needs an archive that its site has read since the restart');
   };
 
-/** A standby that follows only the archive fails over while notices cannot be stored. The old site returns. */
-const lostNotice: Script = async world => {
-  const { a, b, scheduler, archive } = world;
-  await world.untilCold();
-  await scheduler.sleep(watermarkRoundMs);
-  await world.call(b, 'standby-create', { name: 'copy', source: `LOCATION=${archive.location}?tenant=t0` });
-  world.kill(a);
-  archive.failingKeys = /notice-/;
-  const request = {
-    kind: 'failover',
-    pattern: 'copy',
-    overrides: ['primary'],
-  } satisfies Partial<SiteRoleChange>;
-  if (!succeeded(await world.changeRoles(b, request))) {
-    archive.failingKeys = null;
-    await mustChange(world, b, request);
-  }
-  await world.mustWrite(b, 'copy');
-  await world.start(a);
-  await scheduler.sleep(20_000);
-  scheduler.block(archive.become('unmounted'));
-  check(!(await world.write(a, 't0')), 'W1: t0 has opened beside its promoted copy');
-  check(await world.write(a, 't1'), 'Z7: t1 needs an archive that its site has read since the restart');
-};
+/**
+ * A standby that follows only the archive claims it while notices cannot be stored: in its failover, or after
+ * one that skipped the archive. The old site returns.
+ */
+const lostNotice =
+  (isLate: boolean): Script =>
+  async world => {
+    const { a, b, scheduler, archive } = world;
+    await world.untilCold();
+    await scheduler.sleep(watermarkRoundMs);
+    await world.call(b, 'standby-create', { name: 'copy', source: `LOCATION=${archive.location}?tenant=t0` });
+    world.kill(a);
+    archive.failingKeys = /notice-/;
+    const request = {
+      kind: 'failover',
+      pattern: 'copy',
+      overrides: ['primary'],
+    } satisfies Partial<SiteRoleChange>;
+    // A new primary that becomes idle sends the notices too.
+    const keepBusy = async (seconds: number): Promise<void> => {
+      for (let n = 0; n < 2 * seconds; n += 1) {
+        await world.mustWrite(b, 'copy');
+        await scheduler.sleep(500);
+      }
+    };
+    if (isLate) {
+      scheduler.block(archive.become('unmounted'));
+      await world.changeRoles(b, { ...request, overrides: ['primary', 'archive'] });
+      scheduler.block(archive.become('available'));
+      await keepBusy(40);
+      archive.failingKeys = null;
+      await keepBusy(25);
+    } else if (!succeeded(await world.changeRoles(b, request))) {
+      archive.failingKeys = null;
+      await mustChange(world, b, request);
+    }
+    await Promise.all([world.start(a), keepBusy(22)]);
+    scheduler.block(archive.become('unmounted'));
+    check(!(await world.write(a, 't0')), 'W1: t0 has opened beside its promoted copy');
+    check(await world.write(a, 't1'), 'Z7: t1 needs an archive that its site has read since the restart');
+  };
 
 const scripts = [
   untouched,
@@ -331,7 +348,8 @@ const scripts = [
   cutOffTaker,
   archiveOutage(false),
   archiveOutage(true),
-  lostNotice,
+  lostNotice(false),
+  lostNotice(true),
 ];
 
 /** The first seeds run each script once on single servers. Later ones give every second run a cluster. */
