@@ -46,7 +46,7 @@ export function addBench(program: CliCommand): void {
     )
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--keep <dir>', 'fleet: keep the tenants in this directory, and reuse them in later runs')
-    .option('--single-server', 'fleet: give the primary site one server instead of three')
+    .option('--single-server', 'fleet: give the primary site one server instead of three, and no archive')
     .option('--json', 'print only JSON on standard output')
     .description(
       'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
