@@ -42,7 +42,7 @@ import { SourceServers } from '../standby/network/source-servers.ts';
 import { refreshFollowerScns } from '../replica/follower/follower-scns.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
-import { internalStepMs } from '../tenant/limits.ts';
+import { blockMsPerTurn } from '../tenant/limits.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { advertisedAddresses, reachable, siteAddress } from './network/advertised.ts';
 import { watchCertificates } from './security/certificate-watch.ts';
@@ -322,7 +322,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
   const { peer } = context.certificates;
   const load = new LoadShedder(nodeClock, config.palf.leaseMs);
   const pool = new WorkerPool({
-    blockMs: () => (load.isBusy ? internalStepMs : 0),
+    blockMs: () => (load.isBusy ? blockMsPerTurn : 0),
     budget: new ResourceBudget(nodeClock, logger),
     workers: config.tenant.workerThreads,
     extraWorkers: config.tenant.dedicatedThreadsMax,

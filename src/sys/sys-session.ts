@@ -46,7 +46,7 @@ export class SysSession {
 
   constructor(engine: TenantEngine) {
     this.#engine = engine;
-    this.#writer = engine.openSession({ internal: true });
+    this.#writer = engine.openSession({ internal: true, urgent: true });
   }
 
   /** Sees every change that has resolved, and none that is not committed. */

@@ -203,6 +203,8 @@ export interface BeginOptions {
 export interface SessionOptions {
   /** An internal session (users, grants) may access the tables that are hidden from clients. */
   readonly internal?: boolean;
+  /** A busy server's event loop waits briefly for the statements of its write transactions. */
+  readonly urgent?: boolean;
   /** A write transaction that is idle for longer is rolled back, and the session's next call fails. */
   readonly idleInTransactionMs?: number;
   /** The default for `StatementRequest.weak`. */

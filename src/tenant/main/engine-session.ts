@@ -72,8 +72,7 @@ export class TenantSession implements EngineSession {
     this.#host = host;
     this.#handle = handle;
     this.#internal = options.internal ?? false;
-    const idleMs = options.idleInTransactionMs ?? host.limits.idleInTransactionMs;
-    this.#transaction = new EngineTransaction(host, handle, this.#internal, idleMs);
+    this.#transaction = new EngineTransaction(host, handle, options);
     this.#limit = new StatementLimit(host.clock);
     this.#weak = options.weak ?? false;
     this.#pragmas = options.pragmas;

@@ -12,6 +12,7 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import {
   type BeginOptions,
   isProvisional,
+  type SessionOptions,
   type StatementRequest,
   type StatementResult,
   type WholeTransaction,
@@ -65,6 +66,7 @@ export class EngineTransaction {
   readonly #host: TransactionHost;
   readonly #session: SessionHandle;
   readonly #internal: boolean;
+  readonly #urgent: boolean;
   readonly #idleMs: number;
   #open: Open | undefined;
   /** The error for the client's next call, if the engine ended its transaction. */
@@ -74,11 +76,12 @@ export class EngineTransaction {
   #cancelWait: ((error: ObError) => void) | undefined;
   #closedBy: ObError | undefined;
 
-  constructor(host: TransactionHost, session: SessionHandle, internal: boolean, idleMs: number) {
+  constructor(host: TransactionHost, session: SessionHandle, options: SessionOptions) {
     this.#host = host;
     this.#session = session;
-    this.#internal = internal;
-    this.#idleMs = idleMs;
+    this.#internal = options.internal ?? false;
+    this.#urgent = options.urgent ?? false;
+    this.#idleMs = options.idleInTransactionMs ?? host.limits.idleInTransactionMs;
   }
 
   get isOpen(): boolean {
@@ -284,7 +287,7 @@ export class EngineTransaction {
         pending.settle(settled);
       };
       const holdsWriter = open.kind === 'write';
-      host.channel.send('step', request, { settle, limit, holdsWriter, isInternal: this.#internal });
+      host.channel.send('step', request, { settle, limit, holdsWriter, isUrgent: this.#urgent });
     });
   }
 
@@ -393,7 +396,7 @@ export class EngineTransaction {
       channel.send(
         'commit',
         { session: this.#session, isFinal },
-        { settle, holdsWriter: true, isInternal: this.#internal },
+        { settle, holdsWriter: true, isUrgent: this.#urgent },
       );
       if (isFinal) open.turn.release();
     });

@@ -53,7 +53,7 @@ export interface WorkerPoolOptions {
   readonly clock?: Clock;
   /** Without it, any number of databases may be open. */
   readonly budget?: ResourceBudget;
-  /** How long the main thread may block for one step of an internal transaction. By default it never does. */
+  /** How long one turn of the event loop may block for urgent steps. By default it never does. */
   readonly blockMs?: () => number;
   /** Called once, when a worker exits, fails or is stuck. */
   readonly onFatal: (error: Error) => void;
@@ -76,8 +76,8 @@ export interface Settler<Value> {
   readonly limit?: StatementLimit | undefined;
   /** Other writers wait for this request, so it does not wait for other requests. */
   readonly holdsWriter?: boolean;
-  /** It is a step of one of the server's own write transactions. */
-  readonly isInternal?: boolean;
+  /** It is a step of a session with `SessionOptions.urgent`. */
+  readonly isUrgent?: boolean;
 }
 
 export interface Captured {
@@ -128,8 +128,8 @@ interface Line extends PlacedWorker {
   progress: number;
   /** Counts the messages that the worker has finished. */
   finished: number;
-  /** The latest internal step, until it is answered. */
-  internalStep: number | undefined;
+  /** The latest urgent step, until it is answered. */
+  urgentStep: number | undefined;
   isStopped: boolean;
 }
 
@@ -144,6 +144,8 @@ export class WorkerPool {
   readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
   readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
   readonly #onFatal: (error: Error) => void;
+  /** When blocking must end, if this turn of the event loop has blocked. */
+  #blockDeadline: number | undefined;
   #nextTenant: TenantHandle = 1;
   #failed = false;
   #closed = false;
@@ -239,7 +241,7 @@ export class WorkerPool {
       longTenant: undefined,
       progress: 0,
       finished: 0,
-      internalStep: undefined,
+      urgentStep: undefined,
       isStopped: false,
     };
     port.on('message', (flat: FlatMessage) => {
@@ -253,7 +255,7 @@ export class WorkerPool {
       // The worker continues while the responses are written.
       this.#postIfUrgent(line, 1);
       this.#flush(line);
-      if (this.#blockMs() > 0) afterMicrotasks(() => this.#awaitInternalStep(line));
+      if (this.#blockMs() > 0) afterMicrotasks(() => this.#awaitUrgentStep(line));
     });
     worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
     worker.on('exit', code => {
@@ -302,7 +304,7 @@ export class WorkerPool {
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
     line.hasWrites ||= kind === 'write' || kind === 'transaction';
     line.holdsWriter ||= settler.holdsWriter === true;
-    if (settler.isInternal === true) line.internalStep = id;
+    if (settler.isUrgent === true) line.urgentStep = id;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
     this.#flush(line);
   }
@@ -331,10 +333,14 @@ export class WorkerPool {
    * Otherwise each statement costs a turn. On a busy server, a transaction of the sys tenant would then take
    * seconds, and all wakes and role changes wait for it.
    */
-  #awaitInternalStep(line: Line): void {
-    if (line.internalStep === undefined || line.longTenant !== undefined) return;
+  #awaitUrgentStep(line: Line): void {
+    if (line.urgentStep === undefined || line.longTenant !== undefined) return;
     this.#postIfUrgent(line, readsGatheredMax);
-    if (line.busySinceMs !== undefined) line.signals.awaitFinish(line.finished, this.#blockMs());
+    if (line.busySinceMs === undefined) return;
+    const now = this.#clock.now();
+    if (this.#blockDeadline === undefined) setImmediate(() => (this.#blockDeadline = undefined));
+    this.#blockDeadline ??= now + this.#blockMs();
+    if (now < this.#blockDeadline) line.signals.awaitFinish(line.finished, this.#blockDeadline - now);
   }
 
   #postIfUrgent(line: Line, readsMin: number): void {
@@ -371,7 +377,7 @@ export class WorkerPool {
         continue;
       }
       const settler = this.#pending.take(reply.id);
-      if (reply.id === line.internalStep) line.internalStep = undefined;
+      if (reply.id === line.urgentStep) line.urgentStep = undefined;
       if (reply.kind === 'answer') {
         settler.settle({ kind: 'answer', sequence: reply.sequence, value: reply.value as never });
       } else {

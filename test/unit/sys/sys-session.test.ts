@@ -1,9 +1,11 @@
 /** Group commit in the sys tenant, on a real engine and log. */
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { tenantId } from '../../../src/base/scalars.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
+import { WorkerSignals } from '../../../src/tenant/isolation/interrupt-check.ts';
 import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 import { outcomeOf, TenantSite } from '../../support/tenant-site.ts';
 import { until } from '../../support/wait.ts';
 
@@ -99,27 +101,37 @@ test('the rows of a tenant wait for its own batched change, but not for that of 
   await change;
 });
 
-test('on a busy server, the statements of a transaction share turns of the event loop', async () => {
-  const pool = new WorkerPool({
-    workers: 1,
-    blockMs: () => 10_000,
-    onFatal: error => site.fatal.push(error),
-  });
+/** Runs 100 statements that each seem to take `statementMs`. Returns the waits of each turn of the event loop. */
+async function waitsByTurn(statementMs) {
+  const clock = new ManualClock();
+  const pool = new WorkerPool({ workers: 1, clock, blockMs: () => 10_000, onFatal: expect.unreachable });
   const busy = await TenantSite.open({ pool });
   const writer = new SysSession(busy.engine);
-  const turns = new Set();
+  const waits = vi.spyOn(WorkerSignals.prototype, 'awaitFinish');
+  const turns = new Map();
   await writer.transaction(async ({ query }) => {
     for (let n = 0; n < 100; n += 1) {
+      const turn = performance.nodeTiming.uvMetricsInfo.loopCount;
+      waits.mockClear();
       await query('SELECT length(randomblob(200000))');
-      turns.add(performance.nodeTiming.uvMetricsInfo.loopCount);
+      clock.advance(statementMs);
+      turns.set(turn, (turns.get(turn) ?? 0) + Math.min(1, waits.mock.calls.length));
     }
   });
+  waits.mockRestore();
   await writer.close();
   await busy.close();
   await pool.close();
-  // Other work still gets its turns.
-  expect(turns.size).toBeGreaterThanOrEqual(3);
-  expect(turns.size).toBeLessThanOrEqual(6);
+  return [...turns.values()];
+}
+
+test('on a busy server, the statements of a transaction share turns of the event loop', async () => {
+  expect((await waitsByTurn(0)).length).toBeLessThanOrEqual(6);
+});
+
+test('one turn of the event loop blocks for a limited time in all', async () => {
+  // Two waits fit, and a third statement may be waited for in the next turn.
+  expect(Math.max(...(await waitsByTurn(5_000)))).toBeLessThanOrEqual(3);
 });
 
 test('closing lets earlier changes finish, and sends later work to the next leader', async () => {
