@@ -1,7 +1,7 @@
 /**
- * Prints `src/builtins/values/weight-tables.ts` from the weights that a MySQL 8 server reports for each character:
- * `node scripts/collation-weights.js mysql://user@127.0.0.1:3306`. It documents how the tables were made. Indexes store these
- * weights, so a released table must never change.
+ * Prints `src/builtins/values/weight-tables.ts` from the weights that a MySQL 8 server reports for each
+ * character: `node scripts/collation-weights.js mysql://user@127.0.0.1:3306`. It documents how the tables
+ * were made. Indexes store these weights, so a released table must never change.
  */
 import { brotliCompressSync } from 'node:zlib';
 import { createConnection } from 'mysql2/promise';

@@ -1,6 +1,7 @@
 /**
- * The SQL that the client library adds to a server's dialects. Clients and servers of different versions exchange it. A server
- * that does not know a clause reports a syntax error, so it never runs a write without recording its request id.
+ * The SQL that the client library adds to a server's dialects. Clients and servers of different versions
+ * exchange it. A server that does not know a clause reports a syntax error, so it never runs a write without
+ * recording its request id.
  */
 
 /** Ends a prepared write or COMMIT. The last parameter is `slot.nonce.sequence`. */

@@ -1,4 +1,4 @@
-/** Generates the OpenAPI 3.1 document from the operations table, and describes the routes that carry files. */
+/** Generates the OpenAPI 3.1 document from the operations table, and adds the routes that carry files. */
 import { z } from 'zod';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import { exportRequest, newUpload } from './file-requests.ts';

@@ -16,8 +16,9 @@ export interface ForwardedRoute<Arity extends number = number> {
   readonly runsAt: 'root' | 'tenant-leader';
   readonly arity: Arity;
   /**
-   * Whether the next leader may run the call again if leadership was lost while it ran. True only where a second run changes
-   * nothing more. Calls that move leaders need it, because they may move the root service itself.
+   * Whether the next leader may run the call again if leadership was lost while it ran. True only where a
+   * second run changes nothing more. Calls that move leaders need it, because they may move the root service
+   * itself.
    */
   readonly repeatable: boolean;
 }

@@ -29,7 +29,7 @@ export const isGlob = (text: string): boolean => /[*?]/.test(text);
 /** `*` matches any text, and `?` one character. The cost is at most the product of the two lengths. */
 export function matchesGlob(pattern: string, name: string): boolean {
   if (pattern === '*') return true;
-  // matched[n]: the pattern so far matches the first n characters of the name.
+  // `matched[n]` is true if the pattern so far matches the first n characters of the name.
   let matched = Array.from({ length: name.length + 1 }, (_, length) => length === 0);
   for (const symbol of pattern) {
     const first = matched.indexOf(true);

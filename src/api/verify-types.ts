@@ -4,23 +4,23 @@ import type { ColumnstoreComparison } from './columnstore-types.ts';
 
 /** One replica, or a whole site if that site took no part: then `role` and `node` are null. */
 export interface CopyIdentity {
-  /** null for a restore source that was not reached */
+  /** Null for a restore source that was not reached. */
   readonly site: string | null;
   readonly siteName: string;
-  /** the tenant's name at that site */
+  /** The tenant's name at that site. */
   readonly tenant: string;
   readonly role: 'PRIMARY' | 'STANDBY' | null;
   readonly node: string | null;
-  /** the cluster address of the server; the peer address of a standalone server or of a whole site */
+  /** The cluster address of the server; the peer address of a standalone server or of a whole site. */
   readonly server: string | null;
   readonly isLeader: boolean;
 }
 
 export type NotComparedReason =
   | 'unreachable'
-  /** its log or its database is too far behind the others, by lag, a recovery target or an apply delay */
+  /** Lag, a recovery target or an apply delay keeps its log or database too far behind the others. */
   | 'behind'
-  /** the source of a standby that has no network connection to it */
+  /** The source of a standby that has no network connection to it. */
   | 'archive-only'
   | 'old-version'
   | 'not-privileged'
@@ -34,12 +34,13 @@ export type CopyResult = CopyIdentity &
     | {
         readonly state: 'different';
         /**
-         * `minority`: more copies have another version of each page. `tie`: no version of some page is the most common.
-         * `checksum`: a page failed the replica's own checksum, and the pages after it were not compared.
+         * `minority`: more copies have another version of each page. `tie`: no version of some page is the
+         * most common. `checksum`: a page failed the replica's own checksum, and the pages after it were not
+         * compared.
          */
         readonly cause: 'minority' | 'tie' | 'checksum';
         readonly differentPages: number;
-        /** the first of them */
+        /** The first pages that differ. */
         readonly pages: readonly number[];
       }
     | { readonly state: 'not-compared'; readonly reason: NotComparedReason; readonly detail: string }
@@ -47,13 +48,13 @@ export type CopyResult = CopyIdentity &
 
 export interface Verification {
   readonly tenant: string;
-  /** the site that ran the comparison */
+  /** The site that ran the comparison. */
   readonly site: string;
-  /** the LSN at which the result holds; null if no copy could be read */
+  /** The LSN at which the result holds; null if no copy could be read. */
   readonly lsn: Lsn | null;
   readonly pages: number;
   readonly pageBytes: number;
   readonly copies: readonly CopyResult[];
-  /** the columnstores at that site; absent if there are none */
+  /** The columnstores at that site; absent if there are none. */
   readonly columnstores?: readonly ColumnstoreComparison[];
 }

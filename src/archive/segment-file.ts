@@ -1,7 +1,7 @@
 /**
- * Converts between log and segment objects. Compresses and names a segment for upload. On download it verifies the name,
- * hash, header, identity, every group and the checksum chain, so that no altered, truncated or unrelated byte reaches a
- * standby.
+ * Converts between log and segment objects. Compresses and names a segment for upload. On download it
+ * verifies the name, hash, header, identity, every group and the checksum chain, so that no altered,
+ * truncated or unrelated byte reaches a standby.
  */
 import { createHash, subtle } from 'node:crypto';
 import { must } from '../base/assert.ts';
@@ -18,7 +18,7 @@ const threadedHashBytesMin = 1_048_576;
 
 export const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
-/** On the thread pool: hashing a large object would hold up the event loop, and other objects with it. */
+/** Hashes a large object on the thread pool, so that it blocks neither the event loop nor other objects. */
 export const sha256InThread = async (bytes: Uint8Array): Promise<string> =>
   bytes.length < threadedHashBytesMin
     ? sha256(bytes)
@@ -34,7 +34,7 @@ export interface PackedSegment {
   readonly sha256: string;
 }
 
-/** Overwrites `into`, if given, which may hold the run behind the room for a header. */
+/** Overwrites `into`, if given, which may already hold the run after the space for a header. */
 export async function packSegment(
   log: ArchivedLog,
   epoch: RoleEpoch,
@@ -98,7 +98,7 @@ export class SegmentRun {
   readonly bytes: Uint8Array;
   readonly start: LogPosition;
   readonly end: LogPosition;
-  /** offsets of group ends, ascending, and the SCN and checksum there */
+  /** The end offset of each group, ascending, and the SCN and checksum at each. */
   readonly #ends: readonly number[];
   readonly #scns: readonly number[];
   readonly #checksums: readonly number[];
@@ -116,7 +116,7 @@ export class SegmentRun {
     this.end = this.#position(index.ends.length - 1);
   }
 
-  /** Whole groups from a boundary, at least one, as many as `bytesMax` allows; undefined if `from` is no boundary. */
+  /** Returns whole groups up to `bytesMax`, but at least one; undefined if `from` is not a boundary. */
   cut(from: Lsn, bytesMax: number): LogChunk | undefined {
     const offset = from - this.start.lsn;
     const first = offset === 0 ? -1 : this.#find(offset);
@@ -159,8 +159,8 @@ export type RunIndexing =
   | { readonly kind: 'problem'; readonly why: string };
 
 /**
- * Checks groups and notes their boundaries, up to the boundary `until` (or all of the bytes), or before the first group
- * that `stopBefore` names.
+ * Verifies groups and records their boundaries. Stops at `until`, at the end of the bytes, or before the
+ * first group that matches `stopBefore`.
  */
 export function indexRun(
   start: LogPosition,

@@ -1,10 +1,10 @@
 /**
- * Audits an archive using only the store: folds the chain from its oldest full state, compares each later full state, and
- * reads every segment and base backup.
+ * Audits an archive using only the store: folds the chain from its oldest full state, compares each later
+ * full state, and reads every segment and base backup.
  *
- * For a caller that has the log, this proves H1 to H4: an unbroken checksum chain, no gap within a round, no write by an
- * older epoch after a claim, and every referenced object present and unaltered. The archive may be written concurrently, so
- * a missing object is an error only if the newest manifest still references it.
+ * For a caller that has the log, this proves H1 to H4: an unbroken checksum chain, no gap within a round, no
+ * write by an older epoch after a claim, and every referenced object present and unaltered. The archive may
+ * be written concurrently, so a missing object is an error only if the newest manifest still references it.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isObError, ObError } from '../base/errors.ts';
@@ -20,7 +20,7 @@ import { TenantLayout } from './layout.ts';
 import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
 import { SegmentShelf } from './segment-shelf.ts';
 
-/** A hole between rounds: log that was recycled before it was archived, or written while archiving was off. */
+/** A gap between rounds: log that was recycled before it was archived, or written with archiving off. */
 interface ArchiveHole {
   readonly from: LogPosition;
   readonly to: LogPosition;
@@ -28,14 +28,14 @@ interface ArchiveHole {
 
 export interface ArchiveAudit {
   readonly head: ArchiveHead;
-  /** that were there to be read; older ones are removed */
+  /** The number of manifests read. Older ones have been deleted. */
   readonly manifests: number;
   readonly segments: number;
   readonly logBytes: number;
   readonly holes: readonly ArchiveHole[];
-  /** intact base backups; absent if an earlier release made the audit, which did not read them */
+  /** The number of intact base backups. Absent in audits by earlier releases, which did not read them. */
   readonly backups?: number;
-  /** empty when the archive is sound */
+  /** Empty when the archive is sound. */
   readonly problems: readonly string[];
 }
 
@@ -74,7 +74,7 @@ async function auditChain(chain: ManifestChain): Promise<ChainAudit> {
     const newest = await chain.newest();
     const oldest = await chain.oldest(newest);
     const audit = await foldFrom(chain, oldest, newest);
-    // so slow that old manifests were removed before they were read
+    // The audit is repeated if old manifests were deleted before it could read them.
     if (audit.problems.length === 0 || (await chain.oldest(await chain.newest())) === oldest) return audit;
   }
 }

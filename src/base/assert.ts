@@ -1,7 +1,7 @@
 /**
- * Assertions. They stay enabled in production: a process with a broken invariant must stop before it spreads the damage. Use
- * them only for programming errors and broken invariants, never for failures that a user, a disk or a remote process can
- * cause.
+ * Assertions. They stay enabled in production: a process with a broken invariant must stop before it spreads
+ * the damage. Use them only for programming errors and broken invariants, never for failures that a user, a
+ * disk or a remote process can cause.
  */
 
 /** A broken invariant. Code that catches it must end the process. */

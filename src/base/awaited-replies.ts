@@ -1,9 +1,10 @@
 /**
  * Pending requests by request id, for workloads of thousands of requests per second.
  *
- * A long-lived Map retains garbage under such a load. V8 replaces a Map's backing table every few deletions, and the old
- * table keeps its entries and points to its successor. Once one table is in the old generation, all later tables and their
- * entries survive until the next major GC. Replacing the Map periodically breaks that chain.
+ * A long-lived Map retains garbage under such a load. V8 replaces a Map's backing table every few deletions,
+ * and the old table keeps its entries and points to its successor. Once one table is in the old generation,
+ * all later tables and their entries survive until the next major GC. Replacing the Map periodically breaks
+ * that chain.
  */
 import { must } from './assert.ts';
 

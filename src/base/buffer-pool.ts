@@ -1,6 +1,6 @@
 /**
- * Keeps bulk transfers from causing garbage collections. V8 starts a major collection for every 64 MiB of buffers that await
- * one, which in a server costs more than hashing those bytes.
+ * Keeps bulk transfers from causing garbage collections. V8 starts a major collection for every 64 MiB of
+ * buffers that await one, which in a server costs more than hashing those bytes.
  */
 
 /** Reuses buffers of one size. Unused ones are held weakly, so the next major collection frees them. */
@@ -21,15 +21,15 @@ export class BufferPool {
     return new Uint8Array(this.#bufferBytes);
   }
 
-  /** Call at most once for each `take`, when nothing uses the buffer any more. After a failed write, something still may. */
+  /** Call at most once per `take`, when the buffer is unused. A failed write may still be using it. */
   give(taken: Uint8Array<ArrayBuffer>): void {
     this.#unused.push(new WeakRef(taken.buffer));
   }
 }
 
 /**
- * Frees a buffer at once, and empties all its views. A small part of a buffer is left alone, because Node shares those.
- * Must never be called while anything else uses the buffer, such as an asynchronous write.
+ * Frees a buffer at once, and empties all its views. A small part of a buffer is left alone, because Node
+ * shares those. Must never be called while anything else uses the buffer, such as an asynchronous write.
  */
 export function freeBuffer({ buffer, length }: Uint8Array): void {
   const isOwn = length === buffer.byteLength || length > Buffer.poolSize;

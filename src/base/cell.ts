@@ -17,11 +17,11 @@ export interface Column {
   readonly declaredType: string | null;
   readonly table: string | null;
   readonly originColumn: string | null;
-  /** the table's name in the statement */
+  /** The table's name in the statement. */
   readonly alias?: string | undefined;
-  /** the most characters of a value, where the type does not say */
+  /** The maximum length of a value in characters, if the type does not state it. */
   readonly length?: number | undefined;
-  /** bits of `columnAttribute` */
+  /** A bit mask of `columnAttribute` values. */
   readonly attributes?: number;
   /** Its integers are all bigints, so each number is a REAL. The declared type keeps its spelling. */
   readonly isExact?: true;

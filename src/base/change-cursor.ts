@@ -1,6 +1,6 @@
 /**
- * Selects the keys that a periodic task checks: those marked as changed, and a few of the others in rotation. Idle work
- * is therefore bounded, and an unannounced change is still found.
+ * Selects the keys that a periodic task checks: those marked as changed, and a few of the others in rotation.
+ * Idle work is therefore bounded, and an unannounced change is still found.
  */
 
 const fastRounds = 10;
@@ -10,12 +10,12 @@ export class ChangeCursor<Key> {
   readonly #keys: () => Iterator<Key>;
   readonly #sweepKeys: number;
   readonly #slowsDown: boolean;
-  /** rounds since the rotation last began */
+  /** The number of rounds since the rotation last began. */
   #rounds = 0;
   #marked = new Set<Key>();
   #sweep: Iterator<Key> | null = null;
 
-  /** `sweepKeys`: unmarked keys that each `take` adds. `slowsDown`: a rotation that outlasts `fastRounds` continues with fewer. */
+  /** Each `take` adds `sweepKeys` unmarked keys; with `slowsDown`, fewer after a rotation's `fastRounds`. */
   constructor(keys: () => Iterator<Key>, sweepKeys: number, { slowsDown = false } = {}) {
     this.#slowsDown = slowsDown;
     this.#keys = keys;

@@ -2,8 +2,8 @@
 import { SerialQueue } from './serial-queue.ts';
 
 /**
- * Returns a function that resolves with the result of a run that included its key and started after the call, so the result is
- * never older than the request.
+ * Returns a function that resolves with the result of a run that included its key and started after the call,
+ * so the result is never older than the request.
  */
 export function coalesced<Key, Result>(
   run: (keys: readonly Key[]) => Promise<Result>,

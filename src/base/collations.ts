@@ -1,6 +1,7 @@
 /**
- * Names the case-insensitive collations and their SQL functions. The binding cannot register a collation with SQLite, so such a column
- * is `NOCASE` there, and statements and indexes compare a function's sort key instead. These names are stored in schemas.
+ * Names the case-insensitive collations and their SQL functions. The binding cannot register a collation with
+ * SQLite, so such a column is `NOCASE` there, and statements and indexes compare a function's sort key
+ * instead. These names are stored in schemas.
  */
 
 export const allWeights = ['general', 'uca400', 'uca520', 'uca900', 'uca900as'] as const;
@@ -32,15 +33,19 @@ const exactWeights: ReadonlyMap<string, Weights> = new Map([
 export const exactWeightsOf = (collation: string): Weights | undefined =>
   exactWeights.get(collation.toLowerCase().replace(/^(utf\w+?|ucs2|ascii)_/, ''));
 
-/** Undefined for a collation that compares bytes. An unknown one heeds accents unless its name says otherwise, so that it merges few values. */
+/**
+ * Undefined for a collation that compares bytes. An unknown one is accent-sensitive unless its name says
+ * otherwise, so that it merges few values.
+ */
 export function weightsOf(collation: string): Weights | undefined {
   if (!/_ci$/i.test(collation)) return undefined;
   return exactWeightsOf(collation) ?? (/_ai_ci$/i.test(collation) ? 'uca900' : 'uca900as');
 }
 
 /**
- * `key(text)` sorts as the text does. `tag(text)` does too, and `untag` gives the text back, for MIN and MAX. `like` has the arguments
- * of SQLite's. The keys of a pattern's matches lie between `from(pattern, escape)` and `below(pattern, escape)`.
+ * `key(text)` sorts as the text does. `tag(text)` does too, and `untag` gives the text back, for MIN and MAX.
+ * `like` has the arguments of SQLite's. The keys of a pattern's matches lie between `from(pattern, escape)`
+ * and `below(pattern, escape)`.
  */
 export type CollatedOperation = 'key' | 'tag' | 'untag' | 'like' | 'from' | 'below';
 
@@ -50,14 +55,14 @@ export const collated = (operation: CollatedOperation, weights: Weights): string
 const functionName = `obs_mysql_(?:key|tag|untag|like)_(?:${allWeights.join('|')})`;
 const wholeName = new RegExp(`^${functionName}$`);
 
-/** Whether a schema may call this function although other programs lack it: `withoutCollated` removes it for them. */
+/** Whether a schema may call this function. Other programs lack it, so `withoutCollated` removes it. */
 export const isCollated = (name: string): boolean => wholeName.test(name);
 
 const quotedOrComment = String.raw`'[^']*'|"[^"]*"|\x60[^\x60]*\x60|/\*[^]*?\*/`;
 const calls = new RegExp(String.raw`${quotedOrComment}|\b(${functionName})(?=\()`, 'g');
 const removedCalls = new RegExp(String.raw`/\*(${functionName})\*/(?:like)?(?=\()|${quotedOrComment}`, 'g');
 
-/** Turns the names of these functions into comments. Their arguments then compare by `NOCASE`, which merges fewer values. */
+/** Comments out these functions' names. Their arguments then compare by `NOCASE`, merging fewer values. */
 export const withoutCollated = (sql: string): string =>
   sql.replaceAll(calls, (found, name?: string) =>
     name === undefined ? found : `/*${name}*/${name.includes('_like_') ? 'like' : ''}`,
@@ -67,7 +72,7 @@ export const withoutCollated = (sql: string): string =>
 export const withCollated = (sql: string): string =>
   sql.replaceAll(removedCalls, (found, name?: string) => name ?? found);
 
-/** A definition as release 0.2.0 would have stored it: its `_ci` columns ignore the case of ASCII letters only. */
+/** Returns a definition as release 0.2.0 stored it: `_ci` columns ignore the case of ASCII letters only. */
 export const withoutWeights = (sql: string): string =>
   withoutCollated(sql).replaceAll(new RegExp(quotedOrComment, 'g'), found => {
     if (isCollated(found.slice(2, -2))) return '';

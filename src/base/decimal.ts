@@ -1,4 +1,4 @@
-/** Exact decimal numbers: parsing, rounding half away from zero as MySQL does, and formatting at a fixed scale. Pure. */
+/** Exact decimals: parsing, rounding half away from zero like MySQL, and fixed-scale formatting. Pure. */
 
 /** The number `units / 10^scale`. */
 export interface Decimal {

@@ -1,4 +1,4 @@
-/** The duration syntax shared by the CLI, SQL statements, configuration files, and source and destination strings. */
+/** The duration syntax of the CLI, SQL, configuration files, and source and destination strings. */
 
 const units: readonly (readonly [RegExp, number])[] = [
   [/^(ms|msecs?|milliseconds?)$/, 1],
@@ -10,8 +10,9 @@ const units: readonly (readonly [RegExp, number])[] = [
 ];
 
 /**
- * Parses `500ms`, `1.5s`, `5 min`, `1h30m` or `1w` to whole milliseconds; null if the text is not a duration. Units must decrease
- * from left to right. A number without a unit is accepted only if the caller names a `defaultUnit`.
+ * Parses `500ms`, `1.5s`, `5 min`, `1h30m` or `1w` to whole milliseconds; null if the text is not a duration.
+ * Units must decrease from left to right. A number without a unit is accepted only if the caller names a
+ * `defaultUnit`.
  */
 export function parseDuration(text: string, defaultUnit?: 's'): number | null {
   const given = text.trim().toLowerCase();

@@ -1,7 +1,7 @@
 /**
- * Plausibility check for a role epoch reported by a remote site. A role change advances the epoch by one or two, so a real
- * site is only slightly ahead. Accepting a much larger value would fence this site and leave no epochs for future role
- * changes.
+ * Plausibility check for a role epoch reported by a remote site. A role change advances the epoch by one or
+ * two, so a real site is only slightly ahead. Accepting a much larger value would fence this site and leave
+ * no epochs for future role changes.
  */
 import { ObError } from './errors.ts';
 import { roleEpochLeapMax } from './limits.ts';

@@ -1,12 +1,12 @@
 /**
- * The `KEY=value KEY=value` syntax of LOG_ARCHIVE_DEST and LOG_RESTORE_SOURCE. A value may be quoted, with backslash escapes. An
- * unquoted value ends at the next key, except for a user name or a password, which ends at the first space. A text that starts with a
- * location may leave out `LOCATION=`.
+ * The `KEY=value KEY=value` syntax of LOG_ARCHIVE_DEST and LOG_RESTORE_SOURCE. A value may be quoted, with
+ * backslash escapes. An unquoted value ends at the next key, except for a user name or a password, which ends
+ * at the first space. A text that starts with a location may leave out `LOCATION=`.
  */
 
 const singleWordKeys: ReadonlySet<string> = new Set(['USER', 'PASSWORD']);
 
-/** Appends what is wrong to `problems`. A problem names the key or the position, never a value, which may be a secret. */
+/** Appends errors to `problems`. Each names a key or a position, never a value, which may be a secret. */
 export function readKeyValues<Key extends string>(
   given: string,
   keys: readonly Key[],

@@ -1,4 +1,4 @@
-/** Converts the ways in which people write an archive location to the URI that `archive/store/location.ts` parses. */
+/** Converts an archive location as users write it to the URI that `archive/store/location.ts` parses. */
 
 export const locationForms = 'an absolute path, file:///directory or s3://bucket/prefix';
 

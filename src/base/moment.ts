@@ -1,4 +1,4 @@
-/** Parses and formats points in time, for the command line and SQL alike. Values are microseconds since 1970, as SCNs are. */
+/** Parses and formats points in time for the CLI and SQL. Like SCNs, they are microseconds since 1970. */
 
 export interface Moment {
   /** A text without a zone is read as UTC. */
@@ -29,8 +29,9 @@ function monthLengths(year: number): readonly number[] {
 }
 
 /**
- * Reads `YYYY-MM-DD[ hh:mm[:ss[.ffffff]][zone]]`, where the zone is `Z`, `UTC`, `GMT` or an offset. Abbreviations such as CST
- * are ambiguous and not accepted. Null for any other text, a date or time that does not exist, and one that no SCN can hold.
+ * Reads `YYYY-MM-DD[ hh:mm[:ss[.ffffff]][zone]]`, where the zone is `Z`, `UTC`, `GMT` or an offset.
+ * Abbreviations such as CST are ambiguous and not accepted. Null for any other text, a date or time that does
+ * not exist, and one that no SCN can hold.
  */
 export function parseMoment(text: string): Moment | null {
   const parts = pattern.exec(text.trim())?.groups;

@@ -1,6 +1,7 @@
 /**
- * Marks a tenant's incarnation with the file that it was adopted from. The incarnation is stored with the tenant's name and is in every
- * listing, so a repeated adoption recognizes its own work after any crash, from any machine, and without waking a tenant.
+ * Marks a tenant's incarnation with the file that it was adopted from. The incarnation is stored with the
+ * tenant's name and is in every listing, so a repeated adoption recognizes its own work after any crash, from
+ * any machine, and without waking a tenant.
  */
 import { hash } from 'node:crypto';
 

@@ -17,7 +17,7 @@ export const secondsText = (seconds: number): string => {
   return seconds < 7_200 ? `${(seconds / 60).toFixed(1)} min` : `${(seconds / 3_600).toFixed(1)} h`;
 };
 
-/** If time passes and no bytes are outstanding, the source is silent, and how much it has written is unknown. */
+/** Lag with no outstanding bytes means that the source is silent, so the amount it wrote is unknown. */
 export const lagBytesText = ({ seconds, bytes }: { seconds: number; bytes: number }): string =>
   bytes === 0 && seconds >= 1 ? '? B' : bytesText(bytes);
 

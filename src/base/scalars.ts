@@ -1,8 +1,8 @@
 /**
  * Branded number types for positions, clocks and ids, so that they cannot be confused with each other.
  *
- * All are JS numbers (2^53 bytes of log are 9 PB; 2^53 microseconds reach the year 2255) and are 64-bit on disk and on the
- * wire. Constructors assert the range, so a value of a branded type is always valid.
+ * All are JS numbers (2^53 bytes of log are 9 PB; 2^53 microseconds reach the year 2255) and are 64-bit on
+ * disk and on the wire. Constructors assert the range, so a value of a branded type is always valid.
  */
 import { assert } from './assert.ts';
 
@@ -11,7 +11,7 @@ type Branded<Base, Name extends string> = Base & { readonly [brand]: Name };
 
 /** Byte offset in one log stream's log; the first byte is 0. */
 export type Lsn = Branded<number, 'Lsn'>;
-/** A tenant's logical clock: microseconds since 1970, strictly increasing per log entry. 0 is before everything. */
+/** A tenant's logical clock: microseconds since 1970, strictly increasing per log entry. 0 precedes all. */
 export type Scn = Branded<number, 'Scn'>;
 /** Paxos ballot of a log stream. 0 is "none yet". */
 export type ProposalId = Branded<number, 'ProposalId'>;

@@ -1,6 +1,7 @@
 /**
- * Runs asynchronous tasks one at a time, in submission order. A task's failure is reported only to its caller and does not
- * affect later tasks. A task must never wait for a later task of the same queue, which would deadlock.
+ * Runs asynchronous tasks one at a time, in submission order. A task's failure is reported only to its caller
+ * and does not affect later tasks. A task must never wait for a later task of the same queue, which would
+ * deadlock.
  */
 export class SerialQueue {
   #last: Promise<unknown> = Promise.resolve();

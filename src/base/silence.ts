@@ -1,6 +1,6 @@
 /**
- * Distinguishes an unreachable site from one that responds with an error. A site that rejects a request, is busy or
- * currently has no leader is still alive. Treating it as unreachable could create two primaries.
+ * Distinguishes an unreachable site from one that responds with an error. A site that rejects a request, is
+ * busy or currently has no leader is still alive. Treating it as unreachable could create two primaries.
  */
 import type { ObError } from './errors.ts';
 
@@ -16,8 +16,8 @@ export const isLeaderless = ({ code }: { readonly code: string }): boolean => le
 const weightOf = (error: ObError): number => (isSilence(error) ? 0 : isLeaderless(error) ? 1 : 2);
 
 /**
- * Ranks the errors from a site's servers. One from a possible leader outranks one from a non-leader, and any response
- * outranks none.
+ * Ranks the errors from a site's servers. One from a possible leader outranks one from a non-leader, and any
+ * response outranks none.
  */
 export const tellsMore = (error: ObError, than: ObError | null): boolean =>
   than === null || weightOf(error) > weightOf(than);

@@ -2,12 +2,12 @@
 import { partsOf, unquoted } from './stored-schema.ts';
 
 export interface VirtualTable {
-  /** in lower case */
+  /** The module's name, in lower case. */
   readonly module: string;
-  /** the text up to the arguments */
+  /** The text up to the arguments. */
   readonly head: string;
   readonly columns: readonly string[];
-  /** unquoted values, by lower-case name */
+  /** Unquoted values, by lower-case name. */
   readonly options: ReadonlyMap<string, string>;
 }
 
@@ -35,6 +35,6 @@ export function virtualTableOf(sql: string): VirtualTable | null {
   return { module: module.toLowerCase(), head, columns, options };
 }
 
-/** False if inserting the rows that it returns would not restore it: it is computed, or is a full-text index without content. */
+/** False if reinserting its rows would not restore it: it is computed, or a contentless full-text index. */
 export const storesRows = ({ module, options }: VirtualTable): boolean =>
   storingModules.has(module) && options.get('content') !== '';

@@ -1,6 +1,6 @@
 /**
- * Waits for tenants in a transient state that needs no operator: electing a leader, opening, or running the restart
- * check.
+ * Waits for tenants in a transient state that needs no operator: electing a leader, opening, or running the
+ * restart check.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TenantInfo } from '../api/tenant-types.ts';

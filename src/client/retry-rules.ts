@@ -1,23 +1,24 @@
 /**
- * Pure core of retries: what becomes of a command whose server was lost, and which reads a replica may serve. It looks at
- * keywords only. Any doubt classifies a statement as one that may commit, which is never sent twice.
+ * Pure core of retries: what becomes of a command whose server was lost, and which reads a replica may serve.
+ * It looks at keywords only. Any doubt classifies a statement as one that may commit, which is never sent
+ * twice.
  */
 
 export type CommandKind =
-  /** changes nothing */
+  /** The statement changes nothing. */
   | 'read'
-  /** INSERT, UPDATE, DELETE or REPLACE: commits only with autocommit and outside a transaction */
+  /** INSERT, UPDATE, DELETE or REPLACE: commits only with autocommit and outside a transaction. */
   | 'change'
-  /** BEGIN, COMMIT, SET, USE: may commit an open transaction, and otherwise changes only the session */
+  /** BEGIN, COMMIT, SET, USE: may commit an open transaction, and otherwise changes only the session. */
   | 'session'
   | 'rollback'
-  /** no statement: a ping, or preparing one */
+  /** The command runs no statement: it is a ping or a prepare. */
   | 'protocol'
   | 'other';
 
 export interface Classification {
   readonly kind: CommandKind;
-  /** a SELECT from tables that takes no lock and does not depend on the server that runs it */
+  /** A SELECT from tables that takes no lock and does not depend on the server that runs it. */
   readonly isPlainSelect: boolean;
   readonly hasWeakHint: boolean;
   readonly kill?: Kill;
@@ -99,11 +100,11 @@ function kindOf(word: string, text: string): CommandKind {
 
 export interface Interruption {
   readonly kind: CommandKind;
-  /** `unsent`: the server was lost before. `refused`: it said that the statement had no effect. `sent`: it said nothing. */
+  /** `unsent`: the server was lost first. `refused`: it reported no effect. `sent`: it did not respond. */
   readonly progress: 'unsent' | 'refused' | 'sent';
-  /** a transaction was open on that server, and is gone with it */
+  /** Whether a transaction was open on that server, and was lost with it. */
   readonly wasBound: boolean;
-  /** autocommit is on and no transaction is open */
+  /** Whether autocommit is on and no transaction is open. */
   readonly commitsAlone: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Maps between site ids and cluster names. Text output shows names; the API and `--json` use ids. If two sites share a
- * name, an id prefix is appended.
+ * Maps between site ids and cluster names. Text output shows names; the API and `--json` use ids. If two
+ * sites share a name, an id prefix is appended.
  */
 import { ObError } from '../base/errors.ts';
 import type { AboutServer } from './api-client.ts';

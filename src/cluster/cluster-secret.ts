@@ -1,6 +1,6 @@
 /**
- * The shared secret that authenticates the servers of a cluster: a file that is the same on every server and readable only by
- * the server's user. The secret is never logged or sent; keys are derived from it.
+ * The shared secret that authenticates the servers of a cluster: a file that is the same on every server and
+ * readable only by the server's user. The secret is never logged or sent; keys are derived from it.
  */
 import { hkdfSync } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * One holder's current topology, with lookups that do not scan the tenants. Topologies are immutable and ordered by tenant id.
- * Successive ones share their unchanged entries, which makes comparing them cheap.
+ * One holder's current topology, with lookups that do not scan the tenants. Topologies are immutable and
+ * ordered by tenant id. Successive ones share their unchanged entries, which makes comparing them cheap.
  */
 import type { TenantId } from '../base/scalars.ts';
 import type { TenantEntry, Topology } from './topology.ts';
@@ -29,11 +29,11 @@ export function tenantEntry(topology: Pick<Topology, 'tenants'> | null, id: numb
   return entry?.tenantId === id ? entry : undefined;
 }
 
-/** A new root service builds its own entries. Few of them differ, and the servers must not take all tenants for changed. */
+/** Compares by value too: a new root service rebuilds all entries, and few of them really change. */
 const isSameEntry = (one: TenantEntry | undefined, other: TenantEntry): boolean =>
   one === other || (one?.tenantId === other.tenantId && JSON.stringify(one) === JSON.stringify(other));
 
-/** The first `max` differences among the tenants with an id above `after`. `next` is the `after` of the rest, if there is any. */
+/** Returns the first `max` changes to tenants with ids above `after`. Any others follow after `next`. */
 export function tenantChanges(
   from: readonly TenantEntry[],
   to: readonly TenantEntry[],

@@ -1,11 +1,11 @@
 /**
- * The durable state of a log stream's arbiter: the highest proposal it has promised, and the newest record it has accepted
- * (membership, which members count, and the access mode). It need not store which node has its vote or lease: it rejects a
- * proposal that was promised before a restart, and stays silent until earlier leases have expired. For that it stores their
- * longest duration.
+ * The durable state of a log stream's arbiter: the highest proposal it has promised, and the newest record it
+ * has accepted (membership, which members count, and the access mode). It need not store which node has its
+ * vote or lease: it rejects a proposal that was promised before a restart, and stays silent until earlier
+ * leases have expired. For that it stores their longest duration.
  *
- * Encoded as unframed JSON, because the journal has checksums. Decoding is strict: malformed input is a problem, never a
- * default.
+ * Encoded as unframed JSON, because the journal has checksums. Decoding is strict: malformed input is a
+ * problem, never a default.
  */
 import { assert } from '../base/assert.ts';
 import { leaseMsMax } from '../base/limits.ts';
@@ -26,26 +26,26 @@ import { arbiterImageBytesMax } from './limits.ts';
 import type { Problem } from './untrusted-input.ts';
 
 export interface ArbiterImage {
-  /** the node whose vote this is: made with its data directory, so that a wiped one is another */
+  /** The voting node. Its id is created with its data directory, so a wiped node gets a new one. */
   readonly self: NodeId;
   readonly promised: ProposalId;
-  /** the longest lease that it gave and that may hold still; 0: none ever */
+  /** The longest lease that it granted and that may still be valid; 0 if it never granted one. */
   readonly leaseMs: number;
-  /** null: none was ever taken */
+  /** The accepted record; null if it never accepted one. */
   readonly config: ConfigRecord | null;
-  /** what the record was taken with; null: there is none, or it was taken before this was kept */
+  /** The log that the record requires; null without a record, or if the record predates this field. */
   readonly basis: RecordBasis | null;
 }
 
-/** The log that who takes a record must have, as its leader said it. */
+/** The log that a replica must have to accept a record, as stated by the record's leader. */
 interface RecordBasis {
-  /** where the leader's log ended when it began */
+  /** The end of the leader's log at the start of its term. */
   readonly start: LogPosition;
-  /** and up to where it must go on as that leader's */
+  /** The log must match that leader's up to this LSN. */
   readonly barrier: Lsn;
   /**
-   * of the records that the arbiter took up to this one, the first of those in a row with the same voters and degraded replicas,
-   * none left out between them unless the members are two
+   * The first in the run of accepted records, up to this one, that have the same voters and degraded
+   * replicas. The run may skip records only if there are at most two members.
    */
   readonly since: ConfigVersion;
 }
@@ -72,10 +72,10 @@ export function decodeArbiterImage(bytes: Uint8Array): ArbiterImage | Problem {
     return {
       self: reviveNode(raw['self']),
       promised: proposalId(reviveWhole(raw['promised'])),
-      // Journals of earlier versions do not say it.
+      // Journals of earlier versions lack this field.
       leaseMs: raw['leaseMs'] === undefined ? leaseMsMax : reviveWhole(raw['leaseMs']),
       config,
-      // Journals of earlier versions do not have it.
+      // Journals of earlier versions lack this field.
       basis: config === null || (raw['basis'] ?? null) === null ? null : reviveBasis(raw['basis'], config),
     };
   } catch (error) {
@@ -90,7 +90,7 @@ function reviveBasis(value: unknown, { version }: ConfigRecord): RecordBasis {
   return {
     start: revivePosition(raw['start']),
     barrier: lsn(reviveWhole(raw['barrier'])),
-    // Journals of earlier versions do not say it: what was before is not known.
+    // Journals of earlier versions lack this field, so the preceding records are unknown.
     since: raw['since'] === undefined ? version : reviveVersion(raw['since']),
   };
 }

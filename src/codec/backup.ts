@@ -1,6 +1,6 @@
 /**
- * The record that describes a base backup made of chunks of a database file. Like a manifest, it is JSON in a binary envelope
- * (magic, version, checksum). Decoding never throws.
+ * The record that describes a base backup made of chunks of a database file. Like a manifest, it is JSON in a
+ * binary envelope (magic, version, checksum). Decoding never throws.
  */
 import { crc32 } from 'node:zlib';
 import { z } from 'zod';
@@ -16,9 +16,9 @@ const envelopeBytes = 16;
 
 const piece = z.strictObject({
   key,
-  /** of the stored bytes */
+  /** The hash of the stored bytes. */
   sha256: hash,
-  /** its offset in the database file */
+  /** The chunk's offset in the database file. */
   position: whole,
   rawBytes: whole.min(1).max(manifestBytesMax),
   storedBytes: whole,
@@ -38,9 +38,9 @@ const schema = z.strictObject({
   blockBytes: whole.min(1),
   /** The eras up to `start`. A log that continues from there must not reuse a proposal id. */
   proposalHistory: z.array(era).max(peerErasMax),
-  /** replay begins here */
+  /** Replay begins here. */
   start: position,
-  /** the copy is consistent from here on */
+  /** The copy is consistent from here on. */
   minimum: position,
   pieces: z.array(piece).max(backupPiecesMax),
 });

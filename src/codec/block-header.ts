@@ -1,9 +1,10 @@
 /**
  * Blocks, the fixed-size files that store a log, and the 4 KiB header that identifies each.
  *
- * Block n holds the LSNs from n × (block bytes − 4096) on, and a group never crosses a block boundary. The header is durable
- * before the first group. It names the stream, the tenant incarnation, and the position at which the block's log begins. That
- * is later than the block's own start only if the log was opened in the middle of the block.
+ * Block n holds the LSNs from n × (block bytes − 4096) on, and a group never crosses a block boundary. The
+ * header is durable before the first group. It names the stream, the tenant incarnation, and the position at
+ * which the block's log begins. That is later than the block's own start only if the log was opened in the
+ * middle of the block.
  */
 import { assert } from '../base/assert.ts';
 import { blockBytesMax, blockBytesMin } from '../base/limits.ts';
@@ -23,9 +24,9 @@ export interface BlockHeader {
   readonly stream: LogStreamId;
   readonly incarnation: string;
   readonly blockId: number;
-  /** size of the file, header included */
+  /** The size of the file, including the header. */
   readonly blockBytes: number;
-  /** where the log in this block begins */
+  /** Where the log in this block begins. */
   readonly start: LogPosition;
 }
 
@@ -38,7 +39,7 @@ export const blockStart = (blockId: number, blockBytes: number): Lsn => lsn(bloc
 export const positionInBlock = (at: Lsn, blockBytes: number): number =>
   blockHeaderBytes + (at % blockRoom(blockBytes));
 
-/** Fixed width, so that names sort as the log runs. */
+/** Names have a fixed width, so that they sort in log order. */
 export const blockFileName = (blockId: number): string => `${String(blockId).padStart(12, '0')}.clog`;
 
 export function blockIdOfFileName(name: string): number | undefined {

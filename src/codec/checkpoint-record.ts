@@ -1,13 +1,16 @@
 /**
- * The checkpoint record: the LSN up to which a tenant's database file is durable, and the log position there. Recovery and
- * rebuild start from it.
+ * The checkpoint record: the LSN up to which a tenant's database file is durable, and the log position there.
+ * Recovery and rebuild start from it.
  *
- * The file has two slots, 4 KiB apart, written alternately, so that a torn write leaves the older slot intact. A slot is:
+ * The file has two slots, 4 KiB apart, written alternately, so that a torn write leaves the older slot
+ * intact. A slot is:
  *
- *   magic 'OBCK' · version u8 · incarnation length u8 · 0 u16 · sequence u64 · lsn u64 · scn u64 · log checksum u32 ·
- *   databasePages u32 · pageBytes u32 · incarnation (UTF-8) · CRC-32 of all preceding bytes u32
+ *   magic 'OBCK' · version u8 · incarnation length u8 · 0 u16 · sequence u64 · lsn u64 · scn u64 ·
+ *   log checksum u32 · databasePages u32 · pageBytes u32 · incarnation (UTF-8) ·
+ *   CRC-32 of all preceding bytes u32
  *
- * Pure. A damaged slot is ignored if the other is intact. Two damaged slots are a problem, never "no checkpoint".
+ * Pure. A damaged slot is ignored if the other is intact. Two damaged slots are a problem, never "no
+ * checkpoint".
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
@@ -15,18 +18,18 @@ import type { LogPosition } from '../base/log-access.ts';
 import { lsn, scn } from '../base/scalars.ts';
 
 export interface CheckpointRecord {
-  /** everything before this LSN is durable in the database file */
+  /** Everything before this LSN is durable in the database file. */
   readonly position: LogPosition;
   readonly databasePages: number;
   readonly pageBytes: number;
-  /** of the tenant: a file of another one is refused */
+  /** The tenant's incarnation. A file from another incarnation is rejected. */
   readonly incarnation: string;
 }
 
 export interface StoredCheckpoint {
   readonly kind: 'checkpoint';
   readonly record: CheckpointRecord;
-  /** counts the records written; the higher of two slots is the newer */
+  /** Counts the records written. The slot with the higher number is newer. */
   readonly sequence: number;
 }
 
@@ -40,7 +43,7 @@ const version = 1;
 const fixedBytes = 48;
 const incarnationBytesMax = 64;
 
-/** Distance of the two slots: two sectors of any disk. */
+/** The slots are this far apart, so that they are in different sectors on any disk. */
 const checkpointSlotBytes = 4_096;
 export const checkpointFileBytes = 2 * checkpointSlotBytes;
 
@@ -67,7 +70,7 @@ export function encodeCheckpointSlot(record: CheckpointRecord, sequence: number)
   return bytes;
 }
 
-/** A whole file with one record: how a new replica's first checkpoint is made. */
+/** Encodes a whole file with one record, for a new replica's first checkpoint. */
 export function encodeCheckpointFile(record: CheckpointRecord): Uint8Array<ArrayBuffer> {
   const file = new Uint8Array(checkpointFileBytes);
   file.set(encodeCheckpointSlot(record, 0), checkpointSlotPosition(0));

@@ -1,8 +1,9 @@
 /**
- * The records of the page checksum file (`db/checksums`). Applied in order, they give the checksum of every page as of the LSN
- * of the last one. A record is, in little-endian:
+ * The records of the page checksum file (`db/checksums`). Applied in order, they give the checksum of every
+ * page as of the LSN of the last one. A record is, in little-endian:
  *
- *   magic 'OBPC' · version u32 · lsn u64 · databasePages u32 · count u32 · count × (pgno u32 · checksum u32) · CRC-32 u32
+ *   magic 'OBPC' · version u32 · lsn u64 · databasePages u32 · count u32 ·
+ *   count × (pgno u32 · checksum u32) · CRC-32 u32
  *
  * The CRC covers the tenant's incarnation, then the record, so another tenant's file is not readable. Pure.
  */
@@ -10,11 +11,11 @@ import { crc32 } from 'node:zlib';
 import { type Lsn, lsn } from '../base/scalars.ts';
 
 export interface ChecksumRecord {
-  /** the checksums include all log entries that end at or before this LSN */
+  /** The checksums include all log entries that end at or before this LSN. */
   readonly lsn: Lsn;
-  /** checksums of pages above this are dropped */
+  /** Checksums of pages above this are dropped. */
   readonly databasePages: number;
-  /** page number and checksum, alternating */
+  /** Page numbers alternate with their checksums. */
   readonly entries: Int32Array;
 }
 
@@ -36,7 +37,7 @@ export function encodeChecksumRecord(record: ChecksumRecord, incarnation: string
   return bytes;
 }
 
-/** The record at offset `at`, and the offset after it. Undefined at the end of the file and for a torn or damaged record. */
+/** Returns the record at `at` and the next offset; undefined at the end or for a torn or damaged record. */
 export function decodeChecksumRecord(
   file: Uint8Array,
   at: number,

@@ -1,14 +1,15 @@
 /**
  * Log entries, which make up the payload of a group. An entry is a header and a body, or part of a body:
  *
- *   varint(body bytes × 8 + flags: 1 first part, 2 last part) · varint(SCN − SCN of the previous entry in this group; 0
- *   for the group's first) · kind u8, never 0 · body
+ *   varint(body bytes × 8 + flags: 1 first part, 2 last part) ·
+ *   varint(SCN − SCN of the previous entry in this group; 0 for the group's first) · kind u8, never 0 · body
  *
- * SCNs are relative to the previous entry, not to the group's maximum, so that an entry's size, and hence its LSN, is known as
- * soon as it is ordered, while its group is still open. The last entry has the group's max SCN.
+ * SCNs are relative to the previous entry, not to the group's maximum, so that an entry's size, and hence its
+ * LSN, is known as soon as it is ordered, while its group is still open. The last entry has the group's max
+ * SCN.
  *
- * A body that does not fit in a group is split. The parts are consecutive, each has its own SCN, and together they count as
- * one entry with the SCN of the last. Decoding never throws on untrusted bytes.
+ * A body that does not fit in a group is split. The parts are consecutive, each has its own SCN, and together
+ * they count as one entry with the SCN of the last. Decoding never throws on untrusted bytes.
  */
 import type { EntryKind } from '../base/log-access.ts';
 import { type Lsn, lsn, type Scn, scn } from '../base/scalars.ts';
@@ -20,7 +21,7 @@ const kindsByCode: readonly (EntryKind | undefined)[] = [undefined, 'redo', 'kee
 const flagFirst = 1;
 const flagLast = 2;
 
-/** More bytes than any entry head takes. */
+/** An upper bound on the size of an entry header. */
 export const entryHeadBytesMax = 17;
 
 export interface EntryPart {
@@ -28,7 +29,7 @@ export interface EntryPart {
   readonly first: boolean;
   readonly last: boolean;
   readonly scn: Scn;
-  /** behind its body */
+  /** The LSN just after its body. */
   readonly endLsn: Lsn;
   readonly body: Uint8Array;
 }
@@ -38,7 +39,7 @@ export interface EntryHead {
   readonly first: boolean;
   readonly last: boolean;
   readonly bodyBytes: number;
-  /** SCN − SCN of the entry before it in the group; 0 for the first */
+  /** The SCN minus that of the previous entry in the group; 0 for the first. */
   readonly scnStep: number;
 }
 
@@ -56,7 +57,7 @@ export function decodeEntries(group: Group): readonly EntryPart[] | ClogProblem 
   const payloadLsn = start.lsn + groupHeaderBytes;
   const cursor: Cursor = { bytes: payload, offset: 0, end: payload.length };
   const parts: { -readonly [Field in keyof EntryPart]: EntryPart[Field] }[] = [];
-  // Steps count from the entry before, and only the last entry's SCN is stored: the others are known when all steps are.
+  // Only the last entry's SCN is stored. The others are derived from it once all steps have been read.
   let steps = 0;
   while (cursor.offset < cursor.end) {
     const sizeAndFlags = readVarint(cursor);

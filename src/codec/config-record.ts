@@ -1,6 +1,6 @@
 /**
- * The config record of a log stream: everything that its replicas agree on besides the log, as one versioned value. Every
- * change creates a new record, and records are ordered only by their version (C1, M2).
+ * The config record of a log stream: everything that its replicas agree on besides the log, as one versioned
+ * value. Every change creates a new record, and records are ordered only by their version (C1, M2).
  *
  * The revive functions take untrusted values and throw `Malformed`, which the decoders turn into a problem.
  */
@@ -10,38 +10,39 @@ import { lsn, type NodeId, nodeId, proposalId, type Scn, scn } from '../base/sca
 
 /** A flashback. */
 interface LogCut {
-  /** where it cut the log */
+  /** The position at which the log was truncated. */
   readonly at: LogPosition;
-  /** of the record that decided it */
+  /** The version of the record that decided the flashback. */
   readonly version: ConfigVersion;
 }
 
 export interface ConfigRecord extends LogMembership {
   readonly accessMode: AccessMode;
-  /** counts access-mode changes */
+  /** Counts access-mode changes. */
   readonly modeVersion: number;
-  /** new entries get SCNs above this */
+  /** New entries get SCNs above this. */
   readonly referenceScn: Scn;
-  /** exact end of the log when it last left APPEND, until it enters APPEND again */
+  /** The exact end of the log when it last left APPEND; null once it enters APPEND again. */
   readonly sealed: LogPosition | null;
-  /** flashbacks, the last one at the end, ascending in LSN: one that a later one cut off is not told of any more */
+  /** The flashbacks, in order of time and LSN. One that a later flashback truncated is dropped. */
   readonly cuts: readonly LogCut[];
-  /** the newest flashback that was left out for want of room */
+  /** The newest flashback that was dropped because the list was full. */
   readonly cutsForgotten: ConfigVersion;
-  /** the mode version in which the last flashback was made; absent before the first, and in older records */
+  /** The mode version of the last flashback; absent before the first, and in older records. */
   readonly cutModeVersion?: number;
 }
 
-/** Before every version. */
+/** Sorts before every version. */
 export const noVersion: ConfigVersion = { proposalId: proposalId(0), sequence: 0 };
 
-/** Below 0: `a` is older than `b`. */
+/** Returns a negative number if `a` is older than `b`. */
 export const compareVersions = (a: ConfigVersion, b: ConfigVersion): number =>
   a.proposalId - b.proposalId || a.sequence - b.sequence;
 
 /**
- * The record of a log that is made now. `since`: the version agreed on when it joins others. Its node may have had a replica of
- * that stream before, whose word is forgotten: no record that counts it as a voter since then is as new.
+ * Returns the record of a new log. `since` is the agreed version at which it joins other replicas. Its node
+ * may have had an earlier replica of the stream, whose promises are lost. Every record that counts that
+ * replica as a voter is older than `since`.
  */
 export function firstRecord({
   since = { proposalId: proposalId(0), sequence: 1 },
@@ -60,7 +61,7 @@ export function firstRecord({
   };
 }
 
-/** A value that is not what it should be: a problem of foreign bytes, not of this process. */
+/** An invalid value in untrusted input. It does not indicate a bug in this process. */
 export class Malformed extends Error {}
 
 export function need(condition: boolean, what: string): asserts condition {
@@ -79,7 +80,7 @@ export const fullReplicasOf = (record: Pick<ConfigRecord, 'members' | 'degraded'
   ...record.degraded,
 ];
 
-/** Everybody who keeps the log. */
+/** Returns all nodes that store the log. */
 export const replicasOf = (
   record: Pick<ConfigRecord, 'members' | 'degraded' | 'learners'>,
 ): readonly NodeId[] => [...record.members, ...record.degraded, ...record.learners];

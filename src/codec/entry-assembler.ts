@@ -1,9 +1,9 @@
 /**
- * Reads entries from a log: verifies groups and joins the parts of split bodies. A body that was never completed (its leader
- * died) is dropped when another entry follows. Used to replay, ship and print log.
+ * Reads entries from a log: verifies groups and joins the parts of split bodies. A body that was never
+ * completed (its leader died) is dropped when another entry follows. Used to replay, ship and print log.
  *
- * After a stop, restart from `resume`, not `position`: an incomplete body must be read again from its first part, or it would
- * be lost (D2, D3).
+ * After a stop, restart from `resume`, not `position`: an incomplete body must be read again from its first
+ * part, or it would be lost (D2, D3).
  */
 import { must } from '../base/assert.ts';
 import { entryBodyBytesMax } from '../base/limits.ts';
@@ -17,11 +17,11 @@ export interface LogEntry {
   readonly kind: EntryKind;
   readonly scn: Scn;
   readonly endLsn: Lsn;
-  /** of the primary that wrote it */
+  /** The proposal id of the primary that wrote the entry. */
   readonly proposalId: ProposalId;
-  /** a view into the bytes pushed, or a copy if it was split */
+  /** A view into the bytes pushed, or a copy if it was split. */
   readonly body: Uint8Array;
-  /** transactions a redo entry says it holds; 0 for other kinds */
+  /** The number of transactions that a redo entry declares; 0 for other kinds. */
   readonly transactions: number;
 }
 
@@ -38,16 +38,15 @@ export class EntryAssembler {
   #run: Run | undefined;
 
   /**
-   * @param start a group boundary, where the first bytes pushed begin
-   * @param from entries that end at or before this are passed over: a reader whose own position lies inside a group
-   *   starts with that whole group
+   * `start` is the group boundary at which the first pushed bytes begin. Entries that end at or before `from`
+   * are skipped, because a reader positioned inside a group must start with that whole group.
    */
   constructor(start: LogPosition, from: Lsn = start.lsn) {
     this.#position = start;
     this.#from = from;
   }
 
-  /** Behind the last group pushed. */
+  /** The position after the last group pushed. */
   get position(): LogPosition {
     return this.#position;
   }
@@ -57,7 +56,7 @@ export class EntryAssembler {
     return this.#run?.startsIn ?? this.#position;
   }
 
-  /** Returns what makes it stand again where it stands now: for a reader that could not use what it was given since. */
+  /** Returns a function that rewinds to the current state, for a reader that could not use later entries. */
   mark(): () => void {
     const position = this.#position;
     const run = this.#run === undefined ? undefined : { ...this.#run, parts: [...this.#run.parts] };
@@ -67,14 +66,11 @@ export class EntryAssembler {
     };
   }
 
-  /**
-   * Takes whole groups that continue the last ones; returns the entries they complete. After a problem the assembler
-   * stands where it stood.
-   */
+  /** Takes the next whole groups and returns the entries that they complete. A problem changes no state. */
   push(bytes: Uint8Array): readonly LogEntry[] | ClogProblem {
     const putBack = this.mark();
     const entries: LogEntry[] = [];
-    // Group by group: what is made of one is garbage before the collector comes, and a chunk may have ten thousand.
+    // A chunk may have 10,000 groups. Decoding one at a time lets the next minor GC free their objects.
     const startLsn = this.#position.lsn;
     while (this.#position.lsn - startLsn < bytes.length) {
       const group = decodeGroup(bytes, this.#position.lsn - startLsn, this.#position);
@@ -118,7 +114,7 @@ export class EntryAssembler {
       entries.push(wholeEntry(part, group, join(run)));
       this.#run = undefined;
     } else {
-      // The bytes may be a network buffer: what waits for the rest is kept as a copy.
+      // The bytes may be a network buffer, so the parts of an incomplete body are copied.
       run.parts[run.parts.length - 1] = part.body.slice();
     }
     return undefined;

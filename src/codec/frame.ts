@@ -1,9 +1,9 @@
 /**
- * Framing for a byte stream: a 12-byte header {magic 'OF' u16, version u8, type u8, payload bytes u32, crc32 u32 over the
- * first 8 header bytes and the payload}, then the payload. Little-endian.
+ * Framing for a byte stream: a 12-byte header {magic 'OF' u16, version u8, type u8, payload bytes u32, crc32
+ * u32 over the first 8 header bytes and the payload}, then the payload. Little-endian.
  *
- * The reader takes untrusted bytes. It buffers no more than the limit for the frame's type and never throws. After the first
- * problem it always returns that problem, because the frame boundaries are lost.
+ * The reader takes untrusted bytes. It buffers no more than the limit for the frame's type and never throws.
+ * After the first problem it always returns that problem, because the frame boundaries are lost.
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
@@ -35,10 +35,10 @@ export function encodeFrameHeader(type: number, payload: readonly Uint8Array[]):
   return header;
 }
 
-/** Cuts a byte stream into frames. `payloadBytesMax` gives the limit of a type, or undefined for one not welcome now. */
+/** Splits a byte stream into frames. `payloadBytesMax` gives a type's limit, or undefined to reject it. */
 export class FrameReader {
   readonly #payloadBytesMax: (type: number) => number | undefined;
-  /** bytes not yet consumed, in arrival order */
+  /** Bytes not yet consumed, in arrival order. */
   #pending: Buffer[] = [];
   #pendingBytes = 0;
   #problem: Problem | undefined;
@@ -52,7 +52,7 @@ export class FrameReader {
     const arrived = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#pendingBytes += arrived.length;
     const first = this.#pending[0];
-    // A header is never left scattered: `next` looks at it each time bytes arrive.
+    // A header is kept contiguous, because `next` reads it each time bytes arrive.
     if (first !== undefined && first.length < frameHeaderBytes)
       this.#pending[0] = Buffer.concat([first, arrived]);
     else this.#pending.push(arrived);

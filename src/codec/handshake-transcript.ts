@@ -1,7 +1,7 @@
 /**
- * The transcript that handshake proofs are computed over, both between servers and between sites: every byte of the hello and
- * the challenge, each with its sender's nonce. Their contents cannot be altered, moved from one to the other, or replayed.
- * Each handshake defines its own proof and key. Pure.
+ * The transcript that handshake proofs are computed over, both between servers and between sites: every byte
+ * of the hello and the challenge, each with its sender's nonce. Their contents cannot be altered, moved from
+ * one to the other, or replayed. Each handshake defines its own proof and key. Pure.
  */
 
 export const handshakeNonceBytes = 24;

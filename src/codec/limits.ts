@@ -1,6 +1,6 @@
 /** Fixed limits of the queues, windows, loops and messages in `codec`. */
 
-/** Log bytes in one segment: the target size plus one maximum-size group that did not fit, or a compacted block. */
+/** Log bytes in one segment: the target size plus one maximum-size group, or a compacted block. */
 export const segmentRawBytesMax = 134_217_728;
 export const manifestBytesMax = 268_435_456;
 /** Bytes in one part of a redo body; a larger body has several parts. */
@@ -13,7 +13,7 @@ export const nodeHandshakeFrameBytesMax = 4_096;
 export const roleEntryBytesMax = 65_536;
 /** Size of an arbiter's state for one log stream. With short names and few replicas it is about 1 KiB. */
 export const arbiterImageBytesMax = 16_384;
-/** Size of a message between the replicas of a log stream: its log, or one maximum-size group, plus its header. */
+/** The size of a message between replicas: its log, or one maximum-size group, plus its header. */
 export const palfMessageBytesMax = 2_162_688;
 /** Size of a config record in a message, with all its members and learners. */
 export const palfRecordBytesMax = 16_384;

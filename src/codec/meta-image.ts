@@ -1,9 +1,10 @@
 /**
- * The meta image of a replica of a log stream: all durable consensus state except the log, always written as a whole. Two
- * copies are stored and written one after the other, so that one of them is always intact.
+ * The meta image of a replica of a log stream: all durable consensus state except the log, always written as
+ * a whole. Two copies are stored and written one after the other, so that one of them is always intact.
  *
- * Layout of a copy: magic 'OBLM' u32 · version u16 · zero u16 · sequence u64 · body bytes u32 · checksum u32 (over all but
- * itself) · body, JSON. Decoding is strict: unknown versions and malformed bodies are problems, never defaults (E5, M2, C1).
+ * Layout of a copy: magic 'OBLM' u32 · version u16 · zero u16 · sequence u64 · body bytes u32 · checksum u32
+ * (over all but itself) · body, JSON. Decoding is strict: unknown versions and malformed bodies are problems,
+ * never defaults (E5, M2, C1).
  */
 import { assert } from '../base/assert.ts';
 import { metaImageBytesMax, proposalErasMax } from '../base/limits.ts';
@@ -34,14 +35,14 @@ import {
 } from './config-record.ts';
 import { readU64, viewOf, writeU64 } from './u64.ts';
 
-/** 4: an image has `leaseMs`. */
+/** Version 4 added `leaseMs`. */
 export const metaVersion = 4;
 const metaMagic = 0x4d4c_424f; // 'OBLM'
 const headBytes = 24;
 
 /**
- * Why a replica neither votes nor leads until a leader has mended it. `damaged`: log it had made durable is lost or
- * rotten. `rebuilding`: its log and database are being replaced by a copy of another's.
+ * Why a replica neither votes nor leads until a leader has repaired it. `damaged`: durable log is lost or
+ * corrupt. `rebuilding`: its log and database are being replaced by a copy from another replica.
  */
 export type Impairment = 'damaged' | 'rebuilding';
 
@@ -49,39 +50,39 @@ export interface MetaImage {
   readonly stream: LogStreamId;
   readonly incarnation: string;
   readonly blockBytes: number;
-  /** the node whose replica this is: made with its data directory, so that a wiped one is another */
+  /** The replica's node. Its id is created with its data directory, so a wiped node gets a new one. */
   readonly self: NodeId;
-  /** highest ballot promised or used */
+  /** The highest ballot promised or used. */
   readonly promised: ProposalId;
-  /** the longest lease that was given to another and may hold still: for so long a restart keeps silent; 0: none ever */
+  /** The longest granted lease that may still be valid, or 0. A restarted replica stays silent this long. */
   readonly leaseMs: number;
   /**
-   * The newest proposal whose leader this replica followed from its start: the log holds what that leader began with,
-   * and is a prefix of its log. The first key of log recency.
+   * The newest proposal whose leader this replica followed from its start: the log holds what that leader
+   * began with, and is a prefix of its log. The first key of log recency.
    */
   readonly accepted: ProposalId;
   readonly config: ConfigRecord;
-  /** the log holds nothing that the flashback of this version, or one before it, cut off */
+  /** The flashbacks up to this version have been applied to the log. */
   readonly cutApplied: ConfigVersion;
   readonly history: readonly ProposalEra[];
-  /** the group boundary at or before `checkpointLsn`: recovery scans from here */
+  /** The group boundary at or before `checkpointLsn`. Recovery scans from here. */
   readonly base: LogPosition;
-  /** the database file holds everything below, exactly: a log is never cut before it */
+  /** The database file holds exactly the log below this LSN. The log is never truncated before it. */
   readonly checkpointLsn: Lsn;
   /**
-   * The log was durable at least up to here when this was written: a scan that ends earlier has met rot, not a crash, and no write
-   * of what lies before it has failed.
+   * The log was durable at least up to here when this image was written, and no write before it has failed. A
+   * scan that ends earlier has found corruption, not a crash.
    */
   readonly durableEnd: Lsn;
-  /** a cut that was decided: finished before the log is scanned */
+  /** A pending truncation, which recovery completes before it scans the log. */
   readonly truncateTo: LogPosition | null;
   readonly impaired: Impairment | null;
   /**
-   * During a rebuild, the end of the log that is being replaced. Absent if that log was already damaged, or if the image was
-   * written by a release that does not know this field and therefore drops it.
+   * During a rebuild, the end of the log that is being replaced. Absent if that log was already damaged, or
+   * if the image was written by a release that does not know this field and therefore drops it.
    */
   readonly replacedEnd?: Lsn | undefined;
-  /** counts the times durable log was lost here: an ack from before it counts no more */
+  /** Counts this replica's losses of durable log. An acknowledgement from before a loss is void. */
   readonly mendings: number;
 }
 
@@ -109,13 +110,13 @@ export interface DecodedMeta {
   readonly image: MetaImage;
 }
 
-/** An image that a newer program wrote: whole, and not for this one to read or replace. */
+/** An intact image from a newer release, which this release must neither read nor replace. */
 export interface NewerMeta {
   readonly kind: 'newer-meta';
   readonly version: number;
 }
 
-/** Decodes one copy; bytes behind it are ignored. */
+/** Decodes one copy, and ignores any bytes after it. */
 export function decodeMeta(bytes: Uint8Array): DecodedMeta | NewerMeta | ClogProblem {
   const bad = (what: string) => problem(lsn(0), what);
   if (bytes.length < headBytes) return bad('a meta image is truncated');

@@ -1,8 +1,9 @@
 /**
- * Messages between the nodes of a cluster, one per frame. Messages that carry log or files are binary, little-endian. The
- * others are JSON, validated wherever the transport itself acts on them.
+ * Messages between the nodes of a cluster, one per frame. Messages that carry log or files are binary,
+ * little-endian. The others are JSON, validated wherever the transport itself acts on them.
  *
- * A batch carries the log messages of many streams, each as {tenant varint, stream varint, bytes varint, message}.
+ * A batch carries the log messages of many streams, each as {tenant varint, stream varint, bytes varint,
+ * message}.
  *
  * Decoding takes untrusted bytes: it returns a problem and never throws. Every list and string is bounded.
  */
@@ -22,26 +23,26 @@ import { decodeJsonMessage, parseStrictJson, type Problem, problem } from './unt
 import { readVarint, varintBytesMax } from './varint.ts';
 
 const name = z.string().min(1).max(128);
-/** Its length as `nodeId` counts it: `max` counts an emoji once, and `nodeId` throws. */
+/** Checks the length as `nodeId` does. Zod's `max` counts an emoji once, so `nodeId` could still throw. */
 export const nodeShape = z
   .string()
   .refine(value => value.length > 0 && value.length <= 64, 'a node id must have 1 to 64 characters')
   .transform(value => nodeId(value));
 const version = z.int().min(1).max(255);
-/** 24 bytes or more */
+/** A nonce has at least 24 bytes. */
 const nonce = z.base64().min(32).max(256);
 const proofText = z.base64().length(44);
 
 const purpose = z.enum([
-  /** log messages and requests both ways, for as long as both live */
+  /** Carries log messages and requests in both directions while both nodes run. */
   'link',
-  /** log of the one who connects, beside the link */
+  /** Carries the connecting node's log, separately from the link. */
   'log',
-  /** "I am here, connect to me" */
+  /** Asks the receiver to connect back to this node. */
   'knock',
-  /** requests of the one who connects */
+  /** Carries the connecting node's requests. */
   'call',
-  /** one byte stream to the one who connects */
+  /** Carries one byte stream to the connecting node. */
   'stream',
 ]);
 export type NodePurpose = z.output<typeof purpose>;
@@ -49,17 +50,17 @@ export type NodePurpose = z.output<typeof purpose>;
 const hello = z.object({
   versionMin: version,
   versionMax: version,
-  /** null before the node belongs to one */
+  /** Null until the node belongs to a cluster. */
   cluster: name.nullable(),
-  /** what people call it: an arbiter, which serves many, finds the secret by it */
+  /** An arbiter serves many clusters, and finds the secret by this name. */
   clusterName: name.optional(),
   purpose,
   node: nodeShape,
-  /** drawn anew by each process */
+  /** A random id that is new for each process. */
   boot: name,
-  /** where the cluster port of the one who connects is reached, as host:port, or null */
+  /** The connecting node's cluster address as host:port, or null. */
   address: name.nullable(),
-  /** the node that should be there, or null for whichever is */
+  /** The node expected at the other end, or null for any node. */
   expects: nodeShape.nullable(),
   nonce,
 });
@@ -101,27 +102,27 @@ type HandshakeMessages = {
 export interface StreamMessage {
   readonly tenantId: TenantId;
   readonly stream: LogStreamId;
-  /** a view of the frame */
+  /** A view of the frame. */
   readonly payload: Uint8Array;
 }
 
 export type NodeMessage =
   | HandshakeMessages[keyof HandshakeMessages]
-  /** nothing else was to be said */
+  /** Keeps an idle connection alive. */
   | { readonly kind: 'ping' }
   | { readonly kind: 'request'; readonly id: number; readonly op: string; readonly body: unknown }
-  /** how far a request has come */
+  /** Reports the progress of a request. */
   | { readonly kind: 'progress'; readonly id: number; readonly body: unknown }
   | { readonly kind: 'reply'; readonly id: number; readonly body: unknown }
   | { readonly kind: 'failure'; readonly id: number; readonly error: ToldError }
-  /** asks for a byte stream; the sender may be this far ahead */
+  /** Requests a byte stream. The sender may be up to `creditBytes` ahead. */
   | { readonly kind: 'open'; readonly creditBytes: number; readonly op: string; readonly body: unknown }
   | { readonly kind: 'opened' }
   | { readonly kind: 'piece'; readonly bytes: Uint8Array }
-  /** a value between the bytes of a stream */
+  /** Carries a value between the chunks of a stream. */
   | { readonly kind: 'note'; readonly body: unknown }
   | { readonly kind: 'end' }
-  /** how many more bytes of a stream are taken */
+  /** Allows the sender of a stream to send this many more bytes. */
   | { readonly kind: 'credit'; readonly bytes: number };
 
 export type NodeBatch = { readonly kind: 'batch'; readonly messages: readonly StreamMessage[] };
@@ -173,10 +174,10 @@ export function nodePayloadBytesMax(type: number): number | undefined {
   }
 }
 
-/** Types that travel bare, before both ends have proven themselves, and never after. */
+/** These types have no MAC, and are sent only until both ends are authenticated. */
 export const isHandshakeType = (type: number): boolean => type >= 1 && type <= 5;
 
-/** A message as frame type and payload parts. What has no limit of its own here is checked by the channel. */
+/** Encodes a message as a frame type and payload parts. The channel checks sizes not limited here. */
 export function encodeNodeMessage(message: NodeMessage): { type: number; payload: Uint8Array[] } {
   switch (message.kind) {
     case 'ping':

@@ -1,9 +1,10 @@
 /**
- * Finds the byte ranges in which two images of a page differ. Pure and allocation-free, because it runs for every page of
- * every commit.
+ * Finds the byte ranges in which two images of a page differ. Pure and allocation-free, because it runs for
+ * every page of every commit.
  *
- * Most of a page is unchanged, and is skipped in 64-bit integers; the rest is compared as 32-bit integers. Floats are never
- * used, because -0 equals 0 and NaN differs from itself. Little-endian only, which the page self-test checks at startup.
+ * Most of a page is unchanged, and is skipped in 64-bit integers; the rest is compared as 32-bit integers.
+ * Floats are never used, because -0 equals 0 and NaN differs from itself. Little-endian only, which the page
+ * self-test checks at startup.
  */
 import { assert } from '../base/assert.ts';
 import type { WordBuffer } from './word-buffer.ts';
@@ -12,15 +13,15 @@ const wordBytes = 4;
 const wordsMax = 65_536 / wordBytes;
 
 export class DeltaRanges {
-  /** pairs of byte offset and end of each range found, ascending; two ranges never touch */
+  /** The start and end offsets of each range, in bytes and ascending. Two ranges never touch. */
   readonly bounds = new Int32Array(wordsMax);
   count = 0;
-  /** bytes inside the ranges */
+  /** The total size of the ranges. */
   bytes = 0;
 
   /**
-   * Compares `words` words of two images, which start at the given word indexes. Ranges are split at every word that
-   * is equal: a range costs two bytes more, an equal word four. The ends are trimmed to the byte.
+   * Compares `words` words of two images, which start at the given word indexes. Ranges are split at every
+   * word that is equal: a range costs two bytes more, an equal word four. The ends are trimmed to the byte.
    */
   find(image: WordBuffer, nextAt: number, before: WordBuffer, previousAt: number, words: number): void {
     const next = image.words;
@@ -57,7 +58,7 @@ export class DeltaRanges {
   }
 }
 
-/** The first word in `[from, end)` of `image` that differs from the one `shift` further in `before`; `end` if none does. */
+/** Finds the first word of `image[from, end)` that differs from `before` offset by `shift`, or else `end`. */
 function firstDifference(
   image: WordBuffer,
   before: WordBuffer,
@@ -74,8 +75,9 @@ function firstDifference(
 }
 
 /**
- * Passes over equal bytes, 64 at a time; all numbers are of bytes. Compiled, it compares machine integers and makes no bigint, and
- * through views in two thirds of the time that it takes through a BigInt64Array; `| 0` spares each offset its check for overflow.
+ * Skips equal bytes, 64 at a time; all parameters are in bytes. Once optimized, it compares machine integers
+ * and allocates no bigint. DataViews take two thirds of the time of a BigInt64Array, and `| 0` avoids an
+ * overflow check on each offset.
  */
 function skipEqual(next: DataView, previous: DataView, from: number, end: number, shift: number): number {
   let at = from;
@@ -96,8 +98,8 @@ function skipEqual(next: DataView, previous: DataView, from: number, end: number
   return at;
 }
 
-/** Of a little-endian XOR that is not 0: bytes from the low (first) end that are 0. */
+/** Counts the zero bytes at the low (first) end of a non-zero little-endian XOR. */
 const leadingEqualBytes = (difference: number): number => (31 - Math.clz32(difference & -difference)) >> 3;
 
-/** Of a little-endian XOR that is not 0: bytes from the high (last) end that are 0. */
+/** Counts the zero bytes at the high (last) end of a non-zero little-endian XOR. */
 const trailingEqualBytes = (difference: number): number => Math.clz32(difference) >> 3;

@@ -1,9 +1,9 @@
 /**
- * The wire format of messages between replicas: one byte for the kind, then the fields in the order of that kind's row below,
- * little-endian. A config record is length-prefixed JSON. Log comes last, as whole groups.
+ * The wire format of messages between replicas: one byte for the kind, then the fields in the order of that
+ * kind's row below, little-endian. A config record is length-prefixed JSON. Log comes last, as whole groups.
  *
- * Decoding takes untrusted bytes: it returns a problem and never throws, reads nothing out of bounds, and verifies log against
- * the position it claims to follow. The decoded groups are views of the input.
+ * Decoding takes untrusted bytes: it returns a problem and never throws, reads nothing out of bounds, and
+ * verifies log against the position it claims to follow. The decoded groups are views of the input.
  */
 import { assert } from '../base/assert.ts';
 import { leaseMsMax } from '../base/limits.ts';
@@ -60,7 +60,7 @@ const time: FieldType<ReturnType<typeof monoMs>> = {
   },
 };
 
-/** Who gives its word gives it for so long: no sender may bind it for longer than any server may be configured to. */
+/** A lease binds the replica that grants it, so no sender may request more than the configurable maximum. */
 const lease: FieldType<number> = {
   bytes: 4,
   write: (view, at, value) => view.setUint32(at, value, true),
@@ -123,11 +123,11 @@ const why: FieldType<(typeof unfetchedReasons)[number]> = {
 
 const proposal = u64(proposalId);
 const place = u64(lsn);
-/** as many as a process can count */
+/** An id may be any non-negative safe integer. */
 const id = u64(value => value);
 const health = { mendings: u32, impaired: flag, checkpoint: place };
 
-/** Fields of each kind, in the order they are written. Log and record stand behind them. */
+/** The fields of each kind, in wire order. Any log or config record follows them. */
 const layouts = {
   canvass: { proposal, round: u32, standing, insist: flag },
   support: { proposal, round: u32 },
@@ -169,7 +169,7 @@ const codes = new Map(kinds.map((kind, index) => [kind, index + 1]));
 const fieldsOf = kinds.map((kind): Fields => Object.entries(layouts[kind]) as unknown as Fields);
 const headBytesOf = fieldsOf.map(fields => fields.reduce((sum, [, type]) => sum + type.bytes, 1));
 
-/** Where heads are written: a view of a little array of its own would make the runtime allocate that outside its heap. */
+/** Headers share this buffer, because a view of a new small array would force an off-heap allocation. */
 const headScratch = new Uint8Array(Math.max(...headBytesOf));
 const headView = viewOf(headScratch);
 

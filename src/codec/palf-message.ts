@@ -1,6 +1,6 @@
 /**
- * Messages between the replicas of one log stream. Each carries a proposal id. The meaning and guarantees of a message are
- * documented where it is sent (`palf/`).
+ * Messages between the replicas of one log stream. Each carries a proposal id. The meaning and guarantees of
+ * a message are documented where it is sent (`palf/`).
  */
 import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
 import type { Lsn, MonoMs, ProposalId } from '../base/scalars.ts';
@@ -12,22 +12,22 @@ export interface Standing {
   readonly version: ConfigVersion;
   readonly accepted: ProposalId;
   readonly end: Lsn;
-  /** lower leads rather */
+  /** A replica with a lower value is preferred as leader. */
   readonly priority: number;
 }
 
-/** What a replica says of the state of its log with every answer. */
+/** The state of its log that a replica reports in every response. */
 export interface LogHealth {
-  /** counts the times durable log was lost there: answers from before it count no more */
+  /** Counts the replica's losses of durable log. A response from before a loss is void. */
   readonly mendings: number;
   readonly impaired: boolean;
-  /** its database holds everything below: no flashback cuts its log before */
+  /** Its database holds everything below this LSN, so no flashback may truncate its log earlier. */
   readonly checkpoint: Lsn;
 }
 
 export type PalfMessage =
   // --- election ---
-  /** would you let me lead? Nothing is promised by either side */
+  /** A pre-vote: asks whether the receiver would vote for the sender. Neither side promises anything. */
   | {
       readonly kind: 'canvass';
       readonly proposal: ProposalId;
@@ -36,7 +36,7 @@ export type PalfMessage =
       readonly insist: boolean;
     }
   | { readonly kind: 'support'; readonly proposal: ProposalId; readonly round: number }
-  /** `isMember`: the candidate is a member in the record the answerer holds, of that version */
+  /** `isMember` says whether the candidate is a member in the sender's record, which has that version. */
   | {
       readonly kind: 'oppose';
       readonly proposal: ProposalId;
@@ -46,8 +46,8 @@ export type PalfMessage =
       readonly isMember: boolean;
     }
   /**
-   * Vote, log prepare and lease in one. `leaseMs`: how long the sender counts on the word that it asks for. `released`: the leader
-   * of that proposal handed over to the sender; 0 for none.
+   * Requests a vote, a log promise and a lease at once. The sender relies on the lease for `leaseMs`.
+   * `released` is the proposal whose leader handed over to the sender, or 0.
    */
   | {
       readonly kind: 'prepare';
@@ -57,7 +57,7 @@ export type PalfMessage =
       readonly version: ConfigVersion;
       readonly released: ProposalId;
     }
-  /** durable: nothing of a lower proposal is taken from here on; this is what the log holds */
+  /** Promises durably to accept nothing from a lower proposal, and describes the sender's log. */
   | ({
       readonly kind: 'promise';
       readonly proposal: ProposalId;
@@ -67,10 +67,10 @@ export type PalfMessage =
       readonly committed: LogPosition;
       readonly cutApplied: ConfigVersion;
     } & LogHealth)
-  /** the answerer has promised `promised`, or keeps a lease it promised to another */
+  /** The sender has promised `promised`, or is honouring a lease that it granted to another replica. */
   | { readonly kind: 'reject'; readonly proposal: ProposalId; readonly promised: ProposalId }
   // --- lease ---
-  /** `leaseMs`: as in `prepare` */
+  /** `leaseMs` has the same meaning as in `prepare`. */
   | {
       readonly kind: 'renew';
       readonly proposal: ProposalId;
@@ -83,15 +83,15 @@ export type PalfMessage =
       readonly proposal: ProposalId;
       readonly sentAt: MonoMs;
       readonly priority: number;
-      /** its disk answers in time */
+      /** Whether the sender's disk responds in time. */
       readonly healthy: boolean;
     } & LogHealth)
-  /** the leader gave up its lease: lead, if you can */
+  /** The leader has given up its lease, and asks the receiver to take over. */
   | { readonly kind: 'hand-over'; readonly proposal: ProposalId }
-  /** the candidate or leader of this proposal wants the lease no more */
+  /** The candidate or leader of this proposal releases its lease. */
   | { readonly kind: 'resign'; readonly proposal: ProposalId }
   // --- log ---
-  /** groups that follow `prev` in the sender's log; without groups: does your log hold `prev`? */
+  /** Carries the groups after `prev`. Without groups, it asks whether the receiver's log holds `prev`. */
   | {
       readonly kind: 'push';
       readonly proposal: ProposalId;
@@ -99,14 +99,14 @@ export type PalfMessage =
       readonly committed: Lsn;
       readonly groups: readonly ClosedGroup[];
     }
-  /** durable: the log up to `flushed` is the leader's. Up to `received` it is too, but not durable yet */
+  /** The sender's log matches the leader's up to `received`, and is durable up to `flushed`. */
   | ({
       readonly kind: 'ack';
       readonly proposal: ProposalId;
       readonly flushed: Lsn;
       readonly received: Lsn;
     } & LogHealth)
-  /** a push that did not fit: the log ends at `end`, and up to `committed` it is everybody's */
+  /** Rejects a push that does not continue the log, which ends at `end` and is agreed up to `committed`. */
   | ({
       readonly kind: 'mismatch';
       readonly proposal: ProposalId;
@@ -114,19 +114,19 @@ export type PalfMessage =
       readonly committed: LogPosition;
     } & LogHealth)
   | { readonly kind: 'commit'; readonly proposal: ProposalId; readonly committed: Lsn }
-  /** the log that was asked for is gone: begin from a copy at or behind `base` */
+  /** The requested log is gone. The receiver must rebuild from a copy at or after `base`. */
   | { readonly kind: 'rebuild'; readonly proposal: ProposalId; readonly base: LogPosition }
-  /** the log of the sender does not go through `at`, where the receiver's committed log ends: begin from a copy, likewise */
+  /** The sender's log does not contain `at`, the receiver's committed end. The receiver must rebuild. */
   | {
       readonly kind: 'parted';
       readonly proposal: ProposalId;
       readonly at: LogPosition;
       readonly base: LogPosition;
     }
-  /** a replica that lost log has all it ever said to be durable when its log reaches `end` */
+  /** A replica that lost log has regained all that it acknowledged once its log reaches `end`. */
   | { readonly kind: 'mend'; readonly proposal: ProposalId; readonly mendings: number; readonly end: Lsn }
   // --- reconfirm ---
-  /** groups behind `from`, wanted by a candidate from the replica that promised the most */
+  /** A candidate requests the groups after `from` from the replica whose promise showed the newest log. */
   | {
       readonly kind: 'fetch';
       readonly proposal: ProposalId;
@@ -149,8 +149,8 @@ export type PalfMessage =
     }
   // --- config record ---
   /**
-   * `start`: end of the leader's log when it began; `barrier`: log that must be durable before the record is taken; `after`: the
-   * record that it follows.
+   * `start` is the end of the leader's log at the start of its term. The log must be durable up to `barrier`
+   * before the record is accepted. `after` is the version of the preceding record.
    */
   | {
       readonly kind: 'config';
@@ -161,9 +161,9 @@ export type PalfMessage =
       readonly after: ConfigVersion;
     }
   /**
-   * An arbiter's, to a member of it whose own record is older: what it was told with `config`, whose sender may be gone. `since`: the
-   * first of the records in a row up to this one that the arbiter took, and that all have its voters and degraded replicas. Between
-   * two of them there may be others that it did not take only where the members are two.
+   * An arbiter forwards a `config`, whose sender may be gone, to a member with an older record. `since` is
+   * the first in the run of records that the arbiter accepted, up to this one, with the same voters and
+   * degraded replicas. The run may skip records only if there are at most two members.
    */
   | {
       readonly kind: 'record';
@@ -173,7 +173,7 @@ export type PalfMessage =
       readonly barrier: Lsn;
       readonly since: ConfigVersion;
     }
-  /** durable: this record is held, and the log holds its barrier */
+  /** The sender has durably stored this record, and the log up to its barrier. */
   | ({
       readonly kind: 'config-ack';
       readonly proposal: ProposalId;
@@ -183,12 +183,12 @@ export type PalfMessage =
 export type PalfMessageOf<K extends PalfMessage['kind']> = Extract<PalfMessage, { kind: K }>;
 
 /**
- * Log, and what is said of log that may still be on its way. Everything else overtakes it: a lease is renewed, a vote given and log
- * acknowledged in time, however much log a slow network has to carry.
+ * Separates log, and notices about log that may be in flight, from other messages, which overtake them. Lease
+ * renewals, votes and acknowledgements thus arrive in time, however much log a slow network has to carry.
  *
- * That is safe because the cores rely on no order at all: a message counts for its proposal alone, log is taken where it continues
- * the log that is there, and what is committed counts as far as the log was compared. Order saves work: who hears of log
- * that it does not have says so, and gets it again.
+ * This is safe because the cores rely on no ordering: a message counts only for its proposal, log is accepted
+ * only where it continues the local log, and a commit counts only as far as the logs were compared. Ordering
+ * only saves work: a replica that learns of log that it lacks reports that, and the log is sent again.
  */
 export function laneOf({ kind }: PalfMessage): Lane {
   if (kind === 'commit') return 'notice';
@@ -196,8 +196,9 @@ export function laneOf({ kind }: PalfMessage): Lane {
 }
 
 /**
- * `log`: it may be large, or has to come behind what is. Such messages keep their order among themselves and do not hold up those of
- * `control`, which overtake them. `notice`: in order with `log`, but no commit waits for it, so it may wait for other log to go with.
+ * `log` messages may be large, or must follow large ones. They stay in order, and `control` messages overtake
+ * them. A `notice` stays in order with `log`, but no commit waits for it, so it may be batched with later
+ * log.
  */
 export type Lane = 'control' | 'log' | 'notice';
 

@@ -1,6 +1,7 @@
 /**
- * The user name of an invitation, and of a site credential that came from one, ends with the pins of the sites' TLS keys. Every
- * stored route has its user name, so a login knows that it needs TLS wherever it is made, also while the sys tenant is unavailable.
+ * The user name of an invitation, and of a site credential that came from one, ends with the pins of the
+ * sites' TLS keys. Every stored route has its user name, so a login knows that it needs TLS wherever it is
+ * made, also while the sys tenant is unavailable.
  */
 
 /** Undefined for any other user. */

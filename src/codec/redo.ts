@@ -1,15 +1,17 @@
 /**
- * The redo body: the page changes of one SQLite commit, as byte ranges. The clog, the archive and every standby store it byte
- * for byte.
+ * The redo body: the page changes of one SQLite commit, as byte ranges. The clog, the archive and every
+ * standby store it byte for byte.
  *
  *   pageSizeExponent u8 · transactions · databasePages · pageCount
- *   per page:  pgno · rangeCount (0: the whole page follows) · per range: gap from the last range's end · length · bytes
+ *   per page:  pgno · rangeCount (0: the whole page follows)
+ *   per range: gap from the last range's end · length · bytes
  *
- * Numbers without a width are varints (varint.ts). Writing the ranges in order over the previous image gives the new image,
- * and writing them again changes nothing: redo is idempotent. No page number exceeds `databasePages`.
+ * Numbers without a width are varints (varint.ts). Writing the ranges in order over the previous image gives
+ * the new image, and writing them again changes nothing: redo is idempotent. No page number exceeds
+ * `databasePages`.
  *
- * Decoding never throws on untrusted bytes: it validates the whole body once and returns a problem. It must never return a
- * record that would write outside a page or outside the database.
+ * Decoding never throws on untrusted bytes: it validates the whole body once and returns a problem. It must
+ * never return a record that would write outside a page or outside the database.
  */
 import { assert } from '../base/assert.ts';
 import { redoPartBytesMax } from './limits.ts';
@@ -19,22 +21,22 @@ import { copyBytes, type WordBuffer, wordBuffer } from './word-buffer.ts';
 
 const pageSizeExponentMin = 9;
 const pageSizeExponentMax = 16;
-/** SQLite's own limit, SQLITE_MAX_PAGE_COUNT */
+/** This is SQLite's own limit, SQLITE_MAX_PAGE_COUNT. */
 const databasePagesMax = 0xff_ff_ff_fe;
-/** exponent and three varints */
+/** The header holds the exponent and three varints. */
 const headerBytesMax = 1 + 3 * varintBytesMax;
 
 /** A validated redo body. The pages are still encoded; `visitRedoPages` walks them without copying. */
 export interface DecodedRedo {
   readonly kind: 'redo';
   readonly pageBytes: number;
-  /** commits of clients in this record; 0 for internal work */
+  /** The number of client commits in this record; 0 for internal work. */
   readonly transactions: number;
-  /** size of the database after it */
+  /** The size of the database after this record. */
   readonly databasePages: number;
   readonly pageCount: number;
   readonly body: Uint8Array;
-  /** where the first page starts in `body` */
+  /** Where the first page starts in `body`. */
   readonly pagesAt: number;
 }
 
@@ -44,11 +46,11 @@ export interface RedoProblem {
 }
 
 export interface RedoVisitor {
-  /** `body[at, at + pageBytes)` is the new page */
+  /** `body[at, at + pageBytes)` is the new page. */
   wholePage(pgno: number, body: Uint8Array, at: number): void;
-  /** before the first range of a page that is not whole; a page without change has none */
+  /** Is called before the first range of a partial page. An unchanged page has no ranges. */
   beginPage(pgno: number): void;
-  /** `body[at, at + length)` replaces the bytes from `offset` in the page of the last `beginPage` */
+  /** `body[at, at + length)` replaces the bytes from `offset` in the page of the last `beginPage`. */
   range(offset: number, length: number, body: Uint8Array, at: number): void;
 }
 
@@ -129,8 +131,8 @@ export function visitRedoPage({ body, pageBytes }: DecodedRedo, at: number, visi
 }
 
 /**
- * Builds redo bodies. One encoder serves all tenants of a thread: `begin`, the pages, `finish`; what it returns is
- * the caller's own, nothing of it is kept.
+ * Builds redo bodies: call `begin`, add the pages, then call `finish`. One encoder serves all tenants of a
+ * thread. The caller owns the result, and the encoder keeps no reference to it.
  */
 export class RedoEncoder {
   readonly #ranges = new DeltaRanges();
@@ -143,7 +145,7 @@ export class RedoEncoder {
   #pageCount = 0;
   #parts: Uint8Array<ArrayBuffer>[] = [];
 
-  /** What the last `changedPage` found; until the next one. */
+  /** The ranges that the last `changedPage` found. They are valid until the next call. */
   get changes(): DeltaRanges {
     return this.#ranges;
   }
@@ -162,7 +164,7 @@ export class RedoEncoder {
     this.#at = headerBytesMax;
   }
 
-  /** A page that is logged as it is, `image[at, at + pageBytes)`. */
+  /** Logs the whole page `image[at, at + pageBytes)`. */
   wholePage(pgno: number, image: WordBuffer, at: number): void {
     this.#makeRoom();
     this.#varint(pgno);
@@ -172,8 +174,9 @@ export class RedoEncoder {
   }
 
   /**
-   * A page whose previous image the log already has: logged as the ranges that changed, or whole if that is shorter.
-   * `at` and `previousAt` are byte offsets of the images. Returns false, and logs nothing, if nothing changed.
+   * Logs a page whose previous image is already in the log as the ranges that changed, or whole if that is
+   * shorter. `at` and `previousAt` are byte offsets of the images. Returns false, and logs nothing, if
+   * nothing changed.
    */
   changedPage(
     pgno: number,
@@ -206,7 +209,7 @@ export class RedoEncoder {
     return true;
   }
 
-  /** The body in parts of at most `redoPartBytesMax`. A body of a few KiB is one part and shares its memory. */
+  /** Returns the body in parts of at most `redoPartBytesMax`. A small body is one part in shared memory. */
   finish(transactions: number, databasePages: number): Uint8Array<ArrayBuffer>[] {
     assert(this.#exponent > 0, 'a record was begun');
     assert(databasePages >= 1 && databasePages <= databasePagesMax, 'a database has pages');
@@ -224,7 +227,7 @@ export class RedoEncoder {
     return parts;
   }
 
-  /** Encodes the header aside, where its length does not matter yet; returns it. */
+  /** Encodes the header into a separate buffer, and returns its length. */
   #encodeHeader(transactions: number, databasePages: number): number {
     const header = this.#header;
     header[0] = this.#exponent;
@@ -233,7 +236,7 @@ export class RedoEncoder {
     return writeVarint(header, at, this.#pageCount);
   }
 
-  /** Room for one page in the worst case: its bytes, and ranges whose numbers take three bytes each. */
+  /** Reserves the worst case for one page: its bytes, and ranges whose numbers take three bytes each. */
   #makeRoom(): void {
     if (this.#at + 4 * this.#pageBytes + 64 <= this.#out.length) return;
     this.#parts.push(copyOf(this.#out, 0, this.#at));
@@ -257,10 +260,10 @@ const copyOf = (source: Uint8Array, from: number, to: number): Uint8Array<ArrayB
   return copy;
 };
 
-/** Bodies up to this size share memory; that of a larger one is its own, and may be handed to another thread. */
+/** Bodies up to this size share memory. A larger one owns its memory, which can move to another thread. */
 const sharedBytesMax = 4_096;
 
-/** The same for a whole body: of a little one in memory shared with others, which costs a tenth to allocate. */
+/** Copies a whole body. A small one goes into shared memory, which is ten times cheaper to allocate. */
 const bodyOf = (source: Buffer, from: number, to: number): Uint8Array<ArrayBuffer> => {
   if (to - from > sharedBytesMax) return copyOf(source, from, to);
   const copy = Buffer.allocUnsafe(to - from);

@@ -1,14 +1,15 @@
 /**
- * Messages by which a replica with damaged log fetches the same bytes from another replica. They share the transport with palf
- * messages, and are distinguished by their first bytes.
+ * Messages by which a replica with damaged log fetches the same bytes from another replica. They share the
+ * transport with palf messages, and are distinguished by their first bytes.
  *
- *   0 magic 'OBRP' u32 · 4 version u8 · 5 kind u8 (1 ask, 2 log, 3 none) · 6 zero u16 · 8 request number u32
- *   12 checksum of the position u32 · 16 its LSN u64 · 24 its SCN u64 · 32 requester's last flashback: proposal id u64
- *   40 and sequence u64 (ask) · 48 bytes wanted u32 (ask) · 52 checksum u32 · 56 groups (log)
+ *   0 magic 'OBRP' u32 · 4 version u8 · 5 kind u8 (1 ask, 2 log, 3 none) · 6 zero u16
+ *   8 request number u32 · 12 checksum of the position u32 · 16 its LSN u64 · 24 its SCN u64
+ *   32 requester's last flashback: proposal id u64 · 40 and sequence u64 (ask)
+ *   48 bytes wanted u32 (ask) · 52 checksum u32 · 56 groups (log)
  *
- * The header has a checksum, and the groups are verified by the checksum chain that starts at the position. That chain cannot
- * distinguish log that a flashback truncated from the log written in its place, because both start at the truncation point.
- * Decoding never throws.
+ * The header has a checksum, and the groups are verified by the checksum chain that starts at the position.
+ * That chain cannot distinguish log that a flashback truncated from the log written in its place, because
+ * both start at the truncation point. Decoding never throws.
  */
 import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
 import { lsn, proposalId, scn } from '../base/scalars.ts';
@@ -21,7 +22,7 @@ const checksumAt = 52;
 const headBytes = 56;
 
 export type RepairMessage =
-  /** which committed groups follow this position in a log whose last flashback is `cut`? */
+  /** Requests the committed groups after this position, in a log whose last flashback is `cut`. */
   | {
       readonly kind: 'ask';
       readonly id: number;
@@ -30,7 +31,7 @@ export type RepairMessage =
       readonly bytesMax: number;
     }
   | { readonly kind: 'log'; readonly id: number; readonly at: LogPosition; readonly bytes: Uint8Array }
-  /** none that this replica has: it is recycled, not committed yet, or another history */
+  /** The replica lacks those groups: they are recycled, not yet committed, or from another history. */
   | { readonly kind: 'none'; readonly id: number; readonly at: LogPosition };
 
 const kinds = ['ask', 'log', 'none'] as const;
@@ -54,7 +55,7 @@ export function encodeRepair(message: RepairMessage): readonly Uint8Array[] {
   return message.kind === 'log' ? [head, message.bytes] : [head];
 }
 
-/** `foreign`: no message of this kind at all. `bad`: damaged, or of a newer program. */
+/** Returns `foreign` for any other kind of message, and `bad` for a damaged or newer one. */
 export function decodeRepair(bytes: Uint8Array): RepairMessage | 'foreign' | 'bad' {
   if (bytes.length < 4 || viewOf(bytes).getUint32(0, true) !== repairMagic) return 'foreign';
   if (bytes.length < headBytes) return 'bad';

@@ -1,6 +1,6 @@
 /**
- * The body of a role entry: a tenant's role change, written into its own log so that every copy of the log carries it (W5).
- * Versioned JSON; unknown fields are ignored. Decoding never throws on untrusted bytes.
+ * The body of a role entry: a tenant's role change, written into its own log so that every copy of the log
+ * carries it (W5). Versioned JSON; unknown fields are ignored. Decoding never throws on untrusted bytes.
  */
 import { assert } from '../base/assert.ts';
 import { type Lsn, lsn, type RoleEpoch, roleEpoch, type Scn, scn } from '../base/scalars.ts';
@@ -11,25 +11,25 @@ import { parseJson } from './json-bytes.ts';
 const roleEntryVersion = 1;
 
 type RoleEvent =
-  /** first entry of a primary: a new epoch begins */
+  /** The first entry of a primary. It begins a new epoch. */
   | 'opened'
-  /** last entry of a primary before a switchover */
+  /** The last entry of a primary before a switchover. */
   | 'sealed'
-  /** first entry of a primary whose switchover was rolled back: a new epoch too */
+  /** The first entry of a primary whose switchover was rolled back. It also begins a new epoch. */
   | 'reopened';
 
 export interface RoleEntry {
   readonly event: RoleEvent;
   readonly epoch: RoleEpoch;
-  /** the site that wrote it */
+  /** The site that wrote it. */
   readonly site: string;
-  /** of the switchover or failover it belongs to; empty for the first opening */
+  /** The id of the switchover or failover; empty for the first epoch. */
   readonly operationId: string;
-  /** sealed: the site that may open next */
+  /** For `sealed`, the site that may become primary next. */
   readonly target?: string;
-  /** sealed: who decides whether the target opened: the target's journal, or the archive chain */
+  /** For `sealed`, whether the target's journal or the archive chain decides if the target was promoted. */
   readonly arbiter?: 'network' | 'archive';
-  /** opened: everything up to here was inherited */
+  /** For `opened`, the end of the inherited log. */
   readonly cutLsn?: Lsn;
   readonly cutScn?: Scn;
 }

@@ -1,10 +1,10 @@
 /**
- * The frames of one connection, in both directions: splits received bytes into frames and verifies their MACs. A direction is
- * unauthenticated until it has a key; from the next frame on, each frame ends with a MAC. The channel interprets the frames
- * and handles invalid ones.
+ * The frames of one connection, in both directions: splits received bytes into frames and verifies their
+ * MACs. A direction is unauthenticated until it has a key; from the next frame on, each frame ends with a
+ * MAC. The channel interprets the frames and handles invalid ones.
  *
- * Must never deliver an unverified frame, or deliver frames re-entrantly: bytes that arrive while a frame is being handled are
- * processed by the loop that is already running.
+ * Must never deliver an unverified frame, or deliver frames re-entrantly: bytes that arrive while a frame is
+ * being handled are processed by the loop that is already running.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { assert } from '../base/assert.ts';
@@ -12,11 +12,11 @@ import { encodeFrameHeader, FrameReader } from './frame.ts';
 import { FrameSeal, frameSealBytes } from './frame-seal.ts';
 
 export interface SealedFramesOptions {
-  /** The limit of a type without its seal, or undefined for one not welcome now; `isSealed`: what comes has seals. */
+  /** Returns a type's limit without the MAC, or undefined to reject it. `isSealed`: frames have MACs. */
   readonly payloadBytesMax: (type: number, isSealed: boolean) => number | undefined;
-  /** what people are told of a frame too short for its seal */
+  /** The error message for a frame that is too short to hold its MAC. */
   readonly withoutSeal: string;
-  /** false: what has come waits, for ever if the channel is closed */
+  /** While this is false, received bytes stay buffered. It stays false once the channel is closed. */
   readonly isReading: () => boolean;
   readonly onFrame: (type: number, payload: Uint8Array) => void;
   /** No frame after it can be trusted: the channel closes. */
@@ -48,13 +48,13 @@ export class SealedFrames {
     this.#sending = new FrameSeal(key);
   }
 
-  /** The first frame with a seal follows the last one that was given on. */
+  /** Requires a MAC on every frame after the last one delivered. */
   verifyReceived(key: Uint8Array): void {
     assert(this.#receiving === undefined, 'what is received gets its key once');
     this.#receiving = new FrameSeal(key);
   }
 
-  /** The next frame to be sent, as parts: its header, the payload as it is, its seal. Whoever asks for one sends it. */
+  /** Returns the next frame's header, unchanged payload and MAC. The caller must send every such frame. */
   encode(type: number, payload: readonly Uint8Array[]): Uint8Array[] {
     const parts = this.#sending === undefined ? payload : [...payload, this.#sending.next(type, payload)];
     return [encodeFrameHeader(type, parts), ...parts];
@@ -64,7 +64,7 @@ export class SealedFrames {
     this.#reader.push(bytes);
   }
 
-  /** Gives on every whole frame that is there. */
+  /** Delivers every complete buffered frame. */
   drain(): void {
     if (this.#draining) return;
     this.#draining = true;

@@ -1,7 +1,7 @@
 /**
- * An archive segment: a run of whole committed groups of one log stream, stored as one immutable object. A fixed header
- * identifies the log, the tenant incarnation, and the start and end of the run. The body is the groups, zstd-compressed or
- * plain.
+ * An archive segment: a run of whole committed groups of one log stream, stored as one immutable object. A
+ * fixed header identifies the log, the tenant incarnation, and the start and end of the run. The body is the
+ * groups, zstd-compressed or plain.
  *
  * Decoding never throws or returns a partial value: untrusted or damaged bytes return a problem.
  */
@@ -26,7 +26,7 @@ export interface SegmentHeader {
   readonly start: LogPosition;
   readonly end: LogPosition;
   readonly compression: SegmentCompression;
-  /** length of the groups, headers included: always `end.lsn - start.lsn` */
+  /** The length of the groups with their headers, which is always `end.lsn - start.lsn`. */
   readonly rawBytes: number;
 }
 
@@ -35,7 +35,7 @@ export type SegmentDecoding =
   | { readonly kind: 'newer'; readonly version: number }
   | { readonly kind: 'problem'; readonly why: string };
 
-/** Writes to the start of `into`, if given. A body that lies behind the header there already is not copied. */
+/** Writes to the start of `into`, if given. A body that is already in place there is not copied. */
 export function encodeSegment(header: SegmentHeader, body: Uint8Array, into?: Uint8Array): Uint8Array {
   assert(header.end.lsn - header.start.lsn === header.rawBytes, 'a segment holds exactly its LSN range');
   assert(header.rawBytes <= segmentRawBytesMax, 'a segment is bounded');

@@ -1,6 +1,6 @@
 /**
- * Reads and writes 64-bit little-endian fields as JS numbers. Positions and clocks fit in 53 bits, so no bigint is allocated
- * per field. A stored value above 2^53 is invalid and reads as -1, which no field allows.
+ * Reads and writes 64-bit little-endian fields as JS numbers. Positions and clocks fit in 53 bits, so no
+ * bigint is allocated per field. A stored value above 2^53 is invalid and reads as -1, which no field allows.
  */
 import { assert } from '../base/assert.ts';
 

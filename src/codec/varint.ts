@@ -1,6 +1,6 @@
 /**
- * The varints of the clog: 7 bits per byte, least significant first, at most 8 bytes, for values up to 2^53 − 1. Only the
- * shortest encoding is accepted, so that equal values have equal bytes.
+ * The varints of the clog: 7 bits per byte, least significant first, at most 8 bytes, for values up to 2^53 −
+ * 1. Only the shortest encoding is accepted, so that equal values have equal bytes.
  */
 import { assert } from '../base/assert.ts';
 
@@ -20,17 +20,17 @@ export function writeVarint(target: Uint8Array, offset: number, value: number): 
   return at;
 }
 
-/** Where a decoder stands in foreign bytes; it never reads at or after `end`. */
+/** A decoder's position in untrusted bytes. It never reads at or after `end`. */
 export interface Cursor {
   readonly bytes: Uint8Array;
   offset: number;
   readonly end: number;
 }
 
-/** The varint at the cursor, which moves behind it; -1 (cursor undefined) if there is no well-formed one. */
+/** Reads a varint and advances the cursor. Returns -1 if it is malformed, leaving the cursor unspecified. */
 export function readVarint(cursor: Cursor): number {
   const { bytes, offset } = cursor;
-  // Nearly all have one byte or two, and need no arithmetic of floats.
+  // Nearly all varints have one or two bytes, and need no floating-point arithmetic.
   if (offset + 1 < cursor.end) {
     const low = bytes[offset] as number;
     const high = bytes[offset + 1] as number;

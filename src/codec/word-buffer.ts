@@ -1,11 +1,11 @@
 /**
- * A buffer with views as bytes and as little-endian words. The views are created once, because creating one costs more than
- * copying a row.
+ * A buffer with views as bytes and as little-endian words. The views are created once, because creating one
+ * costs more than copying a row.
  */
 export interface WordBuffer {
   readonly bytes: Buffer<ArrayBuffer>;
   readonly words: Int32Array<ArrayBuffer>;
-  /** for words at any offset */
+  /** Accesses words at unaligned offsets. */
   readonly view: DataView<ArrayBuffer>;
 }
 
@@ -18,10 +18,10 @@ export function wordBuffer(bytes: number): WordBuffer {
   };
 }
 
-/** Up to this a loop is quicker than a call of the runtime's copy. */
+/** Up to this size, a loop is faster than the runtime's copy function. */
 const shortCopyBytes = 384;
 
-/** Copies `source[from, from + length)` to `target[at, …)`, which is other memory. */
+/** Copies `source[from, from + length)` to `target[at, …)`, which must be different memory. */
 export function copyBytes(
   source: WordBuffer,
   from: number,
@@ -36,7 +36,7 @@ export function copyBytes(
   const input = source.view;
   const output = target.view;
   let done = 0;
-  // Not as 64-bit integers: only the runtime's last compiler does that without making a bigint of each.
+  // Copying 64-bit integers would allocate a bigint for each, except in V8's top compiler tier.
   for (; done + 8 <= length; done += 8) {
     output.setInt32(at + done, input.getInt32(from + done, true), true);
     output.setInt32(at + done + 4, input.getInt32(from + done + 4, true), true);

@@ -1,4 +1,4 @@
-/** Finds out whether DuckDB is installed, and how to add it. It is large, so it is no dependency of the package. */
+/** Finds out whether DuckDB is installed, and how to add it. It is too large to be a dependency. */
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,7 +9,7 @@ export const duckdbVersion = '2.0.0-r.1';
 
 const ownRoot = resolve(fileURLToPath(new URL('../..', import.meta.url)));
 
-/** Throws OBS_COLUMNSTORE_NOT_INSTALLED, also for another version: the check of queries depends on this one's syntax tree. */
+/** Throws OBS_COLUMNSTORE_NOT_INSTALLED, also for other versions: query checks rely on this syntax tree. */
 export function requireDuckdb(server: string, packageRoot = ownRoot): void {
   if (installedVersion(packageRoot) !== duckdbVersion)
     throw new ObError('OBS_COLUMNSTORE_NOT_INSTALLED', { server, command: installCommand(packageRoot) });

@@ -1,12 +1,12 @@
 /** Fixed limits of the columnstore. */
 
 // --- following a replica ---
-/** The pause between two batches of changes. Each batch has a fixed cost, and reads a page once however often it has changed. */
+/** The pause between batches. Each has a fixed cost, and reads a page once however often it has changed. */
 export const batchIntervalMs = 500;
 /** Bounds of the backoff for restarting a store's process. */
 export const restartMsMin = 250;
 export const restartMsMax = 60_000;
-/** A store's process reports this often. One that stays silent is killed, because it may be holding back checkpoints. */
+/** A store's process reports this often. A silent one is killed, since it may hold back checkpoints. */
 export const aliveMs = 5_000;
 export const silenceMs = 120_000;
 /** A table with more changed rows in one batch is loaded again. */
@@ -20,7 +20,7 @@ export const chunkBytesMax = 8_388_608;
 export const treeDepthMax = 32;
 
 // --- queries ---
-/** Running and waiting queries on one server. Each may take one of its 16 byte streams, which rebuilds need too. */
+/** Running and waiting queries per server. Each may take one of 16 byte streams, which rebuilds need too. */
 export const serverQueriesMax = 8;
 /** Running queries in one store. Each takes one of Node's four pool threads, and the loader needs one. */
 export const runningQueriesMax = 2;
@@ -37,7 +37,10 @@ export const queryPollMs = 50;
 export const interruptGraceMs = 5_000;
 /** Temporary files of queries, as a multiple of the memory limit. */
 export const spillFactor = 4;
-/** DuckDB does not count all memory. Queries fail when the process has grown by this multiple of the limit, and at twice that it exits. */
+/**
+ * DuckDB does not count all memory. Queries fail when the process has grown by this multiple of the limit,
+ * and at twice that it exits.
+ */
 export const growthFactor = 1.5;
 /** How long `verify` waits for one store. */
 export const verifyMsMax = 1_800_000;

@@ -42,7 +42,7 @@ export interface StoreOperations {
   open: { request: StoreSettings & { readonly directory: string }; response: null };
   /** Takes a snapshot of the SQLite database, in place of any earlier one. Replay must be paused. */
   snapshot: { request: { readonly path: string }; response: null };
-  /** Brings the store to that snapshot in one transaction, and releases it. After a failure the process must be replaced. */
+  /** Applies the snapshot in one transaction and releases it. After a failure, replace the process. */
   apply: { request: Batch; response: BatchOutcome };
   query: { request: Query; response: EncodedResult };
 }

@@ -5,10 +5,10 @@ import { useEffect, useRef } from 'preact/hooks';
 interface ModalProps {
   readonly title: string;
   readonly children: ComponentChildren;
-  /** shown beside the buttons */
+  /** The text shown beside the buttons. */
   readonly note?: string | false;
   readonly closeLabel: string;
-  /** false hides the submit button */
+  /** False hides the submit button. */
   readonly submitLabel: string | false;
   readonly canSubmit: boolean;
   readonly isDangerous?: boolean;

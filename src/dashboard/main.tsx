@@ -1,4 +1,4 @@
-/** The dashboard's entry point: logs in, follows the server's overviews, and shows the page that the URL's fragment names. */
+/** The dashboard's entry point: logs in, follows the server's overviews, and routes by URL fragment. */
 import { type JSX, render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { isObError } from '../base/errors.ts';

@@ -1,10 +1,10 @@
-/** Starts a small write load in a process that outlives this one. It ends once it has not been able to log in for a minute. */
+/** Starts a small write load in a process that outlives this one. It ends after a minute of failed logins. */
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { moduleBeside } from '../platform/thread.ts';
 
 export interface BackgroundLoad {
-  /** the proxy's SQL port on loopback */
+  /** The proxy's SQL port on loopback. */
   readonly port: number;
   readonly user: string;
   readonly password: string;

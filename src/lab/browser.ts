@@ -1,4 +1,7 @@
-/** The system's Chromium, headless and without its own network traffic. Import it lazily: only a checkout has playwright-core. */
+/**
+ * The system's Chromium, headless and without its own network traffic. Import it lazily: only a checkout has
+ * playwright-core.
+ */
 import { execFileSync } from 'node:child_process';
 import { type Browser, chromium } from 'playwright-core';
 

@@ -1,8 +1,9 @@
 /**
  * Loopback ports for servers that are stopped and restarted at the same address.
  *
- * A TCP port looks free while its server is down. This process therefore reserves each port by binding the UDP port of the same
- * number until it exits. Other callers, in this process or another, skip reserved ports, and a crash leaves no stale reservation.
+ * A TCP port looks free while its server is down. This process therefore reserves each port by binding the
+ * UDP port of the same number until it exits. Other callers, in this process or another, skip reserved ports,
+ * and a crash leaves no stale reservation.
  */
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
@@ -24,7 +25,7 @@ export async function freePort(): Promise<number> {
   throw new ObError('OBS_SITE_NO_PORT', { first: firstPort, last: lastPort });
 }
 
-/** Reserves this port for the life of this process. Returns false if it is reserved already or has a listener. */
+/** Reserves a port for the life of this process. Returns false if it is reserved or has a listener. */
 export async function reservePort(port: number): Promise<boolean> {
   // Reserve first: probing a port that another process has reserved could make its server fail to bind.
   const reservation = createSocket('udp4').unref();

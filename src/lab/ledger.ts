@@ -1,9 +1,10 @@
 /**
- * A client-side record of commit outcomes. Writers insert numbered rows through the MySQL protocol and record each response.
- * Afterwards every row can be classified as acknowledged and present, acknowledged and lost, or unknown.
+ * A client-side record of commit outcomes. Writers insert numbered rows through the MySQL protocol and record
+ * each response. Afterwards every row can be classified as acknowledged and present, acknowledged and lost,
+ * or unknown.
  *
- * A writer that loses its connection or is refused moves to another server, following the leader hint if the error has one.
- * A row that was in flight when the connection broke counts as unknown.
+ * A writer that loses its connection or is refused moves to another server, following the leader hint if the
+ * error has one. A row that was in flight when the connection broke counts as unknown.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
@@ -110,8 +111,8 @@ export class Ledger {
   }
 
   /**
-   * Resolves when a commit that was sent after the call is acknowledged: what a dead server answered last may be read after its death,
-   * and says nothing of its successor. Rejects after `timeoutMs`.
+   * Resolves when a commit sent after this call is acknowledged. A dead server's last response may arrive
+   * late, and says nothing about its successor. Rejects after `timeoutMs`.
    */
   async nextAcknowledgement(timeoutMs: number): Promise<void> {
     const calledMs = performance.now();
@@ -144,7 +145,7 @@ export class Ledger {
     return [...rows].filter(n => !this.acknowledged.has(n) && !this.unknown.has(n));
   }
 
-  /** Inserts the next row over this connection and records the outcome. Rejects with the connection's error. */
+  /** Inserts the next row and records the outcome. Rejects with the connection's error. */
   async insert(connection: Connection, writer: number, options: { timeout?: number } = {}): Promise<void> {
     const n = this.#next;
     this.#next += 1;
@@ -221,7 +222,7 @@ export class Ledger {
     }
   }
 
-  /** The first column of what a statement gives at the leader (found by asking) or at the server of a port. */
+  /** Runs a query on the leader, or on the server at `port`, and returns the first column. */
   async #query(sql: string, port?: number): Promise<number[]> {
     const deadline = performance.now() + findLeaderMs;
     for (let site = 0; ; site += 1) {

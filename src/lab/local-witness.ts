@@ -1,4 +1,4 @@
-/** An arbiter or observer process on loopback, for the demo, the benchmarks and the process tests. It keeps its address across restarts. */
+/** An arbiter or observer on loopback for demos, benchmarks and tests. Its address survives restarts. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';

@@ -10,7 +10,7 @@ import { holdsWithin } from './wait.ts';
 export interface Minio extends AsyncDisposable {
   readonly endpoint: string;
   readonly credentials: { readonly accessKeyId: string; readonly secretAccessKey: string };
-  /** with its keys; the bucket is created at first use */
+  /** Returns a location that includes the access keys. The bucket is created on first use. */
   location(bucketAndPrefix: string): string;
   stop(): Promise<void>;
 }

@@ -1,13 +1,13 @@
 /**
- * An application that knows nothing about replication: it inserts rows over one mysql2 connection, and never retries or
- * reconnects. Its rows go into the ledger, because a loss certificate counts every transaction.
+ * An application that knows nothing about replication: it inserts rows over one mysql2 connection, and never
+ * retries or reconnects. Its rows go into the ledger, because a loss certificate counts every transaction.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import type { Ledger } from './ledger.ts';
 
 export interface ClientError {
-  /** the MySQL error number; null if the connection was lost */
+  /** The MySQL error number; null if the connection was lost. */
   readonly errno: number | null;
   readonly message: string;
 }
@@ -29,7 +29,7 @@ export class PlainClient {
   readonly #ledger: Pick<Ledger, 'insert'>;
   #isRunning = false;
   #writing: Promise<void> = Promise.resolve();
-  /** when the last acknowledged write was sent, and acknowledged */
+  /** When the last acknowledged write was sent, and acknowledged. */
   #sentMs = 0;
   #acknowledgedMs = 0;
   #pauseMs = 0;
@@ -67,7 +67,7 @@ export class PlainClient {
     this.#connection.destroy();
   }
 
-  /** Starts to observe an event. Call the result when the event is over; it waits for a later write to be acknowledged. */
+  /** Starts observing an event. Call the result afterwards; it waits for a later acknowledged write. */
   observe(): () => Promise<ClientView> {
     const errorsBefore = this.errors.length;
     this.#pauseMs = 0;

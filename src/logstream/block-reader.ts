@@ -1,6 +1,6 @@
 /**
- * Reads committed groups from block files and verifies each one. A read scans from the nearest known group boundary in its
- * block, or otherwise from the start of the block.
+ * Reads committed groups from block files and verifies each one. A read scans from the nearest known group
+ * boundary in its block, or otherwise from the start of the block.
  */
 import { groupBytesMax } from '../base/limits.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
@@ -22,22 +22,22 @@ import { blockReadBytes } from './limits.ts';
 const smallSlackBytes = 16_384;
 
 /**
- * Damage found by a read. `at` is the end of the last valid group, if known. `isHeaderLost` means that `at` is the
- * start of a block whose header is damaged.
+ * Damage found by a read. `at` is the end of the last valid group, if known. `isHeaderLost` means that `at`
+ * is the start of a block whose header is damaged.
  */
 export type ReadProblem = ClogProblem & { readonly at?: LogPosition; readonly isHeaderLost?: boolean };
 
 export interface ReadTargets {
-  /** receives the groups themselves */
+  /** Receives the groups themselves. */
   readonly groups?: ClosedGroup[] | undefined;
-  /** receives the bytes, as in `LogReader.read` */
+  /** Receives the bytes, as in `LogReader.read`. */
   readonly into?: Uint8Array | undefined;
 }
 
 export class BlockReader {
   readonly #store: BlockStore;
   readonly #known = new KnownPositions();
-  /** Counts truncations. A read that began before one caches no position, since that may be in truncated log. */
+  /** Counts truncations. A read that overlaps one caches no position, which may be in truncated log. */
   #cuts = 0;
 
   constructor(store: BlockStore) {
@@ -56,8 +56,8 @@ export class BlockReader {
   }
 
   /**
-   * Reads groups, starting with the one that holds byte `from`, which is before `end`. Returns at least one, up to
-   * `bytesMax`, inside one block and none beyond `end`.
+   * Reads groups, starting with the one that holds byte `from`, which is before `end`. Returns at least one,
+   * up to `bytesMax`, inside one block and none beyond `end`.
    */
   async read(
     from: Lsn,
@@ -151,7 +151,7 @@ export class BlockReader {
       : problem(from, `the log of block ${block} begins at LSN ${header.start.lsn}`);
   }
 
-  /** Returns where a block's log ends and the next one's begins, or undefined if it cannot be read to its end. */
+  /** Returns where a block's log ends and the next begins, or undefined if it cannot be read to its end. */
   async #endOf(block: number): Promise<LogPosition | undefined> {
     const { blockBytes } = this.#store;
     const end = blockStart(block + 1, blockBytes);
@@ -166,8 +166,9 @@ export class BlockReader {
   }
 
   /**
-   * Finds the truncation point for `scn` between `from` and `end`: after the last entry whose SCN is at most that.
-   * Later padding is removed too unless it is below `kept`, because another history may have written there instead.
+   * Finds the truncation point for `scn` between `from` and `end`: after the last entry whose SCN is at most
+   * that. Later padding is removed too unless it is below `kept`, because another history may have written
+   * there instead.
    */
   async cutPosition(scn: Scn, from: LogPosition, end: Lsn, kept: Lsn): Promise<LogPosition | ClogProblem> {
     let position = from;

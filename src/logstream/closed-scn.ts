@@ -1,9 +1,10 @@
 /**
- * The closed SCN of a log stream (CockroachDB's closed timestamp): no entry beyond the committed end has, or will get, an SCN at
- * or below it. It tells readers that an idle log is complete up to a recent time, without a keep-alive entry.
+ * The closed SCN of a log stream (CockroachDB's closed timestamp): no entry beyond the committed end has, or
+ * will get, an SCN at or below it. It tells readers that an idle log is complete up to a recent time, without
+ * a keep-alive entry.
  *
- * This replica's appends stay above every value it has given out, whatever its wall clock does. A later leader's appends do so
- * as long as its wall clock is at most `closedScnMarginMs` behind this one.
+ * This replica's appends stay above every value it has given out, whatever its wall clock does. A later
+ * leader's appends do so as long as its wall clock is at most `closedScnMarginMs` behind this one.
  */
 import { closedScnMarginMs } from '../base/limits.ts';
 import { type Scn, scn, type WallMicros } from '../base/scalars.ts';

@@ -1,6 +1,7 @@
 /**
- * Delays the commit notices of one leader. A push states the committed end too, so a notice that the next push overtakes is
- * never sent. The more streams of the server are busy, the later their next push comes, and the longer a notice waits.
+ * Delays the commit notices of one leader. A push states the committed end too, so a notice that the next
+ * push overtakes is never sent. The more streams of the server are busy, the later their next push comes, and
+ * the longer a notice waits.
  *
  * To the core this is a slow network. No commit waits for a notice; only a follower's weak reads do.
  */
@@ -22,7 +23,7 @@ export class CommitNotices {
   /** At most one for each follower. */
   readonly #waiting: PalfSend[] = [];
   #dueAt: MonoMs = monoMs(0);
-  /** Set while this stream counts as busy. It is not moved for each notice, but looks at `#dueAt` when it rings. */
+  /** Set while this stream is busy. It is not reset for each notice, but checks `#dueAt` when it fires. */
   #alarm: StreamAlarm | undefined;
 
   constructor(clock: Clock, busy: BusyStreams, send: (notice: PalfSend) => void) {
@@ -45,7 +46,7 @@ export class CommitNotices {
     this.#alarm.set(this.#dueAt);
   }
 
-  /** Call before any message is sent. Only a push may overtake a notice, which must not follow the end of its term. */
+  /** Call before sending any message. Only a push may overtake a notice, which must not outlast its term. */
   before({ to, message }: PalfSend): void {
     const notice = this.#take(to);
     if (notice !== undefined && message.kind !== 'push') this.#send(notice);

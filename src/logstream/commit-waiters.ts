@@ -1,4 +1,4 @@
-/** The callers that wait for the committed end to reach an LSN, in LSN order. The owner bounds their number. */
+/** The callers that wait for an LSN to be committed, in LSN order. The owner bounds their number. */
 import { must } from '../base/assert.ts';
 import type { Lsn } from '../base/scalars.ts';
 

@@ -1,7 +1,7 @@
 /**
- * Dumps a log stream file as text and as values: a clog block (header, groups, entries and trailing bytes) or a meta image
- * (both copies). It is meant for inspecting a damaged log, so it accepts any bytes, verifies everything, and reports where and
- * why the valid log ends.
+ * Dumps a log stream file as text and as values: a clog block (header, groups, entries and trailing bytes) or
+ * a meta image (both copies). It is meant for inspecting a damaged log, so it accepts any bytes, verifies
+ * everything, and reports where and why the valid log ends.
  */
 import { unreachable } from '../base/assert.ts';
 import { metaImageBytesMax } from '../base/limits.ts';
@@ -22,7 +22,7 @@ export interface LogDumpRecord {
 
 const bad = (what: string): LogDumpRecord => ({ text: what, value: { problem: what }, sound: false });
 
-/** The records of a block file or a meta file; undefined if it is neither. `bodies`: entries in full, as hex. */
+/** Returns the records of a block or meta file, or else undefined. `bodies` adds whole entries in hex. */
 export function dumpLogFile(
   bytes: Uint8Array,
   options: { readonly bodies: boolean },

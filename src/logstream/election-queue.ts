@@ -1,15 +1,17 @@
 /**
- * Limits how many log streams of a server are awake for recovery. When a server with thousands of leaders dies, unlimited
- * elections would queue behind each other for the disk and the processor until they time out. The streams that they wake would
- * delay the renewal of other leases, and so cause more elections.
+ * Limits how many log streams of a server are awake for recovery. When a server with thousands of leaders
+ * dies, unlimited elections would queue behind each other for the disk and the processor until they time out.
+ * The streams that they wake would delay the renewal of other leases, and so cause more elections.
  *
- * A turn has two parts: the election, and the time until the stream is quiet again. Urgent streams wait only for other elections;
- * all others wait for whole turns. Each recovery starts at a low limit, which leaves the processor to the streams in use. The
- * limit grows with each quick turn, and shrinks when a turn is slow or the event loop is late. After the first few,
- * the turns of idle streams are spread evenly: one limit's worth in each lease.
+ * A turn has two parts: the election, and the time until the stream is quiet again. Urgent streams wait only
+ * for other elections; all others wait for whole turns. Each recovery starts at a low limit, which leaves the
+ * processor to the streams in use. The limit grows with each quick turn, and shrinks when a turn is slow or
+ * the event loop is late. After the first few, the turns of idle streams are spread evenly: one limit's worth
+ * in each lease.
  *
- * Streams without a majority ask for turns again and again. So that they cannot starve lower ranks, each rank of election gets at
- * least one turn in a lease, unless the server is busy with streams that it has just elected.
+ * Streams without a majority ask for turns again and again. So that they cannot starve lower ranks, each rank
+ * of election gets at least one turn in a lease, unless the server is busy with streams that it has just
+ * elected.
  */
 import { must } from '../base/assert.ts';
 import type { MonoMs } from '../base/scalars.ts';
@@ -25,8 +27,9 @@ import {
 import { StreamTimers } from './stream-timers.ts';
 
 /**
- * In order of precedence. `urgent`: a client uses the stream. `owing`: a standby or an archive may be waiting for its log.
- * `answered`: another voter or a standby is ready. `retry`: its last attempt failed. `transfer`: it has a leader, in the wrong zone.
+ * In order of precedence. `urgent`: a client uses the stream. `owing`: a standby or an archive may be waiting
+ * for its log. `answered`: another voter or a standby is ready. `retry`: its last attempt failed. `transfer`:
+ * it has a leader, in the wrong zone.
  */
 export type ElectionRank = 'urgent' | 'owing' | 'answered' | 'first' | 'retry' | 'transfer';
 
@@ -67,7 +70,7 @@ export class ElectionQueue {
     this.#admit();
   }
 
-  /** The candidate has a leader, or was woken by another server's turn. It has a turn while it is awake, even above the limit. */
+  /** The candidate has a leader, or another server woke it. While awake it has a turn, despite the limit. */
   settle(candidate: Candidate): void {
     if (this.#wasSlow(candidate) === true) this.#adjust(-2);
     this.#remove(candidate);

@@ -1,9 +1,9 @@
 /**
- * The storage of one stream's log: block files, the tail cache, and repair of damaged bytes from other replicas. It does not
- * know about roles or commit; callers pass the limit up to which they may read.
+ * The storage of one stream's log: block files, the tail cache, and repair of damaged bytes from other
+ * replicas. It does not know about roles or commit; callers pass the limit up to which they may read.
  *
- * Must never: cache anything from truncated log, return bytes that fail verification, write where a durable write may be in
- * flight, or continue after a failed write.
+ * Must never: cache anything from truncated log, return bytes that fail verification, write where a durable
+ * write may be in flight, or continue after a failed write.
  */
 import { ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
@@ -23,7 +23,7 @@ export interface LogFilesOptions {
   readonly store: BlockStore;
   /** The oldest byte on disk. */
   readonly begin: Lsn;
-  /** The end of the valid log in a block without a valid header. Nothing before it in that block is needed. */
+  /** The end of the valid log in a block with a bad header. Nothing before it in that block is needed. */
   readonly headerLostAt: Lsn | null;
   /** Fetches the committed groups after a position from another replica. Null if there is none. */
   readonly fetch: ((at: LogPosition) => Promise<LogChunk | undefined>) | null;
@@ -43,7 +43,7 @@ export class LogFiles {
   #tail = new LogTail();
   #begin: Lsn;
   #cuts = 0;
-  /** The truncation point, until the next append. No read passes it, even if its caller knows an older, later end. */
+  /** The truncation point, until the next append. No read passes it, even if given a stale, later end. */
   #cutTo = uncut;
   /** The reads in progress, each with the point to which the log was truncated meanwhile. */
   readonly #reads = new Set<{ cutTo: Lsn }>();
@@ -107,7 +107,7 @@ export class LogFiles {
     return this.#store.release();
   }
 
-  /** Groups from the one that holds byte `from` on, none beyond `end`; undefined if they are not in memory. */
+  /** Returns groups from the one that holds byte `from` up to `end`; undefined if they are not in memory. */
   recent(from: Lsn, bytesMax: number, end: Lsn): LogChunk | undefined {
     return this.#tail.read(from, bytesMax, end);
   }
@@ -117,8 +117,8 @@ export class LogFiles {
   }
 
   /**
-   * Reads groups from disk, from the one that holds byte `from` up to `end`. Throws OBS_LOG_CORRUPT, OBS_LOG_BUSY if
-   * some of them were truncated meanwhile, and what the disk throws.
+   * Reads groups from disk, from the one that holds byte `from` up to `end`. Throws OBS_LOG_CORRUPT,
+   * OBS_LOG_BUSY if some of them were truncated meanwhile, and what the disk throws.
    * @param options.mends whether to repair damaged log from another replica
    */
   async read(
@@ -155,8 +155,8 @@ export class LogFiles {
   }
 
   /**
-   * Calls `BlockReader.cutPosition`. Throws OBS_LOG_BUSY if the log was truncated meanwhile, OBS_LOG_RECYCLED,
-   * OBS_LOG_DISK_FAILED.
+   * Calls `BlockReader.cutPosition`. Throws OBS_LOG_BUSY if the log was truncated meanwhile,
+   * OBS_LOG_RECYCLED, OBS_LOG_DISK_FAILED.
    */
   async cutPosition(at: Scn, from: LogPosition, end: Lsn, kept: Lsn): Promise<LogPosition | ClogProblem> {
     const cuts = this.#cuts;

@@ -1,7 +1,7 @@
 /**
- * Reads and repairs log on a disk with a bad sector, which returns EIO until it is rewritten. This is handled like any other
- * log damage: unreadable bytes are returned as data that fails every check, so the caller repairs it, reports it or exits, as
- * it would for a flipped bit.
+ * Reads and repairs log on a disk with a bad sector, which returns EIO until it is rewritten. This is handled
+ * like any other log damage: unreadable bytes are returned as data that fails every check, so the caller
+ * repairs it, reports it or exits, as it would for a flipped bit.
  *
  * Must never present a bad sector as one that was never written (L10), or hide that a disk fails writes.
  */
@@ -49,7 +49,8 @@ export const isReadable = async (file: DiskFile, position: number, length: numbe
   (await readWhole(file, position, length)) !== undefined;
 
 /**
- * Writes bytes durably, even over an unreadable sector. The rest of its page is lost too, and remains damaged.
+ * Writes bytes durably, even over an unreadable sector. The rest of its page is lost too, and remains
+ * damaged.
  * @param quietTo no other write goes before this position
  */
 export async function writeOver(

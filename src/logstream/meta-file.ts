@@ -1,9 +1,10 @@
 /**
- * The file that stores a log stream's meta image: two copies at fixed offsets, written one after the other, so that a crash
- * can damage at most one. Two bad copies are corruption, never "no meta yet" (L10).
+ * The file that stores a log stream's meta image: two copies at fixed offsets, written one after the other,
+ * so that a crash can damage at most one. Two bad copies are corruption, never "no meta yet" (L10).
  *
- * An image is written to both copies before anything acts on it, including an image found after a crash. Otherwise damage to
- * the newer copy would leave only the stale one, and later promises would be forgotten (E5).
+ * An image is written to both copies before anything acts on it, including an image found after a crash.
+ * Otherwise damage to the newer copy would leave only the stale one, and later promises would be forgotten
+ * (E5).
  */
 import { metaImageBytesMax } from '../base/limits.ts';
 import { isProblem } from '../codec/clog.ts';
@@ -58,8 +59,9 @@ export class MetaFile {
     this.#sequence = newest.sequence;
     const good = found.filter(({ meta }) => meta.sequence === newest.sequence).map(({ copy }) => copy);
     const others = copies.filter(copy => !good.includes(copy));
-    // After a failed write, the bytes may be only in the page cache and marked clean. So both copies are rewritten, the
-    // valid-looking ones first: at most one was being written then, so the other stays intact whatever happens now.
+    // After a failed write, the bytes may be only in the page cache and marked clean. So both copies are
+    // rewritten, the valid-looking ones first: at most one was being written then, so the other stays intact
+    // whatever happens now.
     await this.#put(newest.image, [...good, ...others]);
     return { kind: 'found', image: newest.image };
   }
@@ -72,7 +74,7 @@ export class MetaFile {
 
   async #put(image: MetaImage, order: readonly number[]): Promise<void> {
     const encoded = encodeMeta(image, this.#sequence);
-    // The first write allocates both copies in full, so that a full disk stops no later one. An image states its own length.
+    // The first write allocates both copies, so a full disk stops no later one. An image states its length.
     const pages = Math.ceil(encoded.length / pageBytes);
     const bytes = new Uint8Array(this.#isAllocated ? pages * pageBytes : metaImageBytesMax);
     bytes.set(encoded);

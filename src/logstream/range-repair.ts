@@ -1,14 +1,17 @@
 /**
- * Repairs damaged log from other replicas. Requests the committed groups after a position from all of them, and accepts the
- * first response that continues the checksum chain. Also serves such requests from the local committed log. Only replicas that
- * have applied the same flashbacks exchange log: truncated log continues the chain just as its replacement does, and a replica
- * that missed the flashback still treats it as committed.
+ * Repairs damaged log from other replicas. Requests the committed groups after a position from all of them,
+ * and accepts the first response that continues the checksum chain. Also serves such requests from the local
+ * committed log. Only replicas that have applied the same flashbacks exchange log: truncated log continues
+ * the chain just as its replacement does, and a replica that missed the flashback still treats it as
+ * committed.
  *
- * A replica responds that it lacks the log only if that is permanent. One that cannot tell (it is closing, truncating, or
- * unable to read) does not respond and is asked again, because log that no replica has is given up permanently.
+ * A replica responds that it lacks the log only if that is permanent. One that cannot tell (it is closing,
+ * truncating, or unable to read) does not respond and is asked again, because log that no replica has is
+ * given up permanently.
  *
- * Must never: accept groups that do not continue exactly the requested position, send log that is uncommitted or may belong to
- * another history, wait long for unreachable nodes, or hold more than a few responses at once.
+ * Must never: accept groups that do not continue exactly the requested position, send log that is uncommitted
+ * or may belong to another history, wait long for unreachable nodes, or hold more than a few responses at
+ * once.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import type { ConfigVersion, LogChunk, LogPosition } from '../base/log-access.ts';
@@ -81,8 +84,8 @@ export class RangeRepair {
   }
 
   /**
-   * Like `fetch`, but waits for a restarting node. Throws OBS_LOG_BUSY if the outcome is unknown, because this log
-   * closes, is truncated or has too many requests in flight.
+   * Like `fetch`, but waits for a restarting node. Throws OBS_LOG_BUSY if the outcome is unknown, because
+   * this log closes, is truncated or has too many requests in flight.
    */
   async search(at: LogPosition): Promise<LogChunk | undefined> {
     const { key, peers, lastCut } = this.#options;

@@ -1,17 +1,17 @@
 /**
- * Recovers the files of a log stream at startup: reads the meta image, finishes an interrupted truncation, scans the log and
- * erases a torn tail. Afterwards the files hold exactly the reported log, and writes can continue at its end. Only damage that
- * could not be repaired is left in place.
+ * Recovers the files of a log stream at startup: reads the meta image, finishes an interrupted truncation,
+ * scans the log and erases a torn tail. Afterwards the files hold exactly the reported log, and writes can
+ * continue at its end. Only damage that could not be repaired is left in place.
  *
- * Damage in a log that has no other replica is thrown as an error. Otherwise it is repaired from the other replicas. If they
- * cannot supply the log now, this replica does not vote until its leader has repaired it.
+ * Damage in a log that has no other replica is thrown as an error. Otherwise it is repaired from the other
+ * replicas. If they cannot supply the log now, this replica does not vote until its leader has repaired it.
  *
- * The previous process may have exited after a failed write. The kernel reports that only once: the data stays readable in the
- * page cache but is marked clean, so no sync writes it to disk. Everything that such a write may have contained is therefore
- * rewritten.
+ * The previous process may have exited after a failed write. The kernel reports that only once: the data
+ * stays readable in the page cache but is marked clean, so no sync writes it to disk. Everything that such a
+ * write may have contained is therefore rewritten.
  *
- * Must never: accept the log of another stream, tenant or node, report damage as an earlier end of the log (L10), lose a meta
- * image, or treat log as durable just because it is readable (L8).
+ * Must never: accept the log of another stream, tenant or node, report damage as an earlier end of the log
+ * (L10), lose a meta image, or treat log as durable just because it is readable (L8).
  */
 import { assert } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
@@ -58,7 +58,7 @@ export interface RecoveredLog {
   readonly damage: { readonly what: string; readonly isHeaderLost: boolean } | null;
 }
 
-/** Throws OBS_LOG_CORRUPT, OBS_LOG_FOREIGN, OBS_LOG_OTHER_NODE, OBS_LOG_FORMAT_NEWER, or what the disk throws. */
+/** Throws OBS_LOG_CORRUPT, OBS_LOG_FOREIGN, OBS_LOG_OTHER_NODE, OBS_LOG_FORMAT_NEWER, or a disk error. */
 export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog> {
   const { disk, directory, stream, incarnation, self } = options;
   await disk.makeDirectory(directory);
@@ -70,8 +70,8 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   const store = new BlockStore({ ...options, blockBytes: meta.blockBytes });
   if (meta.truncateTo !== null) await store.truncate(meta.truncateTo);
   const others = replicasOf(meta.config).filter(node => node !== self);
-  // A sole member with an arbiter is not alone: the arbiter may have voted for a replica that this record lists as
-  // degraded.
+  // A sole member with an arbiter is not alone: the arbiter may have voted for a replica that this record
+  // lists as degraded.
   const isAlone = votersOf(meta.config).join() === self;
   const mend = others.length === 0 ? undefined : mendFrom(options, store, others, meta.cutApplied);
   const scan = await scanLog(store, meta, mend);
@@ -89,11 +89,12 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
       break;
     case 'ok':
       if (scan.unborn !== undefined) await store.remove(scan.unborn);
-      // Zeros may hide a torn write that could not be erased, and no image proves that none began after the end.
+      // Zeros may hide a torn write that could not be erased, and no image proves that none began after the
+      // end.
       if (await store.has(scan.end.lsn)) await store.eraseBehind(scan.end.lsn, flushBytesMax);
   }
   const { end, begin, history } = scan;
-  // What was read may be in the page cache alone, left there by a process that was killed, or that died of a failed write.
+  // After a kill or a failed write, the log that was read may exist only in the page cache.
   await store.sync(meta.base.lsn, end.lsn);
   await store.rewrite(end.lsn, scan.last);
   return {
@@ -131,7 +132,7 @@ function mendFrom(
   };
 }
 
-/** Gives this node's id to an image that was created before the node had one, and never had another member. */
+/** Gives this node's id to an image that predates the id and never had another member. */
 function ownMeta(meta: MetaImage, self: NodeId): MetaImage {
   const { members } = meta.config;
   if (meta.self !== soleMember || members.length !== 1 || members[0] !== soleMember) return meta;

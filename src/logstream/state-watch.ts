@@ -1,4 +1,4 @@
-/** Notifies listeners when a log stream's role, leader, lease, access mode, membership, impairment or parking changes. */
+/** Reports changes to a log stream's role, leader, lease, access mode, membership, impairment or parking. */
 import { assert } from '../base/assert.ts';
 import type { PalfOutline } from '../palf/view.ts';
 import { committedListenersMax } from './limits.ts';

@@ -1,6 +1,7 @@
 /**
- * Encodes OK, EOF and error packets. The text of an OK packet is length-encoded, because libmariadb rejects anything else as
- * malformed. Errors with a MySQL error number keep MySQL's text; obstandby's own errors include their hint.
+ * Encodes OK, EOF and error packets. The text of an OK packet is length-encoded, because libmariadb rejects
+ * anything else as malformed. Errors with a MySQL error number keep MySQL's text; obstandby's own errors
+ * include their hint.
  */
 import { ObError } from '../base/errors.ts';
 import type { PacketWriter } from './packet-writer.ts';

@@ -1,6 +1,6 @@
 /**
- * Reads the fields of one packet with bounds checks. Any client input yields a value or OBS_SQL_MALFORMED_PACKET; the reader
- * never returns bytes of another packet and never loops forever.
+ * Reads the fields of one packet with bounds checks. Any client input yields a value or
+ * OBS_SQL_MALFORMED_PACKET; the reader never returns bytes of another packet and never loops forever.
  */
 import { isUtf8 } from 'node:buffer';
 import { ObError } from '../base/errors.ts';

@@ -1,13 +1,14 @@
 /**
- * The character sets that a client may choose. Text is stored as UTF-8 and converted at the protocol's edge. Only single-byte
- * sets are converted: they contain ASCII unchanged, so a statement can be split and scanned before it is decoded.
+ * The character sets that a client may choose. Text is stored as UTF-8 and converted at the protocol's edge.
+ * Only single-byte sets are converted: they contain ASCII unchanged, so a statement can be split and scanned
+ * before it is decoded.
  */
 import { ObError } from '../base/errors.ts';
 
 /** These need no conversion. */
 const unconverted = new Set(['utf8mb4', 'utf8mb3', 'utf8', 'binary']);
 
-/** MySQL's name, with the WHATWG label and the number of the default collation. MySQL's latin1 is Windows-1252. */
+/** Maps MySQL's name to the WHATWG label and the default collation. MySQL's latin1 is Windows-1252. */
 const singleByteSets = new Map<string, readonly [label: string | null, collation: number]>([
   ['ascii', [null, 11]],
   ['latin1', ['windows-1252', 8]],
@@ -33,7 +34,7 @@ const otherCollations = new Map([
   [248, 'gb18030'],
 ]);
 
-/** The character set of a login's collation. Undefined: it is taken for UTF-8, whose collations overflow the login's one byte. */
+/** The character set of a login's collation. Undefined means UTF-8, whose collations overflow that byte. */
 export const characterSetName = (collation: number | undefined): string | undefined =>
   [...singleByteSets].find(([, [, number]]) => number === collation)?.[0] ??
   otherCollations.get(collation ?? 0);
@@ -41,13 +42,13 @@ export const characterSetName = (collation: number | undefined): string | undefi
 const questionMark = 0x3f;
 export const beyondAscii = /[\u0080-\uffff]/;
 
-/** Binary data cannot be told from text by its syntax. Control characters, NUL escapes and `_binary` give it away. */
+/** Binary data has the syntax of text, but control characters, NUL escapes and `_binary` reveal it. */
 const looksBinary = /[^\t-\r -\uffff]|(?<!\\)\\0|_binary\s*['"]/i;
 
 export class CharacterSet {
   readonly name: string;
   readonly collation: number;
-  /** by byte */
+  /** The character of each byte value. */
   readonly #characters: string;
   readonly #bytes: ReadonlyMap<string, number>;
 

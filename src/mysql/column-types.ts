@@ -1,9 +1,10 @@
 /**
- * Chooses the MySQL type of a result column. SQLite does not enforce declared types, so the declared type is checked against
- * the values of the complete result and widened until all of them fit. A client therefore never receives a value that is
- * invalid for its column type.
+ * Chooses the MySQL type of a result column. SQLite does not enforce declared types, so the declared type is
+ * checked against the values of the complete result and widened until all of them fit. A client therefore
+ * never receives a value that is invalid for its column type.
  *
- * Integers without a declared type are LONG unless a value needs LONGLONG, because drivers convert every LONGLONG to a big integer.
+ * Integers without a declared type are LONG unless a value needs LONGLONG, because drivers convert every
+ * LONGLONG to a big integer.
  */
 import type { Cell, Column } from '../base/cell.ts';
 import { parseJson } from '../codec/json-bytes.ts';
@@ -16,11 +17,11 @@ export interface ColumnType {
   readonly type: number;
   readonly charset: number;
   readonly flags: number;
-  /** display width in bytes */
+  /** The display width in bytes. */
   readonly length: number;
-  /** 31: not fixed (floating point); the scale of a DECIMAL; 0 otherwise */
+  /** The scale of a DECIMAL, 31 for floating point, and otherwise 0. */
   readonly decimals: number;
-  /** a computed DECIMAL, whose values are rounded to `decimals` as they are sent */
+  /** True for a computed DECIMAL, whose values are rounded to `decimals` as they are sent. */
   readonly rounds?: boolean;
 }
 
@@ -165,7 +166,7 @@ export function columnTypeOf(column: Column, rows: Rows, position: number): Colu
   return isOptional ? { ...promised, flags: promised.flags & ~columnFlag.notNull } : promised;
 }
 
-/** The type for a result of which only the first rows are known. An expression gets room for the values that may follow. */
+/** Chooses a type from the first rows only. An expression's type is widened for values that may follow. */
 export function streamedColumnType(column: Column, rows: Rows, position: number): ColumnType {
   const first = columnTypeOf(column, rows, position);
   if (first.type === type.null) return varString;
@@ -190,7 +191,7 @@ interface Survey {
   any: boolean;
   nulls: boolean;
   integers: boolean;
-  /** integers beyond 2^53, which a double would round */
+  /** Whether there are integers beyond 2^53, which a double would round. */
   wide: boolean;
   reals: boolean;
   texts: boolean;

@@ -1,6 +1,6 @@
 /**
- * Packets of the connection phase: greeting, SSL request, login, AuthSwitch and change user. Decoding checks bounds strictly
- * but tolerates fields that old clients omit. Only scrambles appear here, never passwords.
+ * Packets of the connection phase: greeting, SSL request, login, AuthSwitch and change user. Decoding checks
+ * bounds strictly but tolerates fields that old clients omit. Only scrambles appear here, never passwords.
  */
 import { ObError } from '../base/errors.ts';
 import { ByteReader } from './byte-reader.ts';
@@ -52,7 +52,7 @@ export function encodeAuthSwitch(
   writer.begin().u8(0xfe).textNul(plugin).bytes(challenge).u8(0).end();
 }
 
-/** caching_sha2_password: "your scramble was right, no more needed". */
+/** Tells a caching_sha2_password client that its scramble was correct and sufficient. */
 export function encodeFastAuthSuccess(writer: PacketWriter): void {
   writer.begin().u8(0x01).u8(0x03).end();
 }
@@ -106,7 +106,7 @@ export function decodeLogin(payload: Buffer): LoginPacket {
   };
 }
 
-/** Finds `_client_name` among the connection attributes. Malformed attributes must not fail a login, so they are not parsed. */
+/** Searches the attributes for `_client_name` without parsing them: malformed ones must not fail a login. */
 function clientNameIn(attributes: Buffer): string | undefined {
   const key = '\x0c_client_name';
   const at = attributes.indexOf(key) + key.length;
@@ -119,7 +119,7 @@ export interface ChangeUserPacket {
   readonly scramble: Buffer;
   readonly schema: string | null;
   readonly plugin: string | null;
-  /** undefined: the connection keeps its character set */
+  /** Undefined if the connection keeps its character set. */
   readonly collation: number | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The leader address in a MySQL error. A server that does not lead a tenant rejects its writes and strong reads without
- * executing them, and reports the address at which the leader serves clients.
+ * The leader address in a MySQL error. A server that does not lead a tenant rejects its writes and strong
+ * reads without executing them, and reports the address at which the leader serves clients.
  */
 
 /** "No leader here": the statement certainly did nothing. */
@@ -13,7 +13,7 @@ interface SqlError {
   readonly message?: string;
 }
 
-/** True when the server certainly did nothing because somebody else has to be asked. */
+/** Whether the server certainly did nothing, because the request belongs on another server. */
 export function isElsewhere(error: unknown): boolean {
   const { errno } = error as SqlError;
   return errno === notLeader || errno === readOnly;

@@ -3,7 +3,7 @@
 export const loginBytesMax = 131_072;
 export const loginTimeoutMs = 10_000;
 export const preparedStatementsMax = 16_384;
-/** Total length of their original and translated texts, at one byte per character. A single statement may exceed it. */
+/** The total characters in the original and translated prepared texts. A single statement may exceed it. */
 export const preparedBytesMax = 67_108_864;
 /** COM_STMT_SEND_LONG_DATA bytes that a connection may buffer. */
 export const longDataBytesMax = 67_108_864;

@@ -1,6 +1,6 @@
 /**
- * Splits a socket's byte stream into packets and reassembles those sent in 16 MB parts. An oversized packet is rejected from
- * its header, before its payload is buffered.
+ * Splits a socket's byte stream into packets and reassembles those sent in 16 MB parts. An oversized packet
+ * is rejected from its header, before its payload is buffered.
  *
  * A packet contained in a single received chunk is returned as a view of that chunk, without copying.
  */
@@ -11,16 +11,16 @@ const headerBytes = 4;
 const joinedChunkBytesMax = 4_096;
 
 export interface Packet {
-  /** of the packet's last part; the answer continues from it */
+  /** The sequence number of the packet's last part. The response continues from it. */
   readonly sequence: number;
   readonly payload: Buffer;
 }
 
 export class PacketReader {
-  /** received chunks not consumed yet; more than one only while a packet is incomplete */
+  /** Received chunks not consumed yet; more than one only while a packet is incomplete. */
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** parts of a packet over 16 MB, and the sequence number the next part must have */
+  /** Parts of a packet over 16 MB, and the sequence number the next part must have. */
   #parts: Buffer[] = [];
   #partBytes = 0;
   #nextPartSequence = 0;
@@ -50,7 +50,7 @@ export class PacketReader {
     }
   }
 
-  /** The next whole packet, or undefined until more bytes arrive. Throws OBS_SQL_PACKET_TOO_LARGE, …_OUT_OF_ORDER. */
+  /** Returns the next packet, or undefined if incomplete. Throws OBS_SQL_PACKET_TOO_LARGE, …_OUT_OF_ORDER. */
   next(): Packet | undefined {
     for (;;) {
       if (this.#bytes < headerBytes) return undefined;
@@ -89,7 +89,7 @@ export class PacketReader {
     return rest;
   }
 
-  /** The first chunk, made to hold at least `count` bytes (which are there). */
+  /** Returns the first chunk, extended to at least `count` bytes. That many must be buffered. */
   #front(count: number): Buffer {
     const first = this.#chunks[0] ?? Buffer.alloc(0);
     if (first.length >= count) return first;

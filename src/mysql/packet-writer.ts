@@ -1,6 +1,6 @@
 /**
- * Builds a response of any number of packets in one buffer, so that it is sent in one socket write. Splits packets over 16
- * MB. Encoding is synchronous, so all connections of the process share one writer.
+ * Builds a response of any number of packets in one buffer, so that it is sent in one socket write. Splits
+ * packets over 16 MB. Encoding is synchronous, so all connections of the process share one writer.
  *
  * Usage: `start(sequence)`, then `begin()` … fields … `end()` per packet, then `take()`.
  */
@@ -9,9 +9,9 @@ import { ObError } from '../base/errors.ts';
 import { packetPartBytes } from './wire-constants.ts';
 
 const initialBytes = 65_536;
-/** Answers up to this size are copied out and the memory is used again; larger ones take the memory with them. */
+/** Responses up to this size are copied, and the buffer is reused. A larger one takes over the buffer. */
 const copyBytesMax = 16_384;
-/** Memory grown beyond this by an answer that failed is given back. */
+/** A buffer that a failed response grew beyond this size is released. */
 const keptBytesMax = 1_048_576;
 
 export class PacketWriter {
@@ -21,7 +21,7 @@ export class PacketWriter {
   #sequence = 0;
   #bytesMax = Number.MAX_SAFE_INTEGER;
 
-  /** Starts an answer whose first packet has this number. Drops what an encoder that threw left behind. */
+  /** Starts a response at this sequence number. Discards any bytes left by an encoder that threw. */
   start(sequence: number, bytesMax = Number.MAX_SAFE_INTEGER): this {
     if (this.#memory.length > keptBytesMax) this.#memory = Buffer.allocUnsafeSlow(initialBytes);
     this.#position = 0;
@@ -57,7 +57,7 @@ export class PacketWriter {
     return new Uint8Array(this.#memory.subarray(this.#packetStart + 4, this.#position));
   }
 
-  /** Moves the payload apart so that a header fits before each 16 MB part; the last part is shorter, maybe empty. */
+  /** Makes space for a header before each 16 MB part. The last part is shorter, and may be empty. */
   #splitFrom(start: number, length: number): void {
     const cuts = Math.floor(length / packetPartBytes);
     this.#reserve(cuts * 4);
@@ -82,7 +82,7 @@ export class PacketWriter {
     this.#sequence = (this.#sequence + 1) & 0xff;
   }
 
-  /** The answer's bytes, which are the caller's from now on. */
+  /** Returns the response's bytes, which the caller then owns. */
   take(): Buffer {
     assert(this.#packetStart < 0, 'the last packet was ended');
     const length = this.#position;

@@ -1,40 +1,41 @@
 /**
- * What a server and an authenticated proxy exchange after the login. The proxy sends ordinary command packets, and the three
- * commands below. The server wraps each response in a frame, so the proxy counts bytes and never parses a result:
+ * What a server and an authenticated proxy exchange after the login. The proxy sends ordinary command
+ * packets, and the three commands below. The server wraps each response in a frame, so the proxy counts bytes
+ * and never parses a result:
  *
  *     u32 note length, u32 body length, u8 flags, u8 next sequence number, f64 SCN, counters, note, body
  *
- * The body is what the client receives. The note is the session's state, if it changed. The proxy hands counters and state
- * to the session's next server unparsed. In a refusal the note is a `Refusal`, and a body that is not empty is
- * the command to send in place of the refused one.
+ * The body is what the client receives. The note is the session's state, if it changed. The proxy hands
+ * counters and state to the session's next server unparsed. In a refusal the note is a `Refusal`, and a body
+ * that is not empty is the command to send in place of the refused one.
  */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
 import { sessionStateBytesMax } from './limits.ts';
 
 export const proxyCommand = {
-  /** f64 SCN that the next command must see, counters, and the state unless the server has it. No response. */
+  /** Carries the f64 SCN that the next command must see, counters, and any missing state. No response. */
   restore: 0xf0,
-  /** u32 statement id, u16 count, as many u16 parameter types, the text. No response. */
+  /** Carries a u32 statement id, a u16 count, as many u16 parameter types, and the text. No response. */
   define: 0xf1,
   /** A JSON array of tenant names. The response's body is a JSON array of as many `ReplicaReport`s. */
   probe: 0xf2,
 } as const;
 
 export const frameFlag = {
-  /** more frames of the same response follow */
+  /** More frames of the same response follow. */
   more: 1,
-  /** the body is an error packet */
+  /** The body is an error packet. */
   failed: 2,
-  /** The statement had no effect and belongs on another server. Sent unasked, it refuses whatever command is on its way. */
+  /** The statement had no effect and belongs elsewhere. If unsolicited, it refuses any command in flight. */
   refused: 4,
-  /** a transaction is open that cannot move; in a refusal, that transaction is lost */
+  /** A transaction is open that cannot move; in a refusal, that transaction is lost. */
   bound: 8,
-  /** the client was told that a transaction is open */
+  /** The client was told that a transaction is open. */
   inTransaction: 16,
   autocommit: 32,
   weakReads: 64,
-  /** the session is over: it was killed, or idle for too long */
+  /** The session is over: it was killed, or idle for too long. */
   ended: 128,
 } as const;
 
@@ -65,15 +66,15 @@ export function encodeFrame(frame: Frame): Buffer {
 
 export interface FrameSink {
   /**
-   * A frame begins. `body` is all of its body, or the first `wholeBodyBytesMax` bytes or more. A refusal's body is always
-   * whole. The buffers are views of received chunks.
+   * A frame begins. `body` is all of its body, or the first `wholeBodyBytesMax` bytes or more. A refusal's
+   * body is always whole. The buffers are views of received chunks.
    */
   frame(frame: Frame, body: Buffer): void;
   body(bytes: Buffer): void;
   end(frame: Frame): void;
 }
 
-/** A body up to this size is delivered in one piece: a server that dies cannot leave half of it with the client. */
+/** A body up to this size is delivered whole, so a dying server cannot leave half of it with the client. */
 export const wholeBodyBytesMax = 65_536;
 
 /** Splits a server's byte stream into frames, and streams long bodies. */
@@ -81,7 +82,7 @@ export class FrameReader {
   readonly #sink: FrameSink;
   #chunks: Buffer[] = [];
   #bytes = 0;
-  /** buffered bytes without which nothing can be delivered */
+  /** The number of bytes that must be buffered before anything can be delivered. */
   #needed = frameHeadBytes;
   #streaming: Frame | undefined;
   #left = 0;
@@ -156,29 +157,29 @@ export class FrameReader {
 
 export const noBytes: Buffer = Buffer.alloc(0);
 
-/** The session holds named locks. The state is JSON, whose strings have their quotes escaped, so no value can match. */
+/** Whether the session holds named locks. JSON escapes quotes in strings, so no value can match. */
 export const holdsLocks = (state: Buffer): boolean => state.includes('"holdsLocks":true');
 
 export const refusalSchema = z.object({
   why: z.string(),
-  /** the SQL address of the tenant's leader at the same site, if the server knows it */
+  /** The SQL address of the tenant's leader at the same site, if the server knows it. */
   leader: z.string().nullable(),
 });
 export type Refusal = z.infer<typeof refusalSchema>;
 
 export const replicaReportSchema = z.object({
-  /** the tenant's incarnation; null if the server has no open replica of it */
+  /** The tenant's incarnation; null if the server has no open replica of it. */
   identity: z.string().nullable(),
-  /** it leads its site's replicas, inside its lease, and serves strong reads */
+  /** Whether the replica leads at its site, holds a valid lease, and serves strong reads. */
   leads: z.boolean(),
   primary: z.boolean(),
   writable: z.boolean(),
-  /** the role epoch; 0 on a follower */
+  /** The role epoch; 0 on a follower. */
   epoch: z.number(),
   term: z.number(),
-  /** what a weak read sees */
+  /** The SCN that a weak read sees. */
   scn: z.number(),
-  /** for how long the query of an earlier probe has been running */
+  /** How long the query of an earlier probe has been running. */
   stalledMs: z.number(),
   leader: refusalSchema.shape.leader,
 });

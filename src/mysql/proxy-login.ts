@@ -1,9 +1,11 @@
 /**
- * How a proxy logs in to a server. The proxy challenges its client itself. It then sends each server the client's address,
- * that challenge and the client's scramble, signed with the site's proxy key over the server's own challenge. The server checks
- * the scramble against the user's current password at every such login.
+ * How a proxy logs in to a server. The proxy challenges its client itself. It then sends each server the
+ * client's address, that challenge and the client's scramble, signed with the site's proxy key over the
+ * server's own challenge. The server checks the scramble against the user's current password at every such
+ * login.
  *
- * So the proxy never learns a password, the key alone logs nobody in, and a changed password stops a session from moving.
+ * So the proxy never learns a password, the key alone logs nobody in, and a changed password stops a session
+ * from moving.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { z } from 'zod';
@@ -16,7 +18,7 @@ import { capability, charset } from './wire-constants.ts';
 export const proxyPlugin = 'obstandby_proxy_1';
 
 const anyClaim = z.object({
-  /** the incarnation of the tenant; a probe that is signed with the site's key may ask for any */
+  /** The incarnation of the tenant; a probe that is signed with the site's key may ask for any. */
   identity: z.string(),
   signedWith: z.enum(['site-key', 'tenant-key']),
   /** Shows that the proxy holds an API token of this site. Release 0.2.0 neither sends nor checks it. */
@@ -25,24 +27,24 @@ const anyClaim = z.object({
 
 const sessionClaim = anyClaim.extend({
   /**
-   * `primary`: the server must lead the primary. `site`: it must lead the tenant at its own site, in any role. `replica`: it
-   * serves weak reads and nothing else.
+   * `primary`: the server must lead the primary. `site`: it must lead the tenant at its own site, in any
+   * role. `replica`: it serves weak reads and nothing else.
    */
   purpose: z.enum(['primary', 'site', 'replica']),
   connectionId: z.uint32(),
   address: z.string().max(64),
-  /** the client uses TLS */
+  /** Whether the client uses TLS. */
   encrypted: z.boolean(),
   plugin: z.enum(['mysql_native_password', 'caching_sha2_password']),
   challenge: z.base64(),
   scramble: z.base64(),
-  /** after COM_CHANGE_USER, the challenge that identifies the client's connection */
+  /** After COM_CHANGE_USER, the challenge that identifies the client's connection. */
   firstChallenge: z.base64().optional(),
-  /** the `_client_name` of the client's driver; proxies of 0.2.0 do not send it */
+  /** The `_client_name` of the client's driver; proxies of 0.2.0 do not send it. */
   clientName: z.string().max(64).optional(),
-  /** the client is already logged in, and its session moves or adds a link; proxies of 0.2.0 do not send it */
+  /** Whether a logged-in session is moving or adding a link. Proxies of 0.2.0 do not send it. */
   isOpen: z.boolean().optional(),
-  /** each response carries the SCN that the server has reached */
+  /** Whether each response should carry the SCN that the server has reached. */
   wantsScn: z.boolean(),
 });
 const proxyClaim = z.union([sessionClaim, anyClaim.extend({ purpose: z.literal('probe') })]);
@@ -79,7 +81,7 @@ export interface ProxyTokens {
 export const tokenProofOf = (tokenHash: string, challenge: Uint8Array): string =>
   createHmac('sha256', tokenHash).update('obstandby token ').update(challenge).digest('base64');
 
-/** Throws OBS_PROXY_TOKEN. A proof is valid for one challenge, so the time of a comparison reveals nothing of use. */
+/** Throws OBS_PROXY_TOKEN. A proof is valid for one challenge, so timing the comparison gains nothing. */
 export function verifyToken({ tokenProof }: ProxyClaim, challenge: Uint8Array, tokens: ProxyTokens): void {
   if (tokenProof === undefined) {
     if (tokens.isRequired) throw new ObError('OBS_PROXY_TOKEN', { why: 'presents no token' });
@@ -140,9 +142,9 @@ export function encodeSslRequest(writer: PacketWriter): void {
 export interface ProxyLogin {
   readonly name: string;
   readonly schema: string | null;
-  /** the client's, so that the server encodes responses as the client expects them */
+  /** The client's capabilities, so that the server encodes responses as the client expects them. */
   readonly capabilities: number;
-  /** the client's */
+  /** The client's collation. */
   readonly collation?: number | undefined;
 }
 

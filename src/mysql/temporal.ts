@@ -1,6 +1,6 @@
 /**
- * Converts MySQL dates and times between text, as stored in SQLite, and the binary protocol's fields. Pure. If a value is
- * not exactly a date, a datetime or a time, its column is sent as text.
+ * Converts MySQL dates and times between text, as stored in SQLite, and the binary protocol's fields. Pure.
+ * If a value is not exactly a date, a datetime or a time, its column is sent as text.
  */
 import { ObError } from '../base/errors.ts';
 import { ByteReader } from './byte-reader.ts';
@@ -12,7 +12,7 @@ export interface Temporal {
   readonly year: number;
   readonly month: number;
   readonly day: number;
-  /** of a time: up to 838 */
+  /** In a time, this can be up to 838. */
   readonly hour: number;
   readonly minute: number;
   readonly second: number;

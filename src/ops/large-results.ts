@@ -1,6 +1,7 @@
 /**
- * Carries the result of a forwarded operation that does not fit one message, such as the outcomes of a failover of thousands of
- * tenants. The server that ran the operation keeps the result, and the caller fetches it in parts.
+ * Carries the result of a forwarded operation that does not fit one message, such as the outcomes of a
+ * failover of thousands of tenants. The server that ran the operation keeps the result, and the caller
+ * fetches it in parts.
  */
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
@@ -18,7 +19,7 @@ const responseSchema = z.object({
 
 export class LargeResults {
   readonly #self: NodeId;
-  /** as JSON, oldest first */
+  /** The results as JSON, oldest first. */
   readonly #kept = new Map<string, string>();
 
   constructor(calls: NodeCalls, self: NodeId) {
@@ -26,7 +27,7 @@ export class LargeResults {
     calls.onRequest('node.result', async body => this.#part(parseBody(partRequest, body)));
   }
 
-  /** `id` is the caller's name for the result. A caller of release 0.1.0 gives none, and cannot fetch parts. */
+  /** The caller names the result with `id`. A caller of release 0.1.0 gives none, and cannot fetch parts. */
   respond(value: unknown, id: string | undefined): z.output<typeof responseSchema> {
     const text = JSON.stringify(value);
     if (id === undefined || text.length <= resultPartLength) return { value };

@@ -11,7 +11,7 @@ export interface ServerMetricSources {
   readonly isSaturated: () => boolean;
 }
 
-/** A stalled disk must neither fail a scrape nor collect one blocked call per scrape: the result is then NaN. */
+/** Yields NaN for a stalled disk, which must neither fail a scrape nor add a blocked call per scrape. */
 export function boundedFreeBytes(freeBytes: () => Promise<number>, clock: Clock): () => Promise<number> {
   let asking: Promise<number> | null = null;
   return () => {

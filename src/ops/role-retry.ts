@@ -1,6 +1,6 @@
 /**
- * Continues a role change at the tenant's next leader. This is safe because the role row survives a leader change, and a
- * repeated command continues the recorded operation or returns its result (W7).
+ * Continues a role change at the tenant's next leader. This is safe because the role row survives a leader
+ * change, and a repeated command continues the recorded operation or returns its result (W7).
  */
 import type { LeaderOperations, RootOperations } from '../api/operations.ts';
 import { isObError, type ObError } from '../base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * The access mode rules: what may be written in each mode (M1), and which transitions are allowed. A primary that is demoted
- * goes through RAW_WRITE first, so a log that still accepts entries is never truncated.
+ * The access mode rules: what may be written in each mode (M1), and which transitions are allowed. A primary
+ * that is demoted goes through RAW_WRITE first, so a log that still accepts entries is never truncated.
  */
 import type { AccessMode } from '../base/log-access.ts';
 

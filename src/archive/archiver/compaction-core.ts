@@ -1,7 +1,7 @@
 /**
- * Chooses the segments to merge; an archiver with a one-second lag target writes many small ones. Adjacent segments of one
- * piece are merged, smallest sizes first, so that each byte is rewritten only a few times. An unreadable segment is left in
- * place and does not block other merges. Pure.
+ * Chooses the segments to merge; an archiver with a one-second lag target writes many small ones. Adjacent
+ * segments of one piece are merged, smallest sizes first, so that each byte is rewritten only a few times. An
+ * unreadable segment is left in place and does not block other merges. Pure.
  */
 import { assert } from '../../base/assert.ts';
 import { samePosition } from '../../codec/clog.ts';
@@ -9,25 +9,25 @@ import type { ArchiveState, SegmentRecord } from '../../codec/manifest.ts';
 import { compactedBytesMax, compactionRunMin } from '../limits.ts';
 
 export interface Merge {
-  /** neighbours, ascending */
+  /** Adjacent segments, in ascending order. */
   readonly segments: readonly SegmentRecord[];
 }
 
 const sizeLimits = [compactedBytesMax / 256, compactedBytesMax / 16, compactedBytesMax];
 
 export class Compaction {
-  /** keys of the runs in which a segment is damaged or missing, and what was said of it */
+  /** The error message for each key of a run that has a damaged or missing segment. */
   #damaged: ReadonlyMap<string, string> = new Map();
 
-  /** Why some are left unmerged; empty when none is. */
+  /** The reason why some segments are left unmerged; empty if none are. */
   get damage(): string {
     const [message = ''] = this.#damaged.values();
     return message;
   }
 
   /**
-   * The next merge worth doing, or undefined. Pieces that are closed merge whatever is left of them.
-   * @param sendableBytes what the media take in one request
+   * Returns the next worthwhile merge, or undefined. In a closed piece, all remaining segments are merged.
+   * @param sendableBytes the most that the store accepts in one request
    */
   next(state: ArchiveState, sendableBytes: number): Merge | undefined {
     if (this.#damaged.size > 0) {
@@ -37,7 +37,7 @@ export class Compaction {
     return nextMerge(state, sendableBytes, this.#damaged);
   }
 
-  /** The media answer, and have not what the manifests name: another try would fail as well. */
+  /** Records that the store is reachable but lacks the intact segments, so that a retry would fail too. */
   failed({ segments }: Merge, message: string): void {
     this.#damaged = new Map([...this.#damaged, ...segments.map(({ key }) => [key, message] as const)]);
   }
@@ -71,7 +71,7 @@ function nextMerge(
         run.push(segment);
         bytes += size;
       }
-      // an endless row of tiny ones is merged in bounded steps
+      // A long run of tiny segments is merged in bounded steps.
       if (run.length >= mergedSegmentsMax) return { segments: run };
     }
     if (isWorthIt(run, active)) return { segments: run };

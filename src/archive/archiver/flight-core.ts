@@ -1,6 +1,6 @@
 /**
- * Limits the log bytes in flight to the store. On a slow link a large batch would leave the archive without progress for
- * so long that it counts as stalled. Pure.
+ * Limits the log bytes in flight to the store. On a slow link a large batch would leave the archive without
+ * progress for so long that it counts as stalled. Pure.
  */
 import { flightBytesMin, segmentsInFlightMax, segmentTargetBytes, storeRequestMsDefault } from '../limits.ts';
 
@@ -21,7 +21,7 @@ export class Flight {
     this.#bytesMax = Math.max(flightBytesMin, this.#bytesMax / 2);
   }
 
-  /** Twice as much is tried where it will arrive well in time; little log says nothing about that. */
+  /** Doubles the limit after a fast upload that used more than half of it, and halves it after a slow one. */
   arrived(bytes: number, tookMs: number): void {
     if (tookMs > storeRequestMsDefault) this.failed();
     const wasFull = bytes > this.#bytesMax / 2;

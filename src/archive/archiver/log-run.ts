@@ -1,7 +1,7 @@
 /**
- * Reads the next run of committed groups for the archiver, from the local log or, if this replica was rebuilt without that
- * range, from other replicas. Verifies the run, ends it at a piece boundary, and detects whether it has only keep-alives.
- * Must never read past the committed end (H1).
+ * Reads the next run of committed groups for the archiver, from the local log or, if this replica was rebuilt
+ * without that range, from other replicas. Verifies the run, ends it at a piece boundary, and detects whether
+ * it has only keep-alives. Must never read past the committed end (H1).
  */
 import { assert, must } from '../../base/assert.ts';
 import { BufferPool } from '../../base/buffer-pool.ts';
@@ -24,7 +24,7 @@ const keepAliveRunBytesMax = 65_536;
 export const runBuffers = new BufferPool(pooledBufferBytes);
 
 export interface LogRun extends LogChunk {
-  /** one of `runBuffers`, which has the bytes behind the room for a segment header */
+  /** The buffer from `runBuffers` that holds the bytes, after the space for a segment header. */
   readonly pooled?: Uint8Array<ArrayBuffer> | undefined;
 }
 
@@ -39,7 +39,7 @@ export type RunReading =
   | { readonly kind: 'empty' }
   | { readonly kind: 'recycled'; readonly begin: Lsn };
 
-/** Throws OBS_ARCHIVE_DIVERGED when the log says something else about `continues` than the archive. */
+/** Throws OBS_ARCHIVE_DIVERGED if the log and the archive disagree about the position `continues`. */
 export async function readLogRun(
   log: ReplicatedLog,
   dest: string,
@@ -91,7 +91,7 @@ export async function readLogRange(
   return indexed.kind !== 'problem' && samePosition(indexed.run.end, end) ? { start, end, bytes } : undefined;
 }
 
-/** Joins reads, which end at blocks, up to about the wanted size. */
+/** Joins reads, which end at block boundaries, up to about the requested size. */
 async function readOn(
   log: ReplicatedLog,
   { from, continues, bytesMax }: { from: Lsn; continues: LogPosition | null; bytesMax: number },
@@ -100,7 +100,7 @@ async function readOn(
   const parts: LogChunk[] = [];
   let size = 0;
   let at = from;
-  // A group that does not fit into the last bit would be read for nothing.
+  // Stop early, because reading a group that does not fit the remaining space would be wasted.
   while (size <= bytesMax - Math.min(groupBytesMax, bytesMax / 8)) {
     const chunk = await readPart(
       log,
@@ -110,7 +110,7 @@ async function readOn(
       into?.subarray(size),
     );
     if (parts.length > 0) {
-      // a last group may be larger than what was left: it is for the next run
+      // A group that exceeds the remaining space is left for the next run.
       if (chunk === undefined || chunk.bytes.length === 0 || size + chunk.bytes.length > bytesMax) break;
       assert(
         samePosition(chunk.start, must(parts.at(-1), 'a chunk').end),
@@ -136,7 +136,7 @@ async function readOn(
   };
 }
 
-/** Log that is recycled here may be elsewhere, behind the position that it `follows`; undefined if it is not. */
+/** Reads local log or, if it is recycled, another replica's after `follows`. Undefined if none has it. */
 async function readPart(
   log: ReplicatedLog,
   from: Lsn,

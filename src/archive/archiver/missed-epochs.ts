@@ -1,9 +1,11 @@
 /**
- * Finds epochs that an archive has no record of, because the tenant was primary elsewhere and did not archive here. If one
- * began with a failover, the archive may end on the abandoned branch, which the current log cannot continue.
+ * Finds epochs that an archive has no record of, because the tenant was primary elsewhere and did not archive
+ * here. If one began with a failover, the archive may end on the abandoned branch, which the current log
+ * cannot continue.
  *
- * Must never return an epoch whose claim would truncate log that the local log also has. A log's list of epochs may be
- * wrong, so only an epoch start that the archived log passes through counts, and the newest of those is used.
+ * Must never return an epoch whose claim would truncate log that the local log also has. A log's list of
+ * epochs may be wrong, so only an epoch start that the archived log passes through counts, and the newest of
+ * those is used.
  */
 import { isObError } from '../../base/errors.ts';
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
@@ -20,13 +22,13 @@ export interface OpenedEpoch {
 
 export interface OwnHistory {
   readonly log: LogReader;
-  /** its epochs, oldest first, as far as they are known */
+  /** The log's known epochs, oldest first. */
   readonly openings: readonly OpenedEpoch[];
 }
 
 /**
- * What has to be claimed, in this order, before `next` is: none where the archive is a part of this log's history, or
- * where the cut of `next` itself brings it back to that.
+ * Returns the epochs to claim, in order, before `next`. There are none if the archive is part of this log's
+ * history, or will be once `next` has truncated it.
  */
 export async function missedEpochs(
   reader: ArchiveReader,
@@ -44,8 +46,8 @@ export async function missedEpochs(
 }
 
 /**
- * Where a claim must truncate the archive for a log that ends at `cut`. That is `cut`, unless the archive continues on a
- * branch that left this log earlier: then it is the start of that branch.
+ * Where a claim must truncate the archive for a log that ends at `cut`. That is `cut`, unless the archive
+ * continues on a branch that left this log earlier: then it is the start of that branch.
  */
 export async function sharedCut(
   reader: ArchiveReader,
@@ -62,7 +64,7 @@ export async function sharedCut(
   return cut;
 }
 
-/** What cannot be read there for good proves nothing. */
+/** A position that is permanently unreadable does not count as archived. */
 async function isArchived(reader: ArchiveReader, position: LogPosition): Promise<boolean> {
   try {
     await reader.read(position, 1);

@@ -1,9 +1,10 @@
 /**
- * Decides what to delete from the store, and when: objects that the chain has retired, and old manifests, of which a busy
- * tenant writes thousands a day. Pure.
+ * Decides what to delete from the store, and when: objects that the chain has retired, and old manifests, of
+ * which a busy tenant writes thousands a day. Pure.
  *
- * Tracks how far this archiver has deleted manifests; after a restart that position is read from the store. Deleting a
- * manifest is safe because of the milestones (`manifest-chain.ts`), not because of the retention time.
+ * Tracks how far this archiver has deleted manifests; after a restart that position is read from the store.
+ * Deleting a manifest is safe because of the milestones (`manifest-chain.ts`), not because of the retention
+ * time.
  */
 import { type MonoMs, monoMs } from '../../base/scalars.ts';
 import type { ArchiveState } from '../../codec/manifest.ts';
@@ -14,15 +15,15 @@ import { deletionsMax, oldManifestKeepMs, retiredKeepMs } from '../limits.ts';
 export type Removal =
   | { readonly kind: 'objects'; readonly keys: readonly string[] }
   | { readonly kind: 'manifests'; readonly range: ManifestRange }
-  /** ask again then; null: when there are more manifests */
+  /** Plan again at that time or, if it is null, when there are more manifests. */
   | { readonly kind: 'later'; readonly at: MonoMs | null };
 
 export class OldObjects {
-  /** manifests below are gone */
+  /** Manifests below this number have been deleted. */
   #next: number | null = null;
   #waiting: { readonly below: number; readonly dueAt: MonoMs } | null = null;
 
-  /** What goes next, as of the newest manifest. */
+  /** Decides what to delete next, according to the newest manifest. */
   plan({ retired, number }: ArchiveState, now: ArchiverTime): Removal {
     const oldest = now.wall - retiredKeepMs * 1_000;
     const keys = retired.filter(({ wall }) => wall <= oldest).map(({ key }) => key);

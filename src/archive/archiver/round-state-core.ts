@@ -1,4 +1,4 @@
-/** The externally visible state of an archiver's round: OceanBase's states, with a comment that gives the reason. Pure. */
+/** The visible state of an archiver's round: one of OceanBase's states, and the reason for it. Pure. */
 import { unreachable } from '../../base/assert.ts';
 import type { Lsn, MonoMs, RoleEpoch } from '../../base/scalars.ts';
 import type { ArchiveState } from '../../codec/manifest.ts';
@@ -21,9 +21,9 @@ export interface Failing {
   readonly attempts: number;
   readonly retryAt: MonoMs;
   readonly lasting: boolean;
-  /** the chain could be read before it failed */
+  /** Whether the chain was read before the failure. */
   readonly canRead: boolean;
-  /** what failed writes no manifest, so the next one that succeeds ends the failure */
+  /** The failed activity, if it writes no manifest. Its next success clears the failure. */
   readonly during: 'inspect' | 'rebuild' | 'quiet' | null;
   readonly kind: ActivityFailure['kind'];
   readonly message: string;
@@ -31,11 +31,11 @@ export interface Failing {
 
 export interface RoundSituation {
   readonly mode: Mode;
-  /** when the running activity began or last had a result; null if none runs */
+  /** When the running activity began or last had a result; null if none runs. */
   readonly busySince: MonoMs | null;
   readonly integrity: Integrity;
   readonly failing: Failing | null;
-  /** what is wrong with log that was archived long ago; empty when nothing is known */
+  /** Describes damage to log that was archived earlier; empty if none is known. */
   readonly damage: string;
   readonly gapTo: Lsn | null;
   readonly archive: ArchiveState | null;
@@ -76,7 +76,7 @@ function describeRunning(situation: RoundSituation, comment: string): ShownRound
     const why = `the archive ends at LSN ${archive?.end?.lsn ?? 0} with log that this tenant does not have; nothing is archived`;
     return { state: 'INTERRUPTED', comment: why, fault: 'diverged' };
   }
-  // a short failure is only a comment
+  // A brief failure changes only the comment, not the state.
   if (failing !== null && (failing.lasting || now - failing.since >= archiverInterruptedMs))
     return { state: 'INTERRUPTED', comment, fault: faultOf(failing) };
   if (busySince !== null && now - busySince >= archiverStalledMs)

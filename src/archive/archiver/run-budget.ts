@@ -1,14 +1,14 @@
 /**
- * Limits the log bytes that all archivers of a process hold in memory. After a long storage outage every tenant has a
- * backlog, and the archivers are served in FIFO order.
+ * Limits the log bytes that all archivers of a process hold in memory. After a long storage outage every
+ * tenant has a backlog, and the archivers are served in FIFO order.
  */
 import { assert } from '../../base/assert.ts';
 
 export interface RunClaim {
-  /** resolves when the bytes may be read; null: at once */
+  /** Resolves when the bytes may be read; null if they may be read at once. */
   readonly granted: Promise<void> | null;
   readonly isReleased: boolean;
-  /** Gives them back, or waits for them no longer. */
+  /** Returns the bytes to the budget, or cancels the wait for them. */
   release(): void;
 }
 

@@ -1,10 +1,10 @@
 /**
- * Base backups: a hot copy of the tenant's database file in compressed, immutable chunks, and a record that is written last
- * and commits the backup.
+ * Base backups: a hot copy of the tenant's database file in compressed, immutable chunks, and a record that
+ * is written last and commits the backup.
  *
- * A restore needs the file and the archived log from `start` to at least `minimum`; before `minimum` the copy is not
- * consistent. A backup that fails deletes its chunks; a purge finds those of a crashed one. Correctness does not depend on LIST: a
- * stale listing only hides a very recent backup.
+ * A restore needs the file and the archived log from `start` to at least `minimum`; before `minimum` the copy
+ * is not consistent. A backup that fails deletes its chunks; a purge finds those of a crashed one.
+ * Correctness does not depend on LIST: a stale listing only hides a very recent backup.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -29,18 +29,18 @@ export interface SnapshotSource {
   readonly startScn: Scn;
   readonly startChecksum: number;
   readonly pageBytes: number;
-  /** next piece of the file, in ascending order, or undefined at its end */
+  /** Returns the next chunk of the file, in ascending order, or undefined at its end. */
   next(): Promise<{ readonly position: number; readonly bytes: Uint8Array } | undefined>;
-  /** after the end was reached */
+  /** Call this after `next` has reached the end. */
   finish(): { readonly minimumLsn: Lsn; readonly fileBytes: number };
 }
 
 export interface BackupOptions extends ArchiveAccess {
   readonly snapshot: SnapshotSource;
   readonly log: LogReader;
-  /** of the log's block files */
+  /** The size of the log's block files. */
   readonly blockBytes: number;
-  /** resolves when the archive holds the log up to there, so that a listed backup can always be restored */
+  /** Resolves once the log is archived up to `position`, so that every listed backup can be restored. */
   readonly archivedTo: (position: LogPosition) => Promise<void>;
   readonly onProgress?: (doneBytes: number) => void;
 }
@@ -90,7 +90,7 @@ async function storePieces(
     options.onProgress?.(piece.position + piece.rawBytes);
   }
   const { minimumLsn: changedTo, fileBytes } = snapshot.finish();
-  // Where nothing was changed for long, the last change lies before the start.
+  // In a tenant that has long been idle, the last change precedes the start.
   const minimumLsn = lsn(Math.max(changedTo, snapshot.startLsn));
   const minimum = await positionAt(options.log, minimumLsn);
   await options.archivedTo(minimum);
@@ -110,7 +110,7 @@ async function storePieces(
   };
 }
 
-/** Complete backups, oldest first, as far as LIST tells. With `onDamaged`, a corrupt record is reported and left out. */
+/** Lists the complete backups that LIST shows, oldest first. Skips corrupt records if given `onDamaged`. */
 export async function listBaseBackups(
   store: ObjectStore,
   incarnation: string,
@@ -175,9 +175,9 @@ async function readPiece(
 }
 
 export type RestorePlan =
-  /** null: the log is whole and needs no base, replay begins with an empty database */
+  /** `backup` is null if the log is complete, so that replay begins with an empty database. */
   | { readonly kind: 'plan'; readonly backup: BackupRecord | null }
-  /** what could be restored instead, the earliest from `backup`; `from` is null when there is nothing */
+  /** The range that can be restored instead, starting at `backup`. `from` is null if there is none. */
   | {
       readonly kind: 'impossible';
       readonly backup: BackupRecord | null;
@@ -188,7 +188,7 @@ export type RestorePlan =
 type ArchivedRange = Pick<ArchiveHead, 'begin' | 'end'>;
 type RestorableArchive = Pick<ArchiveHead, 'begin' | 'end' | 'earlier' | 'checkpointScn' | 'tenant'>;
 
-/** The log that `until` (or the archived end) is reached with: a gap behind it takes nothing from what was archived before. */
+/** Returns the range of log that leads to `until` or the archived end. A later gap does not affect it. */
 function rangeOf(
   { begin, end, earlier, checkpointScn }: Omit<RestorableArchive, 'tenant'>,
   until: Scn | null,
@@ -200,8 +200,8 @@ function rangeOf(
 }
 
 /**
- * The newest backup from which `until` (or the end) can be reached with log that has no gap, going by positions alone; none
- * for what is older than all of them, while the log is there from its first byte on.
+ * Chooses, by positions alone, the newest backup from which log without a gap reaches `until` or the end. A
+ * target older than all backups needs none if the log is complete from its first byte.
  */
 export function planRestore(
   backups: readonly BackupRecord[],
@@ -223,9 +223,9 @@ export function planRestore(
 }
 
 /**
- * What to restore from, as `planRestore` says. A failover cuts off log that backups may have been taken with: their records
- * stay, and once the new log has passed their positions only its checksums tell that they are of another history.
- * Throws OBS_ARCHIVE_NOT_ENOUGH_LOG, OBS_ARCHIVE_NO_BACKUP.
+ * Chooses a backup with `planRestore`. A failover may truncate log that backups depend on. Their records
+ * remain, and once the new log passes their positions, only checksums show that they belong to another
+ * history. Throws OBS_ARCHIVE_NOT_ENOUGH_LOG, OBS_ARCHIVE_NO_BACKUP.
  */
 export async function chooseBackup(
   store: ObjectStore,
@@ -265,7 +265,7 @@ export const outsideRange = (dest: string, until: Scn | null, from: Scn, to: Scn
     toTime: momentText(to),
   });
 
-/** Whether the archive's history goes through there, by the reader's last head if that reaches so far. */
+/** Whether the archive's history contains the position. Uses the reader's last head if that covers it. */
 export async function isArchived(reader: ArchiveReader, position: LogPosition): Promise<boolean> {
   try {
     if (!(await reader.endsAt(position))) await reader.confirm(position);
@@ -296,7 +296,7 @@ export async function readRecord(
   return record;
 }
 
-/** Snapshot pieces joined to objects of a bounded, useful size. */
+/** Joins snapshot chunks into objects of a bounded, useful size. */
 async function* piecesOf(
   snapshot: SnapshotSource,
 ): AsyncGenerator<{ readonly position: number; readonly bytes: Uint8Array }> {

@@ -14,9 +14,9 @@ import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { ArchiveReader } from '../restore-reader.ts';
 
 export interface BackupCatalog {
-  /** the site that archives there */
+  /** The site that writes to this archive. */
   readonly owner: string | null;
-  /** in the order of their completion */
+  /** The backups, in order of completion. */
   readonly backups: readonly { readonly record: BackupRecord; readonly restorable: boolean }[];
   readonly ranges: readonly { readonly fromScn: Scn; readonly toScn: Scn }[];
 }
@@ -36,8 +36,8 @@ const isRetired = ({ state }: ChainHead, { incarnation }: ArchivedTenant, backup
 };
 
 /**
- * Goes by the manifests and the backup records; it does not check that the other objects exist. It covers the `listed`
- * backups, by default all. Damaged records are ignored; `auditBackups` reports them.
+ * Reads only the manifests and the backup records; it does not check that the other objects exist. It covers
+ * the `listed` backups, by default all. Damaged records are ignored; `auditBackups` reports them.
  */
 export async function readCatalog(
   { store, tenant, clock }: InspectedArchive,

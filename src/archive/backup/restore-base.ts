@@ -1,4 +1,4 @@
-/** Finds the base of a restore: the newest backup that can be read whole, or none if the log is complete from its first byte. */
+/** Finds the base of a restore: the newest intact backup, or none if the log is complete from byte 0. */
 import { isObError, ObError } from '../../base/errors.ts';
 import { type Lsn, lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { BackupRecord } from '../../codec/backup.ts';
@@ -14,7 +14,7 @@ import type { ArchiveReader } from '../restore-reader.ts';
 /** The earliest complete database that a base leads to. */
 export interface FirstState {
   readonly lsn: Lsn;
-  /** null while the log has no commit */
+  /** Null while the log has no commit. */
   readonly pageBytes: number | null;
 }
 
@@ -23,7 +23,7 @@ export interface RestoreBaseOptions {
   readonly reader: ArchiveReader;
   readonly head: ArchiveHead;
   readonly until: Scn | null;
-  /** copies the backup's file; null: the restore starts from an empty database. Called again after damage. */
+  /** Copies the backup's file, or starts an empty database for null. Is called again after damage. */
   readonly restore: (backup: BackupRecord | null, first: FirstState) => Promise<void>;
   readonly onDamaged: (backupId: string, error: ObError) => void;
 }
@@ -61,8 +61,9 @@ export async function restoreBase(options: RestoreBaseOptions): Promise<BackupRe
 }
 
 /**
- * An adoption logs the file's pages in records that count no transaction, and then commits the tenant's users. Throws if the
- * restore would stop before that commit. Any other tenant is complete from the start of its log.
+ * An adoption logs the file's pages in records that count no transaction, and then commits the tenant's
+ * users. Throws if the restore would stop before that commit. Any other tenant is complete from the start of
+ * its log.
  */
 async function firstStateOfLog({ store, reader, head, until }: RestoreBaseOptions): Promise<FirstState> {
   const assembler = new EntryAssembler({ lsn: lsn(0), scn: scn(0), checksum: 0 });

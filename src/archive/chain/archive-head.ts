@@ -1,4 +1,4 @@
-/** A reader's summary of an archive's manifest chain: its end, its owner, and the ranges of history that can be read. */
+/** Summarizes an archive's manifest chain: its end, its owner and its readable ranges of history. */
 import type { LogPosition } from '../../base/log-access.ts';
 import { type Lsn, lsn, type RoleEpoch, type Scn, type WallMicros } from '../../base/scalars.ts';
 import type {
@@ -22,20 +22,20 @@ interface ArchivedStretch {
 export interface ArchiveHead {
   readonly tenant: ArchivedTenant;
   readonly manifestNumber: number;
-  /** when the newest manifest was written, by its writer's clock */
+  /** When the newest manifest was written, by its writer's clock. */
   readonly wall: WallMicros;
-  /** the role epoch that owns the archive; 0 when nobody does yet */
+  /** The role epoch that owns the archive; 0 before the first claim. */
   readonly epoch: RoleEpoch;
   readonly owner: ClaimRecord | null;
-  /** every claim, oldest first */
+  /** Every claim, oldest first. */
   readonly epochs: readonly EpochRecord[];
   readonly sealed: SealRecord | null;
-  /** the oldest byte that can be read without a gap up to `end`; null when nothing is archived */
+  /** The oldest byte that can be read without a gap up to `end`; null when nothing is archived. */
   readonly begin: LogPosition | null;
   readonly end: LogPosition | null;
-  /** what lies before `begin`, oldest first, each with a gap behind it */
+  /** The ranges before `begin`, oldest first. A gap follows each. */
   readonly earlier: readonly ArchivedStretch[];
-  /** complete up to this SCN: that of `end`, or a later one if the tenant was idle since and its markers were read */
+  /** The archive is complete up to this SCN: that of `end`, or a later one read from idle markers. */
   readonly checkpointScn: Scn;
   readonly rounds: readonly RoundRecord[];
 }
@@ -63,7 +63,7 @@ export function headOf(
   };
 }
 
-/** Oldest first. The last one ends where the archive does, and is empty when nothing was archived since a gap. */
+/** Returns the ranges, oldest first. The last reaches the archive's end, and is empty just after a gap. */
 function stretchesOf({ segments, end }: ArchiveState): ArchivedStretch[] {
   if (end === null) return [];
   const stretches: ArchivedStretch[] = [];
@@ -80,10 +80,10 @@ function stretchesOf({ segments, end }: ArchiveState): ArchivedStretch[] {
 
 export type Place =
   | { readonly kind: 'segment'; readonly segment: SegmentRecord; readonly next: SegmentRecord | null }
-  /** nothing is archived from here on yet */
+  /** Nothing is archived from here on yet. */
   | { readonly kind: 'end' }
   | { readonly kind: 'gap'; readonly next: Lsn }
-  /** above the archived end */
+  /** The position is beyond the archived end. */
   | { readonly kind: 'ahead' };
 
 export function locate(state: ArchiveState, from: Lsn): Place {
@@ -103,7 +103,7 @@ export function locate(state: ArchiveState, from: Lsn): Place {
   return { kind: 'segment', segment, next: segments[low + 1] ?? null };
 }
 
-/** The lowest place above which an epoch newer than `known` cut older history off, or null. */
+/** Returns the lowest position at which an epoch newer than `known` truncated older history, or null. */
 export function cutSince(state: ArchiveState, known: RoleEpoch): LogPosition | null {
   let lowest: LogPosition | null = null;
   for (const { epoch, cut } of state.epochs) {

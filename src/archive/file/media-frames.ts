@@ -1,6 +1,7 @@
 /**
- * The pipe protocol between a server and its media processes: a small JSON header followed by the object's raw bytes. Node's
- * built-in IPC is not used because it copies large objects many times and stalls the sender.
+ * The pipe protocol between a server and its media processes: a small JSON header followed by the object's
+ * raw bytes. Node's built-in IPC is not used because it copies large objects many times and stalls the
+ * sender.
  */
 import type { Writable } from 'node:stream';
 import type { ErrorDetails } from '../../base/errors.ts';
@@ -9,7 +10,7 @@ import type { ObjectDirectory } from './object-directory.ts';
 export type DirectoryCall = Exclude<keyof ObjectDirectory, 'name' | 'path'>;
 
 export type MediaRequest =
-  /** bytes among the parameters come last, as the frame's body */
+  /** A binary parameter comes last, and is sent as the frame's body. */
   | {
       readonly kind: 'call';
       readonly id: number;
@@ -23,7 +24,7 @@ export type MediaRequest =
 
 export type MediaAnswer =
   | { readonly kind: 'ready' }
-  /** a value that is bytes is the frame's body */
+  /** A binary value is sent as the frame's body. */
   | { readonly kind: 'done'; readonly id: number; readonly value?: unknown }
   | { readonly kind: 'failed'; readonly id: number; readonly error: FailureText }
   | { readonly kind: 'changed'; readonly id: number };
@@ -34,7 +35,7 @@ interface FailureText {
   readonly details: ErrorDetails;
 }
 
-/** length of the head, then length of the body plus one, or 0 without a body */
+/** The prefix holds the header's length, then the body's length plus one, or 0 if there is no body. */
 const prefixBytes = 8;
 
 export function writeFrame(to: Writable, head: MediaRequest | MediaAnswer, body?: Uint8Array): void {
@@ -51,7 +52,7 @@ export class FrameReader<Head extends MediaRequest | MediaAnswer> {
   readonly #take: (head: Head, body: Uint8Array<ArrayBuffer> | undefined) => void;
   readonly #allocate: (length: number) => Uint8Array<ArrayBuffer>;
   readonly #prefix = Buffer.alloc(prefixBytes);
-  /** the prefix, or the head and the body */
+  /** The buffer being filled: either the prefix, or the header and the body. */
   #part: Uint8Array<ArrayBuffer> = this.#prefix;
   #filled = 0;
 

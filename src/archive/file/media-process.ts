@@ -1,6 +1,6 @@
 /**
- * The child process that accesses archive directories for a server (`media.ts`). Executes each call and responds. It makes
- * no decisions, and exits with the server even if its calls are blocked.
+ * The child process that accesses archive directories for a server (`media.ts`). Executes each call and
+ * responds. It makes no decisions, and exits with the server even if its calls are blocked.
  */
 import { Socket } from 'node:net';
 import { BufferPool } from '../../base/buffer-pool.ts';
@@ -15,7 +15,7 @@ process.umask(0);
 const buffers = new BufferPool(pooledBufferBytes);
 const isPooled = (length: number): boolean => length >= pooledBytesMin && length <= pooledBufferBytes;
 const directories = new Map<string, ObjectDirectory>();
-/** how each watch is ended */
+/** The function that stops each watch. */
 const watches = new Map<number, Promise<() => Promise<void>>>();
 
 const answer = (head: MediaAnswer, body?: Uint8Array): void => writeFrame(process.stdout, head, body);
@@ -42,7 +42,7 @@ async function perform(
 async function watchPath(id: number, path: string): Promise<() => Promise<void>> {
   const { watch } = await import('chokidar');
   const watcher = watch(path, { ignoreInitial: true });
-  // it is a hint: a media without change notices is not an error
+  // Change notifications are only hints, so a file system without them is not an error.
   watcher.on('all', () => answer({ kind: 'changed', id })).on('error', () => {});
   return () => watcher.close();
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the mount that a path is on, from the kernel's mount table. A call to the file system itself may hang forever if the
- * server behind the mount is down.
+ * Finds the mount that a path is on, from the kernel's mount table. A call to the file system itself may hang
+ * forever if the server behind the mount is down.
  */
 import { readFileSync } from 'node:fs';
 

@@ -1,4 +1,4 @@
-/** An object store in a directory, such as an NFS mount: the operations of `object-directory.ts`, with timeouts. */
+/** An object store in a directory, such as an NFS mount. Adds timeouts to `object-directory.ts`. */
 import { join } from 'node:path';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { checkKey } from '../store/object-key.ts';
@@ -9,9 +9,9 @@ import type { DirectoryCall } from './media-frames.ts';
 import type { ObjectDirectory } from './object-directory.ts';
 
 export interface FileStoreOptions extends Omit<StoreSurroundings, 'random'> {
-  /** absolute */
+  /** An absolute path. */
   readonly directory: string;
-  /** the server's own, which no archive may share; null where there is no server */
+  /** The server's data directory, which no archive may share; null outside a server. */
   readonly dataDirectory: string | null;
   /** Create the directory if it is missing. Otherwise it counts as a missing mount. */
   readonly create: boolean;

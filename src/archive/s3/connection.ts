@@ -1,6 +1,6 @@
 /**
- * The SDK client of one bucket. It corrects what a refusal shows to be wrong: the region, the clock offset, or credentials that
- * have been rotated since they were read.
+ * The SDK client of one bucket. It corrects what a refusal shows to be wrong: the region, the clock offset,
+ * or credentials that have been rotated since they were read.
  */
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
@@ -67,7 +67,7 @@ export class S3Connection {
   }
 }
 
-/** The region of the AWS profile. The SDK's own lookup is not used: it fails where no region is configured. */
+/** Returns the AWS profile's region. The SDK's own lookup would fail if no region is configured. */
 export async function profileRegion(
   variables: Readonly<Record<string, string | undefined>>,
 ): Promise<string | undefined> {

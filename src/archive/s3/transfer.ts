@@ -35,7 +35,7 @@ export class Transfer {
     return { abortSignal: this.#abort.signal };
   }
 
-  /** Rejects when the request stalls, also in a step that ignores the signal, such as the search for credentials. */
+  /** Rejects if the request stalls, even in a step that ignores the signal, such as credential lookup. */
   async run<T>(request: (transfer: Transfer) => Promise<T>): Promise<T> {
     try {
       return await abortable(request(this), this.#abort.signal);

@@ -1,6 +1,6 @@
 /**
- * Time limits of a store operation: the timeout of one request, the deadline of all attempts, and the backoff between them.
- * A dead NFS mount or an unresponsive server must cause an error, not an endless wait.
+ * Time limits of a store operation: the timeout of one request, the deadline of all attempts, and the backoff
+ * between them. A dead NFS mount or an unresponsive server must cause an error, not an endless wait.
  */
 import { assert } from '../../base/assert.ts';
 import { backoffMs } from '../../base/backoff.ts';
@@ -10,9 +10,9 @@ import type { Random } from '../../platform/random.ts';
 import { storeOperationMsDefault, storeRequestMsDefault } from '../limits.ts';
 
 export interface StoreTiming {
-  /** one request */
+  /** The timeout of one request. */
   readonly requestMs: number;
-  /** one operation with all its attempts */
+  /** The time limit of one operation, including all its attempts. */
   readonly operationMs: number;
 }
 

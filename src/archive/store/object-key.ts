@@ -1,7 +1,7 @@
 /** Validates object store keys: relative, plain characters only, and no empty or hidden path components. */
 import { assert } from '../../base/assert.ts';
 
-/** Throws (a programmer's mistake) unless `key` is `[A-Za-z0-9._=-]` parts joined by `/`, none starting with a dot. */
+/** Asserts that `key` consists of `[A-Za-z0-9._=-]` parts joined by `/`, none starting with a dot. */
 export function checkKey(key: string): void {
   assert(
     key.length <= 512 && /^[A-Za-z0-9_=-][A-Za-z0-9._=-]*(\/[A-Za-z0-9_=-][A-Za-z0-9._=-]*)*$/.test(key),

@@ -1,8 +1,6 @@
 /** Overlaps the transfers of consecutive objects. */
 
-/**
- * Yields the results in order, with up to `width` tasks running. When it ends, also by an error, no task is running any more.
- */
+/** Yields results in order, running up to `width` tasks. No task outlives it, even after an error. */
 export async function* pipelined<Item, Result>(
   items: Iterable<Item> | AsyncIterable<Item>,
   width: number,

@@ -1,6 +1,6 @@
 /**
- * Checks, before a store is used, that it accepts exactly one of several conditional writes. A store that accepts two would let
- * two primaries own one archive.
+ * Checks, before a store is used, that it accepts exactly one of several conditional writes. A store that
+ * accepts two would let two primaries own one archive.
  */
 import { ObError } from '../../base/errors.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
@@ -8,14 +8,14 @@ import type { Random } from '../../platform/random.ts';
 import { probeWriters } from '../limits.ts';
 import { sameBytes } from './object-key.ts';
 
-/** For a store that has passed `probeConditionalWrites`: throws what it throws unless it takes a write now. */
+/** Throws the store's error if a test write fails. The store must have passed `probeConditionalWrites`. */
 export async function probeWrite(store: ObjectStore, random: Random): Promise<void> {
   const key = `probe/${random.uuid()}`;
   await store.putIfAbsent(key, new Uint8Array(1));
   await store.delete(key);
 }
 
-/** Throws OBS_ARCHIVE_NO_CONDITIONAL_WRITES with the store's name. Leaves nothing behind when the store answers. */
+/** Throws OBS_ARCHIVE_NO_CONDITIONAL_WRITES, naming the store. Cleans up if the store is reachable. */
 export async function probeConditionalWrites(store: ObjectStore, random: Random): Promise<void> {
   const refuse = (why: string) => new ObError('OBS_ARCHIVE_NO_CONDITIONAL_WRITES', { dest: store.name, why });
   const key = `probe/${random.uuid()}`;

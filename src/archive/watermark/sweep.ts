@@ -1,6 +1,6 @@
 /**
- * Deletes the objects of watermark writers that are gone. A watermark stays while a marker names it, because it is the only
- * record of how long that tenant stayed idle. A tenant's next archiver replaces its marker.
+ * Deletes the objects of watermark writers that are gone. A watermark stays while a marker names it, because
+ * it is the only record of how long that tenant stayed idle. A tenant's next archiver replaces its marker.
  */
 import type { WallMicros } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
@@ -9,7 +9,7 @@ import { deadWriterMs } from '../limits.ts';
 import { listAll, listPages } from '../store/listing.ts';
 import { readWatermark } from './quiet-markers.ts';
 
-/** A live writer that is taken for dead loses nothing: it has no ticket, and stores its objects again for the next. */
+/** A live writer mistaken for dead loses nothing: it has no ticket, and rewrites its objects for the next. */
 export async function sweepWatermarks(store: ObjectStore, self: string, now: WallMicros): Promise<void> {
   const dead = Map.groupBy(await listAll(store, watermarksPrefix), writerOfKey);
   dead.delete(self);

@@ -1,4 +1,4 @@
-/** Errors of the processes of the arbiter and the observer, and of the arbitration service as a cluster uses it (OBS_ARBITRATION_*). */
+/** Errors of the arbiter and observer processes, and of a cluster's arbitration (OBS_ARBITRATION_*). */
 import type { CatalogueRow } from '../error-kind.ts';
 
 const sqlState = 'HY000';

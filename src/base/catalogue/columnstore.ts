@@ -1,4 +1,4 @@
-/** Errors of columnstore replicas and their queries. They have no MySQL number, so that clients are shown their hints too. */
+/** Errors of columnstores and their queries. They have no MySQL number, so that clients see their hints. */
 import type { CatalogueRow } from '../error-kind.ts';
 
 export const columnstoreErrors = {

@@ -3,7 +3,7 @@ import type { Cell } from '../../base/cell.ts';
 import { asInteger, asText, type ClientFunctions, nullWithWarning, strict, type Value } from './arguments.ts';
 
 const dayMs = 86_400_000;
-/** TO_DAYS('1970-01-01') */
+/** This is TO_DAYS('1970-01-01'). */
 const epochDays = 719_528;
 /** TIME ends at 838:59:59. */
 const timeSecondsMax = 3_020_399;
@@ -26,7 +26,10 @@ function withDate(name: string, value: Value, body: (date: Date) => Cell): Cell 
   return date.getUTCMonth() + 1 === month ? body(date) : nullWithWarning(name, 'datetime', value);
 }
 
-/** The first day of week 1. In odd modes a week starts on Monday. In modes 1, 3, 4 and 6, week 1 has four days in the year. */
+/**
+ * The first day of week 1. In odd modes a week starts on Monday. In modes 1, 3, 4 and 6, week 1 has four days
+ * in the year.
+ */
 function firstWeekStart(year: number, mode: number): number {
   const january1 = dayOf(year, 1, 1);
   const intoWeek = (january1.getUTCDay() + 7 - (mode & 1)) % 7;

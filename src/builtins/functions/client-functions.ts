@@ -1,4 +1,4 @@
-/** The JavaScript functions that clients call by their MySQL names. An entry here needs no rule in the dialect. */
+/** The JavaScript functions that clients call by their MySQL names. They need no rule in the dialect. */
 import type { ClientFunctions } from './arguments.ts';
 import { calendarFunctions } from './calendar.ts';
 import { jsonFunctions } from './json.ts';

@@ -1,4 +1,4 @@
-/** MySQL's JSON functions that SQLite lacks or evaluates differently. Documents and values are passed as JSON text. */
+/** MySQL's JSON functions that SQLite lacks or evaluates differently. All JSON is passed as text. */
 import { ObError } from '../../base/errors.ts';
 import {
   childrenOf,
@@ -82,7 +82,7 @@ function edited(document: Json, [next, ...rest]: readonly PathStep[], value: Jso
   return Array.isArray(document) ? document.with(Number(next), made) : made;
 }
 
-/** `(document, path, value, …)` */
+/** Builds a function that takes `(document, path, value, …)`. */
 const editing = (name: string, edit: Edit): ClientFunction =>
   strict((text, first, value, ...others) => {
     if (others.length % 2 === 1) throw new ObError('OBS_SQL_FUNCTION_ARGUMENTS', { name });

@@ -1,4 +1,4 @@
-/** MySQL's arithmetic on dates and times. SQLite's own ends at milliseconds, and knows no time beyond 24 hours. */
+/** MySQL's date and time arithmetic. SQLite's is limited to milliseconds and to times within 24 hours. */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import { canonicalDatetime, canonicalTime } from '../values/temporal.ts';
@@ -28,7 +28,7 @@ const unitMicros: ReadonlyMap<string, bigint> = new Map(
   }),
 );
 const fields = ['year', 'month', 'day', 'hour', 'minute', 'second', 'microsecond'];
-/** more than any two dates are apart, in any unit */
+/** This exceeds the distance between any two dates, in any unit. */
 const countMax = 1e18;
 
 /** The simple units of a unit, such as hour, minute and second of HOUR_SECOND. None for any other word. */
@@ -140,7 +140,7 @@ export const momentVersions: ClientFunctions = {
   date_add: strict(addInterval),
   timestampdiff: strict(difference),
   extract: strict(extract),
-  /** the stored form, which SQLite's functions read, as they do 'now' and a Julian day */
+  /** Converts to the stored form. SQLite's functions accept that, 'now' and a Julian day. */
   datetime: strict(value =>
     value === 'now' || typeof value === 'number' ? value : textOf(readMoment(value)),
   ),

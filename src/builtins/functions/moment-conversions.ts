@@ -39,7 +39,7 @@ const specifiers = new Map<string, Specifier>([
   ['p', ['afternoon', /^[ap]m/i, text => (/^p/i.test(text) ? 12 : 0)]],
 ]);
 
-/** The fields that the format names; null if the text does not match. Fields after the end of the text are 0. */
+/** Reads the format's fields; null if the text does not match. Fields beyond the text's end are 0. */
 function readFields(text: string, format: string): Partial<Record<Field, number>> | null {
   const fields: Partial<Record<Field, number>> = {};
   const expanded = format.replaceAll('%T', '%H:%i:%s').replaceAll('%r', '%I:%i:%S %p');

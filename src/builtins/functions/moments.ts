@@ -5,9 +5,9 @@ import { warn } from './definition.ts';
 
 export interface Moment {
   readonly kind: 'date' | 'datetime' | 'time';
-  /** since 1970; of a time, its duration */
+  /** Microseconds since 1970 or, for a time, its duration. */
   readonly micros: bigint;
-  /** fraction digits that it is written with */
+  /** The number of fraction digits to print. */
   readonly digits: number;
 }
 

@@ -1,4 +1,4 @@
-/** MySQL's aggregates that SQLite lacks. Variances use Welford's method, which keeps its precision where sums of squares cancel. */
+/** MySQL's aggregates that SQLite lacks. Variances use Welford's method, to avoid cancellation errors. */
 import { asInteger, asNumber } from './arguments.ts';
 import type { FunctionTable, SqlFunction } from './definition.ts';
 

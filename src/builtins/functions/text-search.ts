@@ -1,4 +1,4 @@
-/** Turns the text of MATCH … AGAINST into a query of FTS5. As InnoDB does, it ignores short words and stopwords. */
+/** Converts MATCH … AGAINST text to an FTS5 query. Like InnoDB, it ignores short words and stopwords. */
 import { ObError } from '../../base/errors.ts';
 import { searchTermsMax } from '../limits.ts';
 import { asText } from './arguments.ts';

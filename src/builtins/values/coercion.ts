@@ -1,4 +1,4 @@
-/** Converts a value to what a column of a MySQL type stores, or refuses it as MySQL's strict mode does. Pure. */
+/** Converts a value for storage in a column of a MySQL type, or rejects it as strict mode does. Pure. */
 import { isUtf8 } from 'node:buffer';
 import type { Cell } from '../../base/cell.ts';
 import {

@@ -1,6 +1,7 @@
 /**
- * Exact arithmetic on DECIMAL values. SQLite holds one as an integer, or as the double whose shortest text is the value. A result
- * that no double holds is passed on as text where the next step is exact too; otherwise it is rounded, with a warning.
+ * Exact arithmetic on DECIMAL values. SQLite holds one as an integer, or as the double whose shortest text is
+ * the value. A result that no double holds is passed on as text where the next step is exact too; otherwise
+ * it is rounded, with a warning.
  */
 import { must } from '../../base/assert.ts';
 import type { Cell } from '../../base/cell.ts';
@@ -16,17 +17,17 @@ import {
 import { asText, leadingNumber, type Value } from '../functions/arguments.ts';
 import { type FunctionTable, functionPrefix, warn } from '../functions/definition.ts';
 
-/** `(operators, scale, mayBeText, …operands)`: each character of `operators` stands between two operands */
+/** Takes `(operators, scale, mayBeText, …operands)`. Each character of `operators` joins two operands. */
 export const decimalFunction = `${functionPrefix}decimal`;
-/** `(value, scale)`: what SQLite has computed in floating point, rounded to its scale */
+/** Takes `(value, scale)`, and rounds a floating-point result of SQLite to that scale. */
 export const settleFunction = `${functionPrefix}settle`;
-/** the aggregate SUM, for scales at which floating point is not exact */
+/** The aggregate SUM, for scales at which floating point is not exact. */
 export const decimalSumFunction = `${functionPrefix}decimal_sum`;
 
 const unitsMax = 1e15;
 const digitsMax = 99;
 const commonScaleMax = 8;
-/** digits of a quotient beyond those of its dividend and of the result */
+/** The extra digits of a quotient, beyond those of its dividend and of the result. */
 const quotientDigits = 24;
 const zero: Decimal = { units: 0n, scale: 0 };
 

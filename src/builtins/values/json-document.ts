@@ -1,4 +1,4 @@
-/** JSON documents as MySQL keeps them: parsed without loss of digits, written in its normal form, and searched by path. Pure. */
+/** Parses JSON without losing digits, writes it in MySQL's normal form, and searches it by path. Pure. */
 import { jsonDepthMax } from '../limits.ts';
 
 /** A scalar is its JSON text. */

@@ -1,6 +1,6 @@
 /**
- * MySQL's order of JSON values: null, numbers, strings, objects, arrays, booleans. A value's key is an SQLite value in that order, since
- * SQLite sorts numbers before texts and texts before blobs. Pure.
+ * MySQL's order of JSON values: null, numbers, strings, objects, arrays, booleans. A value's key is an SQLite
+ * value in that order, since SQLite sorts numbers before texts and texts before blobs. Pure.
  */
 import type { Cell } from '../../base/cell.ts';
 import { type Json, membersOf } from './json-document.ts';

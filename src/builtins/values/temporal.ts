@@ -1,6 +1,7 @@
 /**
- * Reads dates and times in every spelling that MySQL accepts, and writes the one form that is stored: `YYYY-MM-DD`,
- * `YYYY-MM-DD hh:mm:ss[.f]` and `[-]hh:mm:ss[.f]`, with as many fraction digits as the column declares. Pure.
+ * Reads dates and times in every spelling that MySQL accepts, and writes the one form that is stored:
+ * `YYYY-MM-DD`, `YYYY-MM-DD hh:mm:ss[.f]` and `[-]hh:mm:ss[.f]`, with as many fraction digits as the column
+ * declares. Pure.
  */
 
 const mark = String.raw`[!-/:-@[-\x60{-~]`;
@@ -27,7 +28,10 @@ function offsetMinutes(offset: string): number {
   return (offset.startsWith('-') ? -1 : 1) * (Number(offset.slice(1, 3)) * 60 + Number(offset.slice(4)));
 }
 
-/** Null for an invalid date. A value with an offset is converted to UTC. Zero dates are valid: sql_mode has no NO_ZERO_DATE. */
+/**
+ * Null for an invalid date. A value with an offset is converted to UTC. Zero dates are valid: sql_mode has no
+ * NO_ZERO_DATE.
+ */
 export function canonicalDatetime(text: string, digits: number): string | null {
   const found = delimited.exec(text.trim()) ?? compact.exec(text.trim());
   if (found === null) return null;
@@ -65,8 +69,9 @@ export function canonicalTime(text: string, digits: number): string | null {
 }
 
 /**
- * The text that compares with a column's stored texts as the value compares with their values. `length` is that of the stored
- * texts. Precision that the column lacks is kept, so such a value equals none of them. Null for an invalid date.
+ * The text that compares with a column's stored texts as the value compares with their values. `length` is
+ * that of the stored texts. Precision that the column lacks is kept, so such a value equals none of them.
+ * Null for an invalid date.
  */
 export function comparableDatetime(text: string, length: number): string | null {
   const full = canonicalDatetime(text, 6);
@@ -83,8 +88,8 @@ export function comparableTime(text: string, digits: number): string | null {
 }
 
 /**
- * Two texts between which those of all times from `low` to `high` sort; a bound that is no time is open. Negative times sort first, and
- * those of 100 hours or more among the others.
+ * Returns two texts between which all times from `low` to `high` sort. An invalid bound is open. Negative
+ * times sort first, and times of 100 hours or more sort among the others.
  */
 export function timeRange(low: string, high: string): readonly [string, string] {
   const [from = '-', to = ''] = [low, high].map(text => canonicalTime(text, 6)?.slice(0, -7));

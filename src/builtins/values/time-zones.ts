@@ -1,4 +1,4 @@
-/** Converts canonical datetimes between UTC, in which a TIMESTAMP is stored, and a session's time zone. Pure. */
+/** Converts canonical datetimes between a session's time zone and UTC, which TIMESTAMP stores. Pure. */
 import { convertZone } from '../functions/moment-conversions.ts';
 
 const utc = '+00:00';

@@ -1,4 +1,4 @@
-/** The rules that a MySQL column type sets for its values, read from the type's text, such as `decimal(10,2) unsigned`. Pure. */
+/** Parses a MySQL column type, such as `decimal(10,2) unsigned`, into the rules for its values. Pure. */
 
 export type ValueType =
   | { readonly kind: 'integer'; readonly min: bigint; readonly max: bigint }
@@ -9,16 +9,16 @@ export type ValueType =
       readonly unsigned: boolean;
     }
   | { readonly kind: 'bit'; readonly max: bigint }
-  /** `scale`: of FLOAT(M,D) */
+  /** `scale` is the D of FLOAT(M,D). */
   | {
       readonly kind: 'float';
       readonly max: number;
       readonly unsigned: boolean;
       readonly scale: number | undefined;
     }
-  /** `length` counts characters; CHAR `trims` trailing spaces */
+  /** `length` counts characters; CHAR `trims` trailing spaces. */
   | { readonly kind: 'chars'; readonly length: number; readonly trims: boolean }
-  /** `length` counts bytes; BINARY `pads` with zeros */
+  /** `length` counts bytes; BINARY `pads` with zeros. */
   | { readonly kind: 'text' | 'blob'; readonly length: number; readonly pads?: boolean }
   | { readonly kind: 'date' | 'datetime' | 'timestamp' | 'time'; readonly digits: number }
   | { readonly kind: 'enum' | 'set'; readonly members: readonly string[] }

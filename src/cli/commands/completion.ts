@@ -16,9 +16,9 @@ export function addCompletion(program: Command): void {
 }
 
 interface Node {
-  /** `tenant create`; empty for the program itself */
+  /** The command's path, such as `tenant create`; empty for the program itself. */
   readonly path: string;
-  /** subcommands, or the choices of the first argument */
+  /** Subcommands, or the choices of the first argument. */
   readonly words: readonly string[];
   readonly options: readonly Option[];
 }
@@ -35,7 +35,7 @@ function nodesOf(command: Command, path: string): Node[] {
 const flagsOf = (option: Option): string[] => [option.short, option.long].flatMap(flag => flag ?? []);
 const takesValue = (option: Option): boolean => option.required || option.optional;
 
-/** Words that name no command (arguments, values of options) are passed over; where nothing fits, files are offered. */
+/** The script skips arguments and option values, and offers file names if nothing else matches. */
 function bashScript(program: Command, zsh: boolean): string {
   const nodes = nodesOf(program, '');
   const valued = new Set(nodes.flatMap(node => node.options.filter(takesValue).flatMap(flagsOf)));

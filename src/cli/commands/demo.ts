@@ -1,4 +1,4 @@
-/** `obstandby demo`: runs a failure scenario on this machine and checks that no acknowledged commit is unaccounted for. */
+/** `obstandby demo` runs a failure scenario on this machine and accounts for every acknowledged commit. */
 import { Option } from 'commander';
 import type { ArbitratedShape } from '../../lab/arbitrated-cluster.ts';
 import type { CliCommand } from '../cli-command.ts';

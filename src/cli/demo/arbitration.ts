@@ -1,6 +1,6 @@
 /**
- * The arbitration demo. Kills and restarts the follower, then the leader, under write load, and checks the result
- * against the clients' own ledger. Takes about a minute.
+ * The arbitration demo. Kills and restarts the follower, then the leader, under write load, and checks the
+ * result against the clients' own ledger. Takes about a minute.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,7 +13,7 @@ import { onStage } from './stage.ts';
 
 interface ArbitrationDemoEvent {
   readonly event: 'killed' | 'degraded' | 'restored' | 'upgraded';
-  /** since the demo's clients began */
+  /** The time since the demo's clients started. */
   readonly atMs: number;
   readonly servers: readonly string[];
 }

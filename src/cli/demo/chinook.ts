@@ -1,4 +1,4 @@
-/** Loads the Chinook sample database through the MySQL protocol, statement by statement, as a client would. */
+/** Loads the Chinook sample database through the MySQL protocol, one statement at a time. */
 import { readFileSync } from 'node:fs';
 import { createConnection } from 'mysql2/promise';
 

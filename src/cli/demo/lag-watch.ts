@@ -1,4 +1,4 @@
-/** Samples the standby's apply lag during the demo, displays it on a terminal, and computes its percentiles. */
+/** Samples the standby's apply lag in the demo, shows it on a terminal, and computes its percentiles. */
 import type { LocalCluster } from '../../lab/local-cluster.ts';
 
 const sampleMs = 100;

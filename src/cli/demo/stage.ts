@@ -1,6 +1,6 @@
 /**
- * Owns a demo's temporary directory and server processes. Removes both however the demo ends (normally, by an error or
- * by Ctrl-C), unless `keep` was called.
+ * Owns a demo's temporary directory and server processes. Removes both however the demo ends (normally, by an
+ * error or by Ctrl-C), unless `keep` was called.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,7 @@
 /**
- * Connects the demo's two sites, over TCP or through an archive only (a directory, or an S3 bucket that the demo
- * creates). Over TCP the sites are paired, and one switchover command drives both; through an archive each site runs its own half.
+ * Connects the demo's two sites, over TCP or through an archive only (a directory, or an S3 bucket that the
+ * demo creates). Over TCP the sites are paired, and one switchover command drives both; through an archive
+ * each site runs its own half.
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -12,7 +13,7 @@ import { usageError } from '../exit-codes.ts';
 export type TransportKind = 'tcp' | 'file' | 's3';
 
 export interface DemoTransport {
-  /** before the standby exists: what the primary must do */
+  /** Prepares the primary before the standby is created. */
   preparePrimary(primary: LocalCluster): Promise<void>;
   createStandby(standby: LocalCluster, primary: LocalCluster): Promise<void>;
   switchover(from: LocalCluster, to: LocalCluster): Promise<void>;

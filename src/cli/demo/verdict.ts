@@ -1,6 +1,6 @@
 /**
- * Computes the demo's verdict from the clients' ledger and the sites' files. Must never rely only on what a server
- * reports about itself.
+ * Computes the demo's verdict from the clients' ledger and the sites' files. Must never rely only on what a
+ * server reports about itself.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
@@ -11,14 +11,14 @@ import type { Ledger } from '../../lab/ledger.ts';
 import { type ClientError, type ClientView, isInFlight } from '../../lab/plain-client.ts';
 
 export interface LedgerVerdict {
-  /** nothing is lost without being named, and the certificate is exact */
+  /** Whether every loss is reported and the certificate is exact. */
   readonly ok: boolean;
   readonly commits: number;
-  /** acknowledged rows that are nowhere: neither kept nor named by the certificate */
+  /** Acknowledged rows that are neither present nor named by the certificate. */
   readonly lostCommits: number;
-  /** acknowledged rows that the certificate names as lost */
+  /** Acknowledged rows that the certificate names as lost. */
   readonly certifiedLost: number;
-  /** the certificate's count is exactly what the old primary has and the new one has not */
+  /** Whether the certificate counts exactly the commits that the old primary has and the new one lacks. */
   readonly certificateExact: boolean;
 }
 
@@ -50,11 +50,11 @@ export interface ClientReport {
   readonly switchover: ClientView;
   readonly switchoverBack: ClientView;
   readonly failover: ClientView;
-  /** errors between these events: an overloaded machine can cause an election of its own */
+  /** Errors between these events. An overloaded machine can cause an unplanned election. */
   readonly otherErrors: readonly ClientError[];
 }
 
-/** The client must keep its connection and see no error in a switchover. Otherwise only a write in flight may fail. */
+/** The client must stay connected. Only a write in flight may fail, and none in a switchover. */
 export function isClientUnharmed(client: ClientReport): boolean {
   return (
     !client.connectionLost &&

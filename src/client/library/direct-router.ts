@@ -1,6 +1,7 @@
 /**
- * The router of direct mode. As in the proxy, the route table names the servers, probes say which of them leads, and the
- * routing core decides. The probes use the application's login, because a client has no proxy key.
+ * The router of direct mode. As in the proxy, the route table names the servers, probes say which of them
+ * leads, and the routing core decides. The probes use the application's login, because a client has no proxy
+ * key.
  */
 import { procedureCall } from '../../api/client-protocol.ts';
 import { ObError } from '../../base/errors.ts';
@@ -30,13 +31,13 @@ export class DirectRouter implements Router {
   readonly #settings: Settings;
   readonly #routingSettings: RoutingSettings;
   readonly #watcher: RouteWatcher;
-  /** by member key */
+  /** The endpoints, by member key. */
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #hints = new Map<string, string>();
   #target: Target = { identity: '', copy: null };
   #members: readonly Member[] = [];
   #routing: Routing | undefined;
-  /** what the table last said about the tenant's leaders */
+  /** The tenant's leaders according to the last route table. */
   #leadership = '';
 
   private constructor(settings: Settings) {

@@ -1,7 +1,8 @@
 /**
  * Admits calls, sends their statements to the endpoint that the router chooses, and retries them.
  *
- * Must never send a write again unless a server has refused it, or has recorded that its request id did not commit.
+ * Must never send a write again unless a server has refused it, or has recorded that its request id did not
+ * commit.
  */
 import { procedureCall, requestIdClause, type Resolution } from '../../api/client-protocol.ts';
 import { catalogue } from '../../base/catalogue.ts';
@@ -15,7 +16,7 @@ import { type CallOptions, type Settings, wholeNumber } from './options.ts';
 import type { Need, Router } from './router.ts';
 import type { Statement } from './statement.ts';
 
-/** The right to run one call. Its request slot, a row in the tenant, records the outcome of its latest write. */
+/** The right to run one call. Its request slot, a row in the tenant, records its last write's outcome. */
 export interface Permit {
   slot: string | undefined;
   sequence: number;
@@ -97,7 +98,7 @@ export class Dispatcher {
     }
   }
 
-  /** Waits for the first login at the leader. Throws at once if every endpoint has failed, one of them for the password. */
+  /** Awaits the first login at the leader. Throws at once if all endpoints failed, one on the password. */
   async ready(call: Call): Promise<void> {
     while (this.#router.choose('read') === undefined) {
       const errors = this.#router.endpoints.map(({ error }) => error);
@@ -164,8 +165,9 @@ export class Dispatcher {
   }
 
   /**
-   * Asks the leader whether a lost write has committed. Undefined: it has not, and never will, because the question
-   * invalidates the id. The question outlasts the call's deadline and signal. Throws OBS_CLIENT_OUTCOME_UNKNOWN.
+   * Asks the leader whether a lost write has committed. Undefined: it has not, and never will, because the
+   * question invalidates the id. The question outlasts the call's deadline and signal. Throws
+   * OBS_CLIENT_OUTCOME_UNKNOWN.
    */
   async resolve(call: Call, id: string | undefined, lost: Interruption): Promise<Outcome | undefined> {
     const unknown = (why: string, cause: unknown): ObError => {
@@ -202,7 +204,7 @@ export class Dispatcher {
       } catch (thrown) {
         call.throwIfEnded();
         const error = thrown as DriverError;
-        // A server that is starting denies access to a tenant that it has not opened, and one that is full has room later.
+        // A starting server denies access to tenants that are not open yet, and a full one may accept later.
         const mayPass = isAccessDenied(error) || tooManyConnections.has(error.errno);
         if (failureOf(error) === 'rejected' && !mayPass) throw sqlError(error);
         this.#suspect(endpoint);

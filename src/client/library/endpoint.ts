@@ -1,4 +1,4 @@
-/** One server or proxy: its connections, and the probe that tells whether it responds, even while the client is idle. */
+/** The connections to one server or proxy, and a probe that checks it even while the client is idle. */
 import { netAddress } from '../../base/address.ts';
 import type { Call } from './call.ts';
 import type { DriverError } from './failure-core.ts';
@@ -8,10 +8,10 @@ import type { Settings } from './options.ts';
 
 export interface EndpointOptions {
   readonly address: string;
-  /** `user@tenant` */
+  /** The login as `user@tenant`. */
   readonly login: string;
   readonly settings: Settings;
-  /** runs on each new connection; not empty */
+  /** The statements to run on each new connection. There is at least one. */
   readonly setupSql: readonly string[];
   readonly probeSql: string;
   readonly onProbe: () => void;
@@ -25,7 +25,7 @@ export class Endpoint {
   readonly #links = new Set<Link>();
   readonly #idle: Link[] = [];
   #probeLink: Link | undefined;
-  /** undefined while a probe runs */
+  /** Undefined while a probe runs. */
   #timer: NodeJS.Timeout | undefined;
   #isHurried = false;
   #isClosed = false;

@@ -1,4 +1,4 @@
-/** Decides what an error of mysql2 says about a statement. Any doubt counts as a statement that may have run. Pure. */
+/** Classifies a statement's mysql2 error. In case of doubt, the statement may have run. Pure. */
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import type { CatalogueRow } from '../../base/error-kind.ts';
 

@@ -10,7 +10,7 @@ export const probeGapMs = 25;
 export const hungReconnectTimeouts = 5;
 /** How long `connect` waits for the route of a tenant that may have just been created. */
 export const newTenantMs = 1_000;
-/** How long after its connection was lost a write may still commit: a server's default lock wait and statement limit together. */
+/** How long a write may still commit after a disconnect: the default lock wait plus the statement limit. */
 export const lateCommitMs = 160_000;
 /** The longest delay of `setTimeout`. */
 export const timeoutMsMax = 2 ** 31 - 1;

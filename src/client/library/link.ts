@@ -1,4 +1,4 @@
-/** One mysql2 connection. Values always travel as parameters of prepared statements, so nothing depends on escaping. */
+/** One mysql2 connection. Values are always sent as bound parameters, so nothing depends on escaping. */
 import type { Socket } from 'node:net';
 import mysql from 'mysql2';
 import type { NetAddress } from '../../base/address.ts';
@@ -12,9 +12,9 @@ export type Row = Record<string, unknown>;
 export interface Outcome {
   readonly rows: Row[];
   readonly affectedRows: number;
-  /** a string if it is too large for a number */
+  /** A string if it is too large for a number. */
   readonly insertId: number | string;
-  /** the status flags of a response without rows */
+  /** The status flags of a response without rows. */
   readonly serverStatus?: number;
 }
 

@@ -2,7 +2,10 @@
 import { Endpoint } from './endpoint.ts';
 import type { Settings } from './options.ts';
 
-/** `read`: the primary's leader. `write`: the same, while it accepts writes. A number: a replica with at most this lag in ms. */
+/**
+ * `read`: the primary's leader. `write`: the same, while it accepts writes. A number: a replica with at most
+ * this lag in ms.
+ */
 export type Need = 'read' | 'write' | number;
 
 export interface Router {

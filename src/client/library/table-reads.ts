@@ -6,7 +6,7 @@ import type { Statement } from './statement.ts';
 import { type Bytes, bytesOf, type Column, checkSize, liveUpTo, type TableSchema } from './table-schema.ts';
 
 export interface Cell {
-  /** `family:qualifier` */
+  /** The column as `family:qualifier`. */
   readonly column: string;
   readonly timestamp: number;
   readonly value: Buffer;
@@ -20,7 +20,7 @@ export interface TableRow {
   readonly cells: readonly Cell[];
 }
 
-/** Compares the newest value of a column, as bytes. A missing cell satisfies only `= null` and `!=` a value. */
+/** Compares a column's newest value as bytes. A missing cell satisfies only `= null` and `!=` a value. */
 export interface Condition {
   readonly column: string;
   /** Default: `=`. */
@@ -97,7 +97,7 @@ const read = (sql: string, values: readonly Value[]): Statement => ({
 export class Selection {
   readonly #schema: TableSchema;
   readonly #wanted: readonly string[] | undefined;
-  /** includes the columns of conditions */
+  /** The columns to read, including those of the conditions. */
   readonly #columns: readonly Column[];
   readonly #versions: number;
   readonly #conditions: readonly ((row: TableRow) => boolean)[];

@@ -1,4 +1,4 @@
-/** Runs an application's function in a transaction, and again if the transaction was lost without committing. */
+/** Runs an application's function in a transaction, and again if that was lost without committing. */
 import { requestIdClause } from '../../api/client-protocol.ts';
 import { ObError } from '../../base/errors.ts';
 import { status } from '../../mysql/wire-constants.ts';
@@ -53,8 +53,8 @@ export async function runTransaction<Result>(
 }
 
 /**
- * Statements run one at a time, and none runs once the server has ended the transaction: it would commit by itself. That
- * holds even if the function catches the error, or does not await its statements.
+ * Statements run one at a time, and none runs once the server has ended the transaction: it would commit by
+ * itself. That holds even if the function catches the error, or does not await its statements.
  */
 class Attempt {
   readonly #dispatcher: Dispatcher;
@@ -137,7 +137,7 @@ class Attempt {
     }
   }
 
-  /** Most errors undo only their statement, but an error packet does not say. The statement here changes nothing. */
+  /** Probes with a no-op, because an error packet does not say whether the transaction has ended. */
   async #isOpen(): Promise<boolean> {
     const outcome = await this.#send('SET autocommit = 1').catch(() => undefined);
     return ((outcome?.serverStatus ?? 0) & status.inTransaction) !== 0;

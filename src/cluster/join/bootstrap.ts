@@ -1,10 +1,10 @@
 /**
- * Creates a cluster from waiting servers in two phases: all servers prepare one plan, this server decides, and then each
- * becomes a member, this one last. After an interruption at any point, the same command on any of the servers resumes the
- * bootstrap.
+ * Creates a cluster from waiting servers in two phases: all servers prepare one plan, this server decides,
+ * and then each becomes a member, this one last. After an interruption at any point, the same command on any
+ * of the servers resumes the bootstrap.
  *
- * A plan that was only prepared is replaced by a new one. Must never decide before every server has prepared, or replace a
- * plan that one of them has decided on.
+ * A plan that was only prepared is replaced by a new one. Must never decide before every server has prepared,
+ * or replace a plan that one of them has decided on.
  */
 import { netAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -27,7 +27,7 @@ export interface BootstrapOptions {
   /** This server, which takes part in the bootstrap. */
   readonly self: WaitingServer;
   readonly addresses: readonly string[];
-  /** Sends a request to another server. After an error of kind `unavailable` it may still have been executed. */
+  /** Sends a request to another server. After an `unavailable` error it may still have been executed. */
   readonly ask: (address: string, op: JoinOp, body: unknown) => Promise<unknown>;
   readonly newPlanId: () => string;
   /** Encrypts this server's key for the plan. */

@@ -1,6 +1,6 @@
 /**
- * The bootstrap messages, and the state that each server stores during a bootstrap. These schemas validate everything received
- * from the network. A plan is created once, and its id becomes the cluster id.
+ * The bootstrap messages, and the state that each server stores during a bootstrap. These schemas validate
+ * everything received from the network. A plan is created once, and its id becomes the cluster id.
  */
 import { z } from 'zod';
 import type { NodeId } from '../../base/scalars.ts';
@@ -45,8 +45,8 @@ export const sameAddresses = (one: readonly string[], other: readonly string[]):
 export const addressesOf = (plan: JoinPlan): string[] => plan.servers.map(({ address }) => address);
 
 /**
- * Places the sys tenant's full replicas: one in each zone, then second ones, in the order of the list. With more than
- * two servers their number is odd, so that each replica adds to the fault tolerance.
+ * Places the sys tenant's full replicas: one in each zone, then second ones, in the order of the list. With
+ * more than two servers their number is odd, so that each replica adds to the fault tolerance.
  */
 export function chooseSysNodes(servers: readonly ClusterServer[]): readonly NodeId[] {
   const zones = new Set(servers.map(({ zone }) => zone)).size;

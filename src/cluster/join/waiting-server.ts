@@ -1,9 +1,9 @@
 /**
- * A server that is waiting to join a cluster. It prepares the plan it receives, and becomes a member when notified of the
- * decision. Each step is idempotent, and durable before it is acknowledged.
+ * A server that is waiting to join a cluster. It prepares the plan it receives, and becomes a member when
+ * notified of the decision. Each step is idempotent, and durable before it is acknowledged.
  *
- * A prepared plan can be replaced only by another plan for the same servers, and not after this server has decided. So two
- * plans that share a server are never both carried out.
+ * A prepared plan can be replaced only by another plan for the same servers, and not after this server has
+ * decided. So two plans that share a server are never both carried out.
  */
 import { ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';

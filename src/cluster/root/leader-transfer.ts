@@ -1,6 +1,7 @@
 /**
- * Transfers leadership to a chosen server. A transfer is a single unacknowledged message, and is rejected if the target has
- * not caught up. It is therefore retried until the target leads, for as long as the caller waits.
+ * Transfers leadership to a chosen server. A transfer is a single unacknowledged message, and is rejected if
+ * the target has not caught up. It is therefore retried until the target leads, for as long as the caller
+ * waits.
  *
  * Must never report success before the target itself reports that it leads.
  */
@@ -22,7 +23,7 @@ export async function transferLeader(
 ): Promise<void> {
   let why = '';
   let askAt = context.now;
-  // The last attempt leaves time for an election after a lost transfer, so that the error can name the leader.
+  // The last attempt leaves time for an election after a lost transfer, so the error can name the leader.
   const lastAskAt = askAt + leaderTransferMs - rootCallMs;
   const isThere = await context.until(leaderTransferMs, async () => {
     if (context.now >= askAt && context.now <= lastAskAt) {

@@ -1,7 +1,7 @@
 /**
- * Checks that all servers are configured with the same lease duration. Safety does not depend on this, because followers
- * honour a lease for the duration that its leader requested. A periodic warning names each server whose setting differs from
- * that of the root service leader.
+ * Checks that all servers are configured with the same lease duration. Safety does not depend on this,
+ * because followers honour a lease for the duration that its leader requested. A periodic warning names each
+ * server whose setting differs from that of the root service leader.
  */
 import { ObError } from '../../base/errors.ts';
 import type { MonoMs, NodeId } from '../../base/scalars.ts';

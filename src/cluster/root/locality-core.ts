@@ -1,14 +1,16 @@
 /**
- * Reconciles the replicas of a log stream with a locality: `step(input, now) → effects`. Pure. Each action is derived from the
- * task's durable row and the reported state of the stream and the servers, so the next root service leader can continue.
+ * Reconciles the replicas of a log stream with a locality: `step(input, now) → effects`. Pure. Each action is
+ * derived from the task's durable row and the reported state of the stream and the servers, so the next root
+ * service leader can continue.
  *
- * The steps, in order: choose and store the servers; create replicas as learners; promote those that have caught up, one at a
- * time; demote or remove surplus replicas; delete their files. A rollback is the same task with the old locality.
+ * The steps, in order: choose and store the servers; create replicas as learners; promote those that have
+ * caught up, one at a time; demote or remove surplus replicas; delete their files. A rollback is the same
+ * task with the old locality.
  *
- * Must never: recreate a replica on a node that is in the configuration; remove a voter if that leaves no live majority;
- * remove a replica before its replacement votes, unless three voters remain; delete the files of a replica that is still in
- * the configuration. This requires each observation to be a fence: once it is taken, no earlier command can change the
- * configuration.
+ * Must never: recreate a replica on a node that is in the configuration; remove a voter if that leaves no
+ * live majority; remove a replica before its replacement votes, unless three voters remain; delete the files
+ * of a replica that is still in the configuration. This requires each observation to be a fence: once it is
+ * taken, no earlier command can change the configuration.
  */
 import { unreachable } from '../../base/assert.ts';
 import { isObError } from '../../base/errors.ts';
@@ -81,7 +83,7 @@ export type LocalityInput =
   | { readonly kind: 'look' }
   /** The stored task, and the observed state of the cluster. */
   | { readonly kind: 'sight'; readonly task: LocalityTask; readonly sight: LocalitySight }
-  /** If `ok` is false the action was refused, failed or has an unknown outcome, which the next observation shows. */
+  /** Unless `ok`, the action was refused, failed or is in doubt. The next observation shows the outcome. */
   | { readonly kind: 'done'; readonly ok: boolean; readonly detail: string }
   | { readonly kind: 'wake' };
 
@@ -170,7 +172,7 @@ export function decideLocality(task: LocalityTask, sight: LocalitySight): Locali
   );
 }
 
-/** Chooses servers, at the start and whenever a chosen one becomes unusable. Null if the task's choice stands. */
+/** Chooses servers at the start and when a chosen one becomes unusable. Null if the choice is unchanged. */
 function chooseServers(
   { target, replicas, revision }: LocalityTask,
   { servers, rows }: LocalitySight,
@@ -275,7 +277,7 @@ function changeVoters(
   };
 }
 
-/** Replaces a degraded replica, which may be lost for good, with a learner that has caught up. Nothing else changes. */
+/** Replaces a degraded, possibly lost replica with a learner that has caught up. Nothing else changes. */
 function replaceDegraded(
   missing: readonly NodeId[],
   extra: readonly NodeId[],

@@ -1,7 +1,7 @@
 /**
- * Chooses the servers for the replicas of a locality. Pure. Existing replicas stay in place where possible, and a new one goes
- * to the server in its zone that has the fewest. A stopped server keeps its replicas and gets no new ones. A server that is
- * being removed keeps none.
+ * Chooses the servers for the replicas of a locality. Pure. Existing replicas stay in place where possible,
+ * and a new one goes to the server in its zone that has the fewest. A stopped server keeps its replicas and
+ * gets no new ones. A server that is being removed keeps none.
  */
 import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
@@ -71,9 +71,9 @@ const isOf =
     type === item.type && servers.some(server => server.node === node && server.zone === item.zone);
 
 /**
- * Orders the creation of a new stream's replicas so that its preferred server wins the first election: first as many other voters
- * as cannot elect each other, then that one, which starts an election at once, then the rest. Replicas of one wave are created
- * together. `priorityOf`: lower is preferred.
+ * Orders the creation of a new stream's replicas so that its preferred server wins the first election: first
+ * as many other voters as cannot elect each other, then that one, which starts an election at once, then the
+ * rest. Replicas of one wave are created together. `priorityOf`: lower is preferred.
  */
 export function creationWaves<Replica extends Assignment>(
   replicas: readonly Replica[],
@@ -81,7 +81,7 @@ export function creationWaves<Replica extends Assignment>(
 ): { readonly voters: readonly Replica[]; readonly waves: readonly (readonly Replica[])[] } {
   const voters = replicas.filter(({ type }) => type === 'F');
   if (new Set(voters.map(({ node }) => priorityOf(node))).size <= 1) return { voters, waves: [replicas] };
-  // The order in which an election ranks replicas with equal logs. The first member starts it without a delay.
+  // An election ranks replicas with equal logs in this order. The first member starts it without a delay.
   voters.sort(
     (one, other) => priorityOf(one.node) - priorityOf(other.node) || (one.node < other.node ? -1 : 1),
   );

@@ -1,6 +1,6 @@
 /**
- * Admits servers to a running cluster: those added by an operator, and those that restart with an empty data directory and
- * replace their previous node.
+ * Admits servers to a running cluster: those added by an operator, and those that restart with an empty data
+ * directory and replace their previous node.
  */
 import type { Progress } from '../../api/tenant-types.ts';
 import { netAddress } from '../../base/address.ts';
@@ -23,8 +23,8 @@ export class RootJoins {
   }
 
   /**
-   * Resolves when the server has reported. A repeated call admits a server that was recorded but not reached. Throws
-   * OBS_CLUSTER_SERVER_*, OBS_CLUSTER_ZONE_MISMATCH.
+   * Resolves when the server has reported. A repeated call admits a server that was recorded but not reached.
+   * Throws OBS_CLUSTER_SERVER_*, OBS_CLUSTER_ZONE_MISMATCH.
    */
   async addServer(address: string, zone: string | null, progress: Progress): Promise<void> {
     const { rootState, options } = this.#context;
@@ -50,8 +50,8 @@ export class RootJoins {
   }
 
   /**
-   * Probes the servers that send no heartbeats. One may have restarted with an empty directory, and then replaces its
-   * previous node. Or it may not know yet that it was added, or that its bootstrap completed.
+   * Probes the servers that send no heartbeats. One may have restarted with an empty directory, and then
+   * replaces its previous node. Or it may not know yet that it was added, or that its bootstrap completed.
    */
   async probeSilent(): Promise<void> {
     const { rootState, watch, now } = this.#context;

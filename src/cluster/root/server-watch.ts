@@ -1,6 +1,7 @@
 /**
- * Tracks which servers are alive, and which replicas they have, from the heartbeats they send to the root service leader every second. Pure. A new leader
- * considers no server dead until it has listened for one full heartbeat timeout.
+ * Tracks which servers are alive, and which replicas they have, from the heartbeats they send to the root
+ * service leader every second. Pure. A new leader considers no server dead until it has listened for one full
+ * heartbeat timeout.
  */
 import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
 import { serverSilenceMs } from '../limits.ts';

@@ -1,6 +1,6 @@
 /**
- * Brings the topology of a server up to date with the differences from the one that it has, in pages that fit a message. A server
- * whose topology is not among the last ones sent gets all tenants.
+ * Brings the topology of a server up to date with the differences from the one that it has, in pages that fit
+ * a message. A server whose topology is not among the last ones sent gets all tenants.
  */
 import { ObError } from '../../base/errors.ts';
 import { topologiesKept, topologyPageBytes, topologyPageTenants } from '../limits.ts';

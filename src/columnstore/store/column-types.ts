@@ -1,6 +1,6 @@
 /**
- * The DuckDB type of a SQLite column, and the conversion of its values. SQLite does not enforce types, so a conversion either keeps
- * a value exactly or refuses it.
+ * The DuckDB type of a SQLite column, and the conversion of its values. SQLite does not enforce types, so a
+ * conversion either keeps a value exactly or refuses it.
  */
 import {
   BIGINT,
@@ -116,7 +116,7 @@ function decimalConversion(precision: number, scale: number): Conversion {
   const limit = 10n ** BigInt(precision);
   const unit = Number(`1e${scale}`);
   const unitsOf = (value: number | bigint): bigint | undefined => {
-    // Up to 15 digits, a double identifies its decimal. That covers nearly all values, without parsing any text.
+    // Up to 15 digits, a double identifies its decimal. That covers nearly all values without parsing.
     const units = Math.round(Number(value) * unit);
     if (scale <= 15 && Math.abs(units) < 1e15 && units / unit === Number(value)) return BigInt(units);
     const exact = parseDecimal(value);

@@ -1,11 +1,11 @@
 /**
- * Decides which texts may run in a columnstore, by the syntax tree of DuckDB's own parser: one SELECT, and nothing in it that acts.
- * The read-only transaction and the locked configuration stand behind this check.
+ * Decides from DuckDB's own syntax tree whether a query may run in a columnstore: it must be one SELECT
+ * without side effects. The read-only transaction and the locked configuration are further defences.
  */
 import type { DuckDBConnection } from '@duckdb/node-api';
 import { ObError } from '../../base/errors.ts';
 
-/** Others read files, run further SQL, or change the state of the whole store, such as `enable_logging` and `checkpoint`. */
+/** Other functions read files, run SQL or change the whole store, as `enable_logging` and `checkpoint` do. */
 const tableFunctions: ReadonlySet<unknown> = new Set([
   'generate_series',
   'json_each',
@@ -20,7 +20,10 @@ const queryNodes: ReadonlySet<unknown> = new Set([
   'CTE_NODE',
 ]);
 
-/** DuckDB reads an unknown table as a file, and always allows the store's own files. The store's schemas hold the seed of its hashes. */
+/**
+ * DuckDB reads an unknown table as a file, and always allows the store's own files. The store's schemas hold
+ * the seed of its hashes.
+ */
 const hiddenTable = /^[^/]*\/.*\.|(^|\.)__obs_/is;
 
 interface SyntaxNode {

@@ -1,4 +1,4 @@
-/** Reads a DuckDB result into the columns and cells of the MySQL front-end, within its limits. Values that MySQL lacks become text. */
+/** Converts a DuckDB result for the MySQL front-end, within its limits. Non-MySQL types become text. */
 import {
   DuckDBBlobValue,
   DuckDBDateValue,
@@ -59,7 +59,7 @@ function cellOf(value: DuckDBValue): Cell {
   return value instanceof DuckDBBlobValue ? Uint8Array.from(value.bytes) : value.toString();
 }
 
-/** The front-end sends a DECIMAL only from numbers. A column with longer values stays text, and so stays exact. */
+/** The front-end sends a DECIMAL only from numbers. A column with longer values stays text, to be exact. */
 function useNumbersIfExact(rows: readonly Cell[][], index: number): void {
   if (rows.some(row => String(row[index]).replaceAll(/\D/g, '').length > exactDigits)) return;
   for (const row of rows) if (row[index] !== null) row[index] = Number(row[index]);

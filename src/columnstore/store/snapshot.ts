@@ -1,8 +1,9 @@
 /**
- * One snapshot of a replica's SQLite database, readable both by SQL and by page. It is a read transaction, which keeps checkpoints
- * from changing the pages that it sees and the WAL from restarting while it needs it.
+ * One snapshot of a replica's SQLite database, readable both by SQL and by page. It is a read transaction,
+ * which keeps checkpoints from changing the pages that it sees and the WAL from restarting while it needs it.
  *
- * Nothing may commit while the constructor runs, and a process may have only one snapshot: see `DatabaseFiles` on locks.
+ * Nothing may commit while the constructor runs, and a process may have only one snapshot: see
+ * `DatabaseFiles` on locks.
  */
 import Database from 'better-sqlite3';
 import { assert } from '../../base/assert.ts';

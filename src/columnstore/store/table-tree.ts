@@ -1,7 +1,8 @@
 /**
- * Derives the changed rows of one table from the numbers of the changed pages. It keeps the shape of the table's b-tree and a hash of
- * each row, and reads only the paths to changed pages again. Comparing the trees, and not just the changed leaves, also finds a change
- * in an overflow page, and the rows of pages that left the tree without being written.
+ * Derives the changed rows of one table from the numbers of the changed pages. It keeps the shape of the
+ * table's b-tree and a hash of each row, and reads only the paths to changed pages again. Comparing the
+ * trees, and not just the changed leaves, also finds a change in an overflow page, and the rows of pages that
+ * left the tree without being written.
  */
 import { assert } from '../../base/assert.ts';
 import { treeDepthMax } from '../limits.ts';
@@ -15,7 +16,7 @@ interface TreeNode {
   parent: TreeNode | undefined;
 }
 
-/** The rows of the pages that left the tree or changed, as they were; and of those that joined it or changed, as they are. */
+/** The old rows of pages that changed or left the tree, and the new rows of those that changed or joined. */
 export interface TreeChange {
   readonly before: readonly RowHashes[];
   readonly after: readonly RowHashes[];
@@ -33,8 +34,8 @@ export class TableTree {
   }
 
   /**
-   * `changed` must have every page that was written since the last call; null stands for all. `pace` is awaited before each page.
-   * After a failure the tree must not be used again.
+   * `changed` must have every page that was written since the last call; null stands for all. `pace` is
+   * awaited before each page. After a failure the tree must not be used again.
    */
   async update(
     pages: Pages,
@@ -126,7 +127,7 @@ export interface RowChanges {
   readonly inserted: ReadonlyMap<bigint, bigint>;
 }
 
-/** For a table with a rowid. Rows that only moved between pages are left out. Null if there are more than `max` changes. */
+/** Requires a rowid. Omits rows that only moved between pages. Returns null beyond `max` changes. */
 export function changedRows({ before, after }: TreeChange, max: number): RowChanges | null {
   const [old, now] = [new RowCursor(before), new RowCursor(after)];
   const deleted: bigint[] = [];

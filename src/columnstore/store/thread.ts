@@ -1,4 +1,4 @@
-/** The thread that owns one DuckDB file: opens it, and passes the server's requests to the loader and the query runner. */
+/** The thread that owns one DuckDB file. Passes the server's requests to the loader and the query runner. */
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parentPort } from 'node:worker_threads';

@@ -1,4 +1,4 @@
-/** Adoption of a database of incompressible rows, beside `sqlite3 .backup`, and its peak memory at two sizes. */
+/** Compares adoption of incompressible rows with `sqlite3 .backup`, and measures peak memory at two sizes. */
 import { execFile } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,8 @@
 /**
- * How fast a standby that is far behind catches up, beside PostgreSQL's streaming standby on the same workload: sysbench
- * `oltp_update_non_index` on a table ten times the size of replay's page cache. Each standby receives nothing while its primary
- * commits the backlog. The time runs from the command that lets it continue until a query there sees the last commit.
+ * How fast a standby that is far behind catches up, beside PostgreSQL's streaming standby on the same
+ * workload: sysbench `oltp_update_non_index` on a table ten times the size of replay's page cache. Each
+ * standby receives nothing while its primary commits the backlog. The time runs from the command that lets it
+ * continue until a query there sees the last commit.
  */
 import type { RowDataPacket } from 'mysql2/promise';
 import { must } from '../../base/assert.ts';

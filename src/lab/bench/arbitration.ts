@@ -1,7 +1,7 @@
 /**
- * Availability and throughput with an arbiter. For 2F1A under load it measures write downtime after the follower or the
- * leader is killed, lost commits, the time to upgrade a restarted replica, and throughput relative to three full replicas.
- * For 4F1A it kills one of the two data centres.
+ * Availability and throughput with an arbiter. For 2F1A under load it measures write downtime after the
+ * follower or the leader is killed, lost commits, the time to upgrade a restarted replica, and throughput
+ * relative to three full replicas. For 4F1A it kills one of the two data centres.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

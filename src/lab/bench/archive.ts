@@ -1,4 +1,4 @@
-/** Archiving a backlog of incompressible log: to a directory against `cp` and `sync`, to MinIO against the SDK's parallel PUTs. */
+/** Compares archiving an incompressible backlog with `cp` and `sync`, and on MinIO with parallel SDK PUTs. */
 import { randomBytes } from 'node:crypto';
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,6 +1,7 @@
 /**
- * A tenant's engine core on the calling thread, with its log held in memory. It isolates the cost of capture and apply from
- * threads, network and flushes. Each update is one SQLite commit, one redo record and one group.
+ * A tenant's engine core on the calling thread, with its log held in memory. It isolates the cost of capture
+ * and apply from threads, network and flushes. Each update is one SQLite commit, one redo record and one
+ * group.
  */
 import { join } from 'node:path';
 import { must } from '../../base/assert.ts';
@@ -44,8 +45,8 @@ export class BenchLoad {
   }
 
   /**
-   * Digits in groups of eleven, as sysbench makes its texts. Decoded from bytes, as a client's are: a text that is added up
-   * is a chain of a hundred objects, and joining and collecting those would be measured with the update.
+   * Returns digits in groups of eleven, like sysbench. The text is decoded from bytes, as a client's is. A
+   * concatenated string would be a chain of a hundred objects, whose cost would be measured with the update.
    */
   text(length: number): string {
     const bytes = Buffer.allocUnsafe(length);
@@ -79,7 +80,7 @@ export class BenchTenant {
     this.core.start(mode, benchPageBytes);
   }
 
-  /** Runs one write, captures it, and puts it in a group of its own. Returns the group's bytes, 0 for no change. */
+  /** Runs one write and captures it in its own group. Returns the group's size, or 0 for no change. */
   write(sql: string, parameters: readonly Cell[]): number {
     const statement: Statement = { sql, parameters, rowsMax: 0, internal: false };
     const { runner } = this.core;
@@ -125,7 +126,7 @@ export class BenchTenant {
         size += group.length;
       }
       const end = must(this.positions[next - 1], 'the end of a group');
-      // not as a Buffer: what comes from another thread is none either
+      // Bytes from another thread arrive as a plain Uint8Array, so these are not a Buffer either.
       chunks.push({ start: at, end, bytes: new Uint8Array(Buffer.concat(parts)) });
       at = end;
       first = next;

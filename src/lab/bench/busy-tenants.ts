@@ -23,7 +23,7 @@ export async function createTenants(cluster: LocalCluster, names: readonly strin
   return untilLedByFirst(cluster, names);
 }
 
-/** Waits until the first server, which is their primary zone, leads all these tenants. Returns that server. */
+/** Waits until the first server, their primary zone, leads all these tenants. Returns that server. */
 export async function untilLedByFirst(cluster: LocalCluster, names: readonly string[]): Promise<LocalSite> {
   const leader = must(cluster.servers[0], 'a server');
   for (const name of names)
@@ -35,7 +35,7 @@ export async function untilLedByFirst(cluster: LocalCluster, names: readonly str
   return leader;
 }
 
-/** The time includes starting the clients, so that the rates of many are never added up beyond their overlap. */
+/** The time includes starting the clients, so that their rates add up only as far as they overlap. */
 export async function updateAll(
   targets: readonly SysbenchTarget[],
   threads: number,

@@ -1,7 +1,8 @@
 /**
- * The leader's cost of capturing redo. Single-row updates run through the engine core (statement, commit, capture, delta,
- * clog group, file write without a flush) and through bare better-sqlite3 with synchronous=OFF. Each update is one SQLite
- * commit. The two sides alternate in short slices and take turns going first.
+ * The leader's cost of capturing redo. Single-row updates run through the engine core (statement, commit,
+ * capture, delta, clog group, file write without a flush) and through bare better-sqlite3 with
+ * synchronous=OFF. Each update is one SQLite commit. The two sides alternate in short slices and take turns
+ * going first.
  */
 import { closeSync, openSync, writeSync, writevSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,17 +20,17 @@ import {
 } from './bench-tenant.ts';
 
 /**
- * Both sides take turns this often: a neighbour that takes the processor for a moment takes it from both. The first updates
- * of a turn do not count: they find the processor's caches full of the other side, and a leader does not.
+ * The sides alternate this often, so that other load on the machine affects both. The first updates of a turn
+ * are not counted: the CPU caches still hold the other side's data, which a real leader's would not.
  */
 const slicesPerRound = 16;
 const freshPerSlice = 500;
 const countedPerSlice = 500;
-/** Rounds before the first that counts, of both: a leader runs for hours, and the runtime is done compiling it in a second. */
+/** Both sides warm up first, because a leader runs for hours and JIT compilation takes only a second. */
 const warmUpRounds = 6;
 /** Groups that share a write of the log, as the commits of sixteen clients do. */
 const groupsPerWrite = 16;
-/** The log is written over zeros that were put there ahead of it, as a block's is; a round begins at the start again. */
+/** The log overwrites preallocated zeros, as in a block. Each round starts at the beginning again. */
 const blockBytes = 8_388_608;
 
 async function run(context: BenchContext): Promise<Figures> {
@@ -52,7 +53,7 @@ async function run(context: BenchContext): Promise<Figures> {
 interface Sides {
   readonly bare: Database.Database;
   readonly tenant: BenchTenant;
-  /** descriptor of the file that takes the tenant's groups */
+  /** The descriptor of the file that receives the tenant's groups. */
   readonly clog: number;
 }
 
@@ -61,7 +62,7 @@ function measure(context: BenchContext, { bare, tenant, clog }: Sides, load: Loa
   const statement = bare.prepare(sql);
   const ours = new BenchLoad(11);
   const theirs = new BenchLoad(11);
-  // the first change of a page in a leader's term is logged whole, once
+  // The first change of a page in a leader's term is logged whole, once.
   for (let id = 1; id <= benchTableRows; id += 5) {
     tenant.write(sql, load === 'text' ? [ours.text(120), id] : [id]);
   }

@@ -1,6 +1,7 @@
 /**
- * A C replica beside an R replica, on a cluster of two servers: the time of aggregations, the lag under a steady load, and the
- * primary's commit rate. The R replica is queried in SQLite's own dialect, which is its fastest, and both must give the same rows.
+ * A C replica beside an R replica, on a cluster of two servers: the time of aggregations, the lag under a
+ * steady load, and the primary's commit rate. The R replica is queried in SQLite's own dialect, which is its
+ * fastest, and both must give the same rows.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Connection } from 'mysql2/promise';
@@ -163,7 +164,7 @@ async function updateRows(
   }
 }
 
-/** The lag is the age of the SCN that a query reports. SCNs are the primary's wall clock, on the same machine. */
+/** Lag is the age of the SCN that a query reports. SCNs are the primary's wall clock, on this machine. */
 async function measureLag(
   primary: LocalSite,
   session: Connection,
@@ -202,7 +203,7 @@ async function measureLag(
   };
 }
 
-/** Two equal tenants take turns at full load. Here the store shares the primary's cores, so the primary's own CPU time is given too. */
+/** Two equal tenants alternate at full load. The store shares the cores, so primary CPU time is given too. */
 async function measureCommits(context: BenchContext, servers: Servers): Promise<Figures> {
   const { cluster, primary, replica } = servers;
   await createSales(servers, 'with-r', localities.R, fillRows);

@@ -1,7 +1,7 @@
 /**
- * Durable commit throughput on three full replicas, compared with PostgreSQL with two quorum standbys. Both run the same
- * sysbench single-row updates at 1, 4, 16 and 64 clients, in interleaved rounds. `--small` compares one server with
- * PostgreSQL's local commit.
+ * Durable commit throughput on three full replicas, compared with PostgreSQL with two quorum standbys. Both
+ * run the same sysbench single-row updates at 1, 4, 16 and 64 clients, in interleaved rounds. `--small`
+ * compares one server with PostgreSQL's local commit.
  */
 import type { Bench, BenchContext, Figures } from './bench.ts';
 import { compare, withBothClusters } from './sysbench-pairs.ts';

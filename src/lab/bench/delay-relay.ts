@@ -1,6 +1,7 @@
 /**
- * Adds round-trip time between a client and a server on loopback, by holding everything that the client sends. Timers are too
- * coarse for that, so the thread sleeps in short slices while it holds anything. It should have no other work meanwhile.
+ * Adds round-trip time between a client and a server on loopback, by holding everything that the client
+ * sends. Timers are too coarse for that, so the thread sleeps in short slices while it holds anything. It
+ * should have no other work meanwhile.
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';

@@ -1,4 +1,4 @@
-/** The active tenants of the fleet benchmark: each has one client that writes through the proxy at a steady rate. */
+/** The fleet benchmark's active tenants. Each has one client that writes steadily through the proxy. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createPool, type Pool } from 'mysql2/promise';
 import { type Fleet, password } from './fleet-sites.ts';
@@ -35,7 +35,7 @@ export class ActiveClients {
     this.#running = Promise.all(this.#clients.map(client => this.#write(client)));
   }
 
-  /** Runs an event, and waits until every client has written again. Returns the longest time between two commits of a client. */
+  /** Runs an event and waits until all clients write again. Returns any client's longest commit gap. */
   async pauseSeconds(event: () => Promise<unknown>): Promise<number> {
     this.#pauseMs = 0;
     await event();

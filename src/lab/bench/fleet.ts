@@ -1,7 +1,7 @@
 /**
- * The cost of idle tenants, and their recovery. Each tenant has a standby on another server, and either
- * three replicas and an archive, or one replica. It is in maximum availability, and becomes cold within seconds.
- * A figure that belongs to one server is that of the worst.
+ * The cost of idle tenants, and their recovery. Each tenant has a standby on another server, and either three
+ * replicas and an archive, or one replica. It is in maximum availability, and becomes cold within seconds. A
+ * figure that belongs to one server is that of the worst.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';

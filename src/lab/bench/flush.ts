@@ -1,6 +1,7 @@
 /**
- * Many tenants with one client each on three replicas, compared with PostgreSQL with as many databases and two quorum
- * standbys. Both run on the real disk, and then with slow flushes. Flushes are counted over all three servers.
+ * Many tenants with one client each on three replicas, compared with PostgreSQL with as many databases and
+ * two quorum standbys. Both run on the real disk, and then with slow flushes. Flushes are counted over all
+ * three servers.
  */
 import { LocalCluster } from '../local-cluster.ts';
 import { type Bench, type BenchContext, type Figures, measureRounds } from './bench.ts';

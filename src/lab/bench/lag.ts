@@ -1,6 +1,7 @@
 /**
- * Apply lag of a standby while 16 sysbench threads commit on the primary, over TCP and through a directory archive. Lag is
- * sampled as the age of the data that the standby's readers see, so a stalled source shows as growing lag.
+ * Apply lag of a standby while 16 sysbench threads commit on the primary, over TCP and through a directory
+ * archive. Lag is sampled as the age of the data that the standby's readers see, so a stalled source shows as
+ * growing lag.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

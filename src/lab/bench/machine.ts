@@ -1,4 +1,4 @@
-/** Describes the machine that a benchmark ran on. The fsync rate is the best predictor of durable commit throughput. */
+/** Describes a benchmark's machine. The fsync rate is the best predictor of durable commit throughput. */
 import { closeSync, fdatasyncSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { availableParallelism, cpus, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ export interface Machine {
   readonly cpu: string;
   readonly memoryGiB: number;
   readonly node: string;
-  /** 4 KiB appends to a zero-filled file, each followed by fdatasync */
+  /** The rate of 4 KiB appends to a zero-filled file, each followed by fdatasync. */
   readonly fsyncPerSecond: number;
 }
 

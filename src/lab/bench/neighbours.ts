@@ -1,6 +1,7 @@
 /**
- * Isolation between the tenants of a three-server cluster, all led by one server. Small tenants commit at a steady pace, first
- * alone, then beside a bulk load, then beside an endless write. Last, many busy tenants are compared with one.
+ * Isolation between the tenants of a three-server cluster, all led by one server. Small tenants commit at a
+ * steady pace, first alone, then beside a bulk load, then beside an endless write. Last, many busy tenants
+ * are compared with one.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Connection } from 'mysql2/promise';
@@ -14,11 +15,11 @@ import { fillTable } from './sysbench.ts';
 const neighbours = ['small1', 'small2', 'small3'];
 const noisy = 'noisy';
 const commitIntervalMs = 10;
-/** mysqldump's default */
+/** This is mysqldump's default. */
 const bulkStatementBytes = 1_048_576;
 const endlessWrite =
   'INSERT INTO notes WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT n, n FROM c WHERE n < 0';
-/** of the one busy tenant, as in the goal of the commit benchmark */
+/** The single busy tenant has as many clients as the goal of the commit benchmark. */
 const busyClients = 16;
 
 async function run(context: BenchContext): Promise<Figures> {

@@ -13,7 +13,7 @@ const parallelCreates = 4;
 
 async function run(context: BenchContext): Promise<Figures> {
   const tenants = context.small ? 10 : 1_000;
-  // The CPU time of the tenants' keep-alives varies by more than the 2 % to be measured, so they are off for that figure.
+  // Keep-alives are off for this figure, because their CPU time varies by more than the 2 % to be measured.
   await using quiet = await startSite('observe', context.directory, process.env, {
     log: { keepAliveMs: 60_000 },
   });
@@ -99,7 +99,7 @@ async function measurePageKB(site: LocalSite): Promise<number> {
   return (bytes + gzipSync(overview, { level: 1 }).length) / 1_000;
 }
 
-/** Runs in the page, because Playwright's own waits poll as rarely as every 500 ms. The page's clock starts at navigation. */
+/** Runs in the page, because Playwright may poll only every 500 ms. The page's clock starts at navigation. */
 const firstTableMs = `new Promise((resolve, reject) => {
   setTimeout(() => reject(new Error('the page shows no tenants')), 30000);
   const look = () =>
@@ -107,7 +107,7 @@ const firstTableMs = `new Promise((resolve, reject) => {
   requestAnimationFrame(look);
 })`;
 
-/** From opening a login URL with an empty cache until the table of tenants is painted and the page takes the next event. */
+/** Measures from opening a login URL, uncached, until the tenant table is painted and the page responds. */
 async function measureInteractive({ api }: LocalSite, context: BenchContext): Promise<Figures> {
   await using browser = await import('../browser.ts')
     .then(({ launchBrowser }) => launchBrowser())

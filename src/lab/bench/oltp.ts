@@ -1,9 +1,10 @@
 /**
- * sysbench's OLTP workloads at 16 clients on three full replicas, compared with PostgreSQL with two quorum standbys. Both run
- * at READ COMMITTED, in interleaved rounds. `--small` compares one server with PostgreSQL's local commit.
+ * sysbench's OLTP workloads at 16 clients on three full replicas, compared with PostgreSQL with two quorum
+ * standbys. Both run at READ COMMITTED, in interleaved rounds. `--small` compares one server with
+ * PostgreSQL's local commit.
  *
- * The `Distant` figures have 1 ms of round-trip time between the clients and either side. The `First` figures are those of a
- * workload's first seconds. The `Optimistic` ones have `ob_optimistic_transactions` on.
+ * The `Distant` figures have 1 ms of round-trip time between the clients and either side. The `First` figures
+ * are those of a workload's first seconds. The `Optimistic` ones have `ob_optimistic_transactions` on.
  */
 import type { Bench, BenchContext, Figures } from './bench.ts';
 import { DelayRelay } from './delay-relay.ts';

@@ -1,7 +1,7 @@
 /**
- * The baseline of several benchmarks: a private PostgreSQL with its durable defaults (fsync and synchronous_commit on). It
- * runs alone, or with streaming standbys of which one must flush each commit (`ANY 1`). It uses Debian's binaries, listens
- * on loopback and keeps its data in the benchmark's directory.
+ * The baseline of several benchmarks: a private PostgreSQL with its durable defaults (fsync and
+ * synchronous_commit on). It runs alone, or with streaming standbys of which one must flush each commit
+ * (`ANY 1`). It uses Debian's binaries, listens on loopback and keeps its data in the benchmark's directory.
  */
 import {
   type ChildProcess,
@@ -30,13 +30,13 @@ export type Query = (sql: string) => Promise<string>;
 
 export interface Postgres extends AsyncDisposable {
   readonly target: SysbenchTarget;
-  /** A session at the primary (0) or at a standby, which runs one statement at a time and resolves with what it printed. */
+  /** Connects to the primary (0) or a standby. Statements run one at a time and resolve with their output. */
   connect(server: number): Query;
 }
 
 interface Installation {
   readonly binary: (name: string) => string;
-  /** the user of the package: PostgreSQL refuses to run as root */
+  /** The package's system user, because PostgreSQL refuses to run as root. */
   readonly identity: { readonly uid: number; readonly gid: number } | undefined;
 }
 
@@ -45,7 +45,7 @@ interface Instance {
   readonly child: ChildProcess;
 }
 
-/** Throws OBS_BENCH_PEER_MISSING when PostgreSQL is not installed, or does not start. `settings` replace the defaults. */
+/** Throws OBS_BENCH_PEER_MISSING if PostgreSQL is missing or fails to start. `settings` override defaults. */
 export async function startPostgres(
   directory: string,
   standbys = 0,
@@ -174,7 +174,7 @@ function identityOf(user: string): { uid: number; gid: number } {
   return { uid: id('-u'), gid: id('-g') };
 }
 
-/** Polls until the condition holds; an error counts as false. Throws OBS_BENCH_PEER_MISSING after the time limit. */
+/** Polls until the condition holds; an error counts as false. Throws OBS_BENCH_PEER_MISSING on timeout. */
 async function until(holds: () => boolean, child: ChildProcess): Promise<void> {
   const deadline = performance.now() + startMs;
   for (;;) {

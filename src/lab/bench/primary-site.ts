@@ -1,4 +1,4 @@
-/** Starts the servers for a benchmark: a primary tenant with a sysbench table, on one server or a cluster, and its standby. */
+/** Starts a benchmark's primary tenant with a sysbench table, on one server or a cluster, and its standby. */
 import { type Connection, createConnection } from 'mysql2/promise';
 import { LocalCluster, type LocalClusterOptions } from '../local-cluster.ts';
 import { LocalSite } from '../local-site.ts';
@@ -50,7 +50,7 @@ export async function startBenchPrimary(directory: string, rows: number): Promis
   return site;
 }
 
-/** Starts a cluster with one tenant that has a full replica on each server, and fills the table (`rows` 0: no table). */
+/** Starts a cluster whose tenant has a full replica on each server, and a table unless `rows` is 0. */
 export async function startBenchCluster(
   directory: string,
   options: LocalClusterOptions & { readonly rows: number },

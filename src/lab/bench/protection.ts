@@ -1,4 +1,4 @@
-/** Commit throughput in maximum protection, compared with PostgreSQL with one synchronous standby, in interleaved rounds. */
+/** Compares commit rates in maximum protection and with a synchronous PostgreSQL standby, interleaved. */
 import type { Bench, BenchContext, Figures } from './bench.ts';
 import { startPostgres } from './postgres.ts';
 import { benchRows, benchTenant, startBenchPrimary, startBenchStandby, targetAt } from './primary-site.ts';

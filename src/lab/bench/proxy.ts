@@ -1,6 +1,7 @@
 /**
- * The proxy in front of a cluster of three and a standby server: memory per idle client, point selects beside a direct
- * connection and HAProxy, and the pause that retry-free clients see in a switchover and after a leader kill.
+ * The proxy in front of a cluster of three and a standby server: memory per idle client, point selects beside
+ * a direct connection and HAProxy, and the pause that retry-free clients see in a switchover and after a
+ * leader kill.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
@@ -60,7 +61,7 @@ async function run(context: BenchContext): Promise<Figures> {
 
 async function idleMemory({ context, size, standby, proxy }: Setup): Promise<Figures> {
   const open: Connection[] = [];
-  // Each session has a connection to a server, which accepts 5,000 in all. Half therefore log in to the standby.
+  // Each session connects to a server, which accepts 5,000 in all. Half therefore log in to the standby.
   const users = [credentials.user, `${credentials.user}#${standby.name}`];
   const login = async (_: unknown, index: number): Promise<void> => {
     const options = { ...credentials, user: users[index % users.length] ?? '', connectTimeout: settleMs };

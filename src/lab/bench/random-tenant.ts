@@ -1,4 +1,4 @@
-/** A server with one tenant of incompressible rows, and the measurements that the archive and restore benchmarks share. */
+/** The server, incompressible tenant and measurements that the archive and restore benchmarks share. */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { open } from 'node:fs/promises';

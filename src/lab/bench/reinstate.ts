@@ -1,6 +1,6 @@
 /**
- * Bytes that `reinstate` transfers for a 1 GB tenant (`--small`: 50 MB) with 1 MB of divergence: 1,000 lost updates of 1 KB,
- * each in a different page.
+ * Bytes that `reinstate` transfers for a 1 GB tenant (`--small`: 50 MB) with 1 MB of divergence: 1,000 lost
+ * updates of 1 KB, each in a different page.
  */
 import type { Bench, BenchContext, Figures } from './bench.ts';
 import { benchTenant as name, query, startBenchPrimary, startBenchStandby } from './primary-site.ts';

@@ -1,6 +1,7 @@
 /**
- * The engine's replay alone, without network or flushes, on a table that fits its cache: its rate with two concurrent readers,
- * relative to the rate at which one leader generated that redo. Measured with the apply loop's chunk size and with small chunks.
+ * The engine's replay alone, without network or flushes, on a table that fits its cache: its rate with two
+ * concurrent readers, relative to the rate at which one leader generated that redo. Measured with the apply
+ * loop's chunk size and with small chunks.
  */
 import { once } from 'node:events';
 import { join } from 'node:path';

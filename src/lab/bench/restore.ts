@@ -1,4 +1,4 @@
-/** Restoring incompressible rows from a directory until a query answers, against Litestream's restore of the same rows. */
+/** Times a restore of incompressible rows from a directory up to the first query, against Litestream. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';

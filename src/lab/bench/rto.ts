@@ -1,9 +1,10 @@
 /**
  * Recovery time after a leader is killed, and leader stability under full load.
  *
- * The tenant's leader is killed repeatedly while 16 clients write. Downtime runs from the last acknowledged commit to the
- * new leader's first, and the clients' ledger detects lost commits. Then the cluster runs at full load with no kills: any
- * increase in the proposal id of the tenant or the sys tenant counts as a spurious election.
+ * The tenant's leader is killed repeatedly while 16 clients write. Downtime runs from the last acknowledged
+ * commit to the new leader's first, and the clients' ledger detects lost commits. Then the cluster runs at
+ * full load with no kills: any increase in the proposal id of the tenant or the sys tenant counts as a
+ * spurious election.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isObError } from '../../base/errors.ts';
@@ -88,7 +89,7 @@ export async function caughtUp(cluster: LocalCluster, server: LocalSite): Promis
 interface QuietTime {
   readonly elections: number;
   readonly perSecond: number;
-  /** Runs of the load that ended with an error. Their time counts, although the cluster may not have been under load. */
+  /** The load runs that failed. Their time counts, although the cluster may not have been under load. */
   readonly broken: number;
 }
 

@@ -1,4 +1,4 @@
-/** The time to pair two sites, switch all their tenants over, and fail them all over from a site that has hung. */
+/** The time to pair two sites, switch all their tenants over, and fail them all over from a hung site. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { isElsewhere } from '../../mysql/leader-hint.ts';
@@ -11,7 +11,7 @@ import { startSite } from './primary-site.ts';
 const writersMax = 20;
 const writeEveryMs = 50;
 
-/** Writes to whichever site accepts it until `signal` is aborted, and resolves with the longest time between two commits. */
+/** Writes to whichever site is writable until `signal` aborts. Returns the longest gap between commits. */
 async function longestPauseMs(
   sites: readonly LocalSite[],
   tenant: string,

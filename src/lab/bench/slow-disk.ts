@@ -1,7 +1,8 @@
 /**
- * Simulates a disk with slow flushes for the processes of a benchmark, and counts their flushes. A preloaded library delays
- * `fsync`, `fdatasync` and positioned writes to `O_DSYNC` files after the real call. The delay blocks the calling thread, and
- * the flushes of different threads overlap without a limit, as on a network disk below its provisioned rate.
+ * Simulates a disk with slow flushes for the processes of a benchmark, and counts their flushes. A preloaded
+ * library delays `fsync`, `fdatasync` and positioned writes to `O_DSYNC` files after the real call. The delay
+ * blocks the calling thread, and the flushes of different threads overlap without a limit, as on a network
+ * disk below its provisioned rate.
  */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';

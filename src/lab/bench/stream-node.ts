@@ -1,6 +1,7 @@
 /**
- * One process of the streams benchmark: log streams and node links, without tenants. The parent sends the member list over
- * IPC. The process reports when it is listening, when every stream is quiet, and when all have a leader after the last node's death.
+ * One process of the streams benchmark: log streams and node links, without tenants. The parent sends the
+ * member list over IPC. The process reports when it is listening, when every stream is quiet, and when all
+ * have a leader after the last node's death.
  */
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -24,9 +25,9 @@ export interface StreamNodeOrder {
 
 export type StreamNodeReport =
   | { readonly kind: 'listening'; readonly port: number }
-  /** each stream has its leader and is quiet; `led` of them are led here; `heapMiB`: what they hold after a collection */
+  /** All streams have a leader and are quiet. This node leads `led`. `heapMiB` is their memory after a GC. */
   | { readonly kind: 'settled'; readonly led: number; readonly heapMiB: number }
-  /** no stream is led by the last node any more, or by none */
+  /** Every stream has a leader other than the last node. */
   | { readonly kind: 'recovered' };
 
 const blockBytes = 262_144;
@@ -117,7 +118,7 @@ function heapMiB(): number {
 
 function open(index: number, members: readonly NodeId[]): Promise<LogStream> {
   const id = logStreamId(1001);
-  // The leaders are spread as a primary zone spreads them: else the node that was the first to open would lead nearly all.
+  // Leaders are spread as by a primary zone. Otherwise the first node to open would lead nearly all.
   const first = index % members.length;
   return LogStream.open({
     disk: nodeDisk,

@@ -1,7 +1,7 @@
 /**
- * CPU and memory cost of idle log streams with three replicas each, in three processes that run only a server's log layer
- * (election, leases, links, files), and the time until all have a leader after one process is killed. For comparison it measures
- * whole tenants on three servers.
+ * CPU and memory cost of idle log streams with three replicas each, in three processes that run only a
+ * server's log layer (election, leases, links, files), and the time until all have a leader after one process
+ * is killed. For comparison it measures whole tenants on three servers.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { on } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * Write downtime during a switchover with 16 clients, for a tenant without an archive and for one that both sites archive to a
- * directory. Also checks that no acknowledged commit is lost.
+ * Write downtime during a switchover with 16 clients, for a tenant without an archive and for one that both
+ * sites archive to a directory. Also checks that no acknowledged commit is lost.
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

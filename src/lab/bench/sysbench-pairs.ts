@@ -20,8 +20,8 @@ const lengths = {
 const attempts = 3;
 
 /**
- * Medians of the rounds, except `errors`, which is the total, and the `first` figures, which are those of the warm-up. Latencies
- * and errors are obstandby's.
+ * Medians of the rounds, except `errors`, which is the total, and the `first` figures, which are those of the
+ * warm-up. Latencies and errors are obstandby's.
  */
 type Comparison = Record<
   'ratio' | 'perSecond' | 'peerPerSecond' | 'firstRatio' | 'firstPerSecond' | 'p50Ms' | 'p95Ms' | 'errors',

@@ -17,11 +17,11 @@ export interface SysbenchRun {
   readonly threads: number;
   readonly seconds: number;
   readonly rows: number;
-  /** ends the run after this many transactions */
+  /** Ends the run after this many transactions. */
   readonly events?: number;
-  /** server-side prepared statements; off sends text */
+  /** Whether to use server-side prepared statements instead of text. */
   readonly prepared?: boolean;
-  /** error numbers after which sysbench retries the transaction; it cannot reconnect, so a lost connection ends the run */
+  /** The errors on which sysbench retries a transaction. It cannot reconnect: a disconnect ends the run. */
   readonly ignoredErrors?: readonly number[];
 }
 

@@ -1,6 +1,7 @@
 /**
- * Dumps the journal of an arbiter or an observer as text and as values. Each batch is shown once, however many of its copies are
- * intact. It is meant for inspecting a damaged journal, which its owner refuses to open.
+ * Dumps the journal of an arbiter or an observer as text and as values. Each batch is shown once, however
+ * many of its copies are intact. It is meant for inspecting a damaged journal, which its owner refuses to
+ * open.
  */
 import type { LogDumpRecord } from '../dump.ts';
 import { decodeBatch, findBatch, journalMagic } from './arbiter-journal.ts';

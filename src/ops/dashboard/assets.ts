@@ -1,4 +1,4 @@
-/** The files of the dashboard page, compressed. A package has them prebuilt in `dist`; a checkout bundles `src/dashboard` on first use. */
+/** The compressed dashboard files: prebuilt in a package's `dist`, or bundled on first use in a checkout. */
 import { readdir, readFile } from 'node:fs/promises';
 import { extname } from 'node:path';
 import { promisify } from 'node:util';

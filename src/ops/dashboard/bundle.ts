@@ -1,4 +1,4 @@
-/** Bundles the dashboard page from `src/dashboard`. Used by the build and in a checkout; an installed package has no esbuild. */
+/** Bundles `src/dashboard`, during the build or in a checkout. An installed package has no esbuild. */
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, stop } from 'esbuild';

@@ -1,4 +1,4 @@
-/** Keeps the lag history across restarts, in one compressed file. The file is expendable: a failure here is logged, never fatal. */
+/** Keeps the lag history across restarts in a compressed file. It is expendable: failures are only logged. */
 import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { zstdCompress, zstdDecompress } from 'node:zlib';

@@ -1,6 +1,7 @@
 /**
- * Browser logins. A holder of the API token obtains a code, which one browser can exchange for a session, once. A session is its
- * expiry time signed with the API token: it survives a restart of the server, and a new token ends all sessions.
+ * Browser logins. A holder of the API token obtains a code, which one browser can exchange for a session,
+ * once. A session is its expiry time signed with the API token: it survives a restart of the server, and a
+ * new token ends all sessions.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../platform/clock.ts';
@@ -9,7 +10,7 @@ import { loginCodeMs, loginCodesMax, sessionMs } from '../limits.ts';
 export class Sessions {
   readonly #token: string;
   readonly #clock: Clock;
-  /** expiry on the monotonic clock by signed code, oldest first */
+  /** Maps each signed code to its expiry on the monotonic clock, oldest first. */
   readonly #codes = new Map<string, number>();
 
   constructor(token: string, clock: Clock) {

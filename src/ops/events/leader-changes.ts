@@ -1,6 +1,6 @@
 /**
- * Turns leader changes into events. The new leader reports the change. When a server fails or returns, many of its tenants change
- * leader at once, and each successor reports them as one event.
+ * Turns leader changes into events. The new leader reports the change. When a server fails or returns, many
+ * of its tenants change leader at once, and each successor reports them as one event.
  */
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
@@ -11,10 +11,10 @@ import { leaderBatchMs, leaderEventsMax, leaderPollMs, leaderQuietMs } from './l
 
 export interface LeaderChangesOptions {
   readonly self: NodeId;
-  /** Returns the known leader of each local replica that may have changed; undefined for a removed replica. */
+  /** Returns the known leader of each local replica that may have changed; undefined for a removed one. */
   readonly leaders: () => readonly (readonly [TenantId, NodeId | null | undefined])[];
   readonly topology: () => Pick<Topology, 'servers' | 'tenants'> | null;
-  /** `time`: microseconds since 1970 */
+  /** `time` is in microseconds since 1970. */
   readonly record: (event: NewEvent, time: number) => void;
   readonly clock: Clock;
 }
@@ -30,7 +30,7 @@ interface Batch {
 export function watchLeaderChanges(options: LeaderChangesOptions): () => void {
   const { self, clock } = options;
   const known = new Map<TenantId, NodeId | null>();
-  /** by the previous leader */
+  /** The batches are keyed by the previous leader. */
   const batches = new Map<NodeId, Batch>();
   const polls = new Periodic(clock, leaderPollMs, () => {
     const now = clock.now();

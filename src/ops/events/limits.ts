@@ -2,7 +2,7 @@
 
 /** Events that wait to be stored. Beyond this, the oldest remain only in the server's log. */
 export const eventQueueMax = 2_000;
-/** Events in one call to the sys tenant, and characters in each of their texts. Together they stay below the size of a message. */
+/** Events per call to the sys tenant, and characters per text. Together they keep a call within a message. */
 export const eventBatchMax = 100;
 export const eventTextMax = 400;
 /** The pause between attempts to store events. */

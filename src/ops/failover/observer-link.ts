@@ -2,12 +2,12 @@
 import type { Answer, Enrolment, Renewal } from '../../role/observer/protocol.ts';
 
 export interface ObserverRoute {
-  /** host:port */
+  /** The address as host:port. */
   readonly address: string;
   readonly secret: string;
 }
 
-/** Every call ends within `timeoutMs`, and throws OBS_FAILOVER_OBSERVER_UNREACHABLE or OBS_FAILOVER_OBSERVER_REFUSED. */
+/** Calls end within `timeoutMs`. Throws OBS_FAILOVER_OBSERVER_UNREACHABLE, OBS_FAILOVER_OBSERVER_REFUSED. */
 export interface ObserverLink {
   /** Checks that an observer with this secret responds. */
   probe(timeoutMs: number): Promise<void>;

@@ -1,4 +1,4 @@
-/** The fleets in the sys tenant, one row each, with a copy in memory while this server leads the root service. */
+/** Stores each fleet as a row in the sys tenant, and caches them while this server leads the root service. */
 import { ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { SysSession } from '../../sys/sys-session.ts';

@@ -1,4 +1,4 @@
-/** Decides which API tokens are revoked when proxies are deleted, and what the operator must still do. Pure. */
+/** Decides which API tokens to revoke when proxies are deleted, and what the operator must still do. Pure. */
 import type { Member } from './fleet-core.ts';
 
 export interface Revocation {
@@ -6,7 +6,7 @@ export interface Revocation {
   readonly steps: readonly string[];
 }
 
-/** A proxy that stays may use a copy of a deleted one's file. That token is kept, because revoking it would stop both. */
+/** Keeps a token that a remaining proxy shares through a copied file, since revoking it would stop both. */
 export function revocationOf(
   deleted: readonly Member[],
   staying: readonly Pick<Member, 'name' | 'fileToken'>[],

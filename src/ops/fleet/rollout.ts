@@ -1,6 +1,7 @@
 /**
- * Restarts or upgrades proxies one after another. A proxy keeps its old workers unless the new ones pass its check, so a failed
- * step leaves that proxy as it was. The proxies before it are then returned to their versions, last first.
+ * Restarts or upgrades proxies one after another. A proxy keeps its old workers unless the new ones pass its
+ * check, so a failed step leaves that proxy as it was. The proxies before it are then returned to their
+ * versions, last first.
  */
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';

@@ -1,9 +1,10 @@
 /**
- * The queue over Redis: every server of the site is a worker. Redis holds only run ids. This module is loaded only if
- * `jobs.redisUrl` is set.
+ * The queue over Redis: every server of the site is a worker. Redis holds only run ids. This module is loaded
+ * only if `jobs.redisUrl` is set.
  *
- * Any failure closes all connections, and the next attempt opens new ones. The problem is reported until a job has travelled
- * through Redis to this server's worker, because a Redis that answers may still refuse the queue's commands.
+ * Any failure closes all connections, and the next attempt opens new ones. The problem is reported until a
+ * job has travelled through Redis to this server's worker, because a Redis that answers may still refuse the
+ * queue's commands.
  *
  * Must never log or report the URL or an error object of the Redis client: both can contain the password.
  */

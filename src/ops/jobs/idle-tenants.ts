@@ -1,4 +1,4 @@
-/** Decides which scheduled archive jobs an idle tenant does not need. It uses only the tenant's status, so it makes no request. Pure. */
+/** Decides from an idle tenant's status alone which scheduled archive jobs it does not need. Pure. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { backupLagSecondsMax, idleJobRepeatMs, idleTenantMs } from './limits.ts';
 import type { Assignment } from './schedule-core.ts';

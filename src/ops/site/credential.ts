@@ -1,7 +1,8 @@
 /**
- * The site credential: one secret with which two paired sites log in to each other's tenants. Its text holds an id, which
- * becomes the user name `site:ID`, and the whole text is the password. It is no SQL user, so it cannot open a SQL session.
- * One that came from an invitation ends with the pins of both sites, and so does its user name.
+ * The site credential: one secret with which two paired sites log in to each other's tenants. Its text holds
+ * an id, which becomes the user name `site:ID`, and the whole text is the password. It is no SQL user, so it
+ * cannot open a SQL session. One that came from an invitation ends with the pins of both sites, and so does
+ * its user name.
  */
 import {
   deriveScramKeys,
@@ -38,7 +39,7 @@ export const isPinned = (secret: string | null): boolean =>
 export class SiteVerifiers {
   readonly #bySecret = new Map<string, Promise<ScramVerifier>>();
 
-  /** The salt is the user name without pins, so the keys that one site learns from a login also fit at the other. */
+  /** The salt is the user name without pins, so keys that one site learns from a login work at the other. */
   of(secret: string): Promise<ScramVerifier> {
     let verifier = this.#bySecret.get(secret);
     if (verifier === undefined) {
