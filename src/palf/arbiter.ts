@@ -1,18 +1,19 @@
 /**
- * The arbiter of a log stream: a voter without a log. It takes part only in elections, leases and config records. It never
- * acknowledges log, is never a candidate, and reports its own log as empty, which candidates ignore. Pure, like the core of a
- * replica: `step(input, now) → effects`.
+ * The arbiter of a log stream: a voter without a log. It takes part only in elections, leases and config
+ * records. It never acknowledges log, is never a candidate, and reports its own log as empty, which
+ * candidates ignore. Pure, like the core of a replica: `step(input, now) → effects`.
  *
- * Its vote prevents a split brain between the two halves of a log stream. It votes for no candidate whose record is older than
- * its own, so a degraded replica cannot be elected (A3). It accepts records from one side only: that of the highest proposal
- * it has promised (A4). If a leader dies after sending a record only to the arbiter, the arbiter passes the record to the
- * members, so that they are not locked out.
+ * Its vote prevents a split brain between the two halves of a log stream. It votes for no candidate whose
+ * record is older than its own, so a degraded replica cannot be elected (A3). It accepts records from one
+ * side only: that of the highest proposal it has promised (A4). If a leader dies after sending a record only
+ * to the arbiter, the arbiter passes the record to the members, so that they are not locked out.
  *
- * Promises and records are durable before anything depends on them (E5). The lease it grants is held in memory, so after a
- * restart it stays silent until all earlier leases have expired (E4); the image stores the longest duration.
+ * Promises and records are durable before anything depends on them (E5). The lease it grants is held in
+ * memory, so after a restart it stays silent until all earlier leases have expired (E4); the image stores the
+ * longest duration.
  *
- * Must never: send a promise or acknowledge a record before the image that contains it is durable; acknowledge log (A1);
- * accept an older record, or one with a lower proposal than it has promised (C1).
+ * Must never: send a promise or acknowledge a record before the image that contains it is durable;
+ * acknowledge log (A1); accept an older record, or one with a lower proposal than it has promised (C1).
  */
 import { assert } from '../base/assert.ts';
 import type { ConfigVersion, LogPosition } from '../base/log-access.ts';
@@ -75,8 +76,8 @@ export class ArbiterCore {
   #behind: PalfSend[] = [];
 
   /**
-   * @param image the durable image; `newArbiterImage` for a new arbiter
-   * @param settings the cluster's lease, which is the minimum silence after a restart
+   * @param image The durable image, or `newArbiterImage` for a new arbiter.
+   * @param settings The cluster's lease, which is the minimum silence after a restart.
    */
   constructor(
     { self, image }: { readonly self: NodeId; readonly image: ArbiterImage },
@@ -185,7 +186,8 @@ export class ArbiterCore {
   }
 
   /**
-   * Grants the lease. The response waits for the wanted image, so that a restart stays silent for at least that long.
+   * Grants the lease. The response waits for the wanted image, so that a restart stays silent for at least
+   * that long.
    */
   #giveWord(to: NodeId, proposal: ProposalId, leaseMs: number, now: MonoMs): void {
     const longest = this.#longestWord.give(this.#wanted.leaseMs, leaseMs, now);
@@ -215,8 +217,9 @@ export class ArbiterCore {
   }
 
   /**
-   * Returns the first version in the unbroken run of records accepted here that ends with this one and has its voters.
-   * With more than two members, some can agree on a record without the arbiter, so a gap ends the run.
+   * Returns the first version in the unbroken run of records accepted here that ends with this one and has
+   * its voters. With more than two members, some can agree on a record without the arbiter, so a gap ends the
+   * run.
    */
   #sinceOf(record: ConfigRecord, after: ConfigVersion): ConfigVersion {
     const { config, basis } = this.#wanted;
@@ -226,10 +229,10 @@ export class ArbiterCore {
   }
 
   /**
-   * Passes the arbiter's record to a member that lacks it. Its leader may have died before sending it to any other
-   * node, and the member could then never get this vote. The member treats it as a late message from that leader: it
-   * accepts it only with the required log, or if it can prove that nothing committed depends on that log. Only a
-   * durable record is passed on, since any other could be lost everywhere else.
+   * Passes the arbiter's record to a member that lacks it. Its leader may have died before sending it to any
+   * other node, and the member could then never get this vote. The member treats it as a late message from
+   * that leader: it accepts it only with the required log, or if it can prove that nothing committed depends
+   * on that log. Only a durable record is passed on, since any other could be lost everywhere else.
    */
   #handRecord(to: NodeId): void {
     const { config, basis, promised } = this.#durable;
@@ -238,7 +241,7 @@ export class ArbiterCore {
       this.#send(to, { kind: 'record', proposal: promised, record: config, ...basis });
   }
 
-  /** Returns whether to follow the leader of this proposal. A higher proposal than the promised one is promised now. */
+  /** Returns whether to follow this proposal's leader. A proposal above the promised one is promised now. */
   #follow(from: NodeId, proposal: ProposalId): boolean {
     const { promised } = this.#wanted;
     if (proposal < promised) {

@@ -1,20 +1,22 @@
 /**
  * Decides when a leader with an arbiter degrades members, and when it upgrades them again.
  *
- * With an even number of F replicas, the failure of half leaves the other half without a majority. If the arbiter votes with
- * the survivors, the failed members can be degraded: their log no longer counts, and the survivors commit alone. All of these
- * must hold: the arbiter responds; every member that is not alive is known to be dead, stopped, without a working disk or
- * being rebuilt, and has been unusable for `arbitrationTimeoutMs`; every other member is known to be alive and has accepted
- * this leader's record; the survivors are exactly half of the F replicas, and have the log except for the most recent commits
- * (C6); the leader holds its lease. An unknown state triggers nothing (A2). A member that does not learn of its degrade cannot
- * win an election, because the arbiter and all survivors hold the newer record (A3, A4).
+ * With an even number of F replicas, the failure of half leaves the other half without a majority. If the
+ * arbiter votes with the survivors, the failed members can be degraded: their log no longer counts, and the
+ * survivors commit alone. All of these must hold: the arbiter responds; every member that is not alive is
+ * known to be dead, stopped, without a working disk or being rebuilt, and has been unusable for
+ * `arbitrationTimeoutMs`; every other member is known to be alive and has accepted this leader's record; the
+ * survivors are exactly half of the F replicas, and have the log except for the most recent commits (C6); the
+ * leader holds its lease. An unknown state triggers nothing (A2). A member that does not learn of its degrade
+ * cannot win an election, because the arbiter and all survivors hold the newer record (A3, A4).
  *
- * Each record degrades or upgrades one member, so the quorums of consecutive records always intersect (C2). An upgrade is
- * tried first: the member must be alive and have the log except for the most recent commits (A5). The number of upgrades is
- * limited to prevent flapping (A7). Degrades are not limited, because nothing can commit until they happen.
+ * Each record degrades or upgrades one member, so the quorums of consecutive records always intersect (C2).
+ * An upgrade is tried first: the member must be alive and have the log except for the most recent commits
+ * (A5). The number of upgrades is limited to prevent flapping (A7). Degrades are not limited, because nothing
+ * can commit until they happen.
  *
- * A node's silence is measured from its last response, whatever role this replica had at the time, so a newly elected leader
- * need not wait again.
+ * A node's silence is measured from its last response, whatever role this replica had at the time, so a newly
+ * elected leader need not wait again.
  */
 import type { MonoMs, NodeId } from '../base/scalars.ts';
 import { type ConfigRecord, fullReplicasOf } from '../codec/config-record.ts';
@@ -25,7 +27,7 @@ import { hasLogQuorum } from './quorum.ts';
 import type { Replica } from './replica.ts';
 import { verdictMs } from './settings.ts';
 
-/** At most `upgradesMax` upgrades happen within `upgradeLeases` leases. Four replicas may each need more than one. */
+/** At most `upgradesMax` upgrades happen in `upgradeLeases` leases. Four replicas may each need several. */
 const upgradesMax = 4;
 const upgradeLeases = 25;
 
@@ -63,7 +65,7 @@ export class Arbitration {
     this.#record = replica.config;
   }
 
-  /** Call for every message from another replica. One of an older proposal may be delayed, and proves nothing. */
+  /** Call for each message from another replica. One of an older proposal may be late, so proves nothing. */
   heard(from: NodeId, message: PalfMessage): void {
     const { now, meta } = this.#replica;
     if (isAnswer(message) && message.proposal >= meta.wanted.promised) this.#heardAt.set(from, now);
@@ -136,7 +138,8 @@ export class Arbitration {
 
   #upgrade(leadership: Leadership, record: ConfigRecord): ArbitrationStep | undefined {
     const { now, settings } = this.#replica;
-    // This also applies before the term is open: if a member is lost for good, it may open only when another returns.
+    // This also applies before the term is open: if a member is lost for good, it may open only when another
+    // returns.
     if (record.degraded.length === 0) return undefined;
     const oldest = this.#upgradedAt.length < upgradesMax ? undefined : this.#upgradedAt[0];
     if (oldest !== undefined && now - oldest < upgradeLeases * settings.leaseMs) return undefined;
@@ -158,8 +161,8 @@ export class Arbitration {
     const alive = 1 + judgements.filter(judgement => judgement === 'alive').length;
     if (alive !== fullCount / 2) return undefined;
     const step = { kind: 'change', what: 'degrade', node } as const;
-    // A survivor that responds but gets no log would not accept the record, which would then block any returning
-    // member.
+    // A survivor that responds but gets no log would not accept the record, which would then block any
+    // returning member.
     const next = { ...record, ...Arbitration.apply(step, record) };
     if (!hasLogQuorum(next, member => leadership.isCaughtUp(member))) return undefined;
     if (settings.degradationPolicy === 'CLUSTER_POLICY' && !this.#isRootReachable) return { kind: 'let-go' };

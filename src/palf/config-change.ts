@@ -1,12 +1,12 @@
 /**
- * Computes the config record that results from a membership change, or the reason for rejecting it. One replica changes at a
- * time, so the old and new quorums always intersect (C2). A replica joins as a learner, and becomes a member once it has the
- * log (C5).
+ * Computes the config record that results from a membership change, or the reason for rejecting it. One
+ * replica changes at a time, so the old and new quorums always intersect (C2). A replica joins as a learner,
+ * and becomes a member once it has the log (C5).
  *
- * An arbiter serves 2 or 4 F replicas, including degraded ones (A6). The F replicas cannot change while there is an arbiter:
- * remove it, change them, and set it again. The arbiter can be added or removed only while no replica is degraded, because
- * without it the survivors would be fewer than the locality requires. The one exception changes no quorum: a learner can
- * replace a degraded replica that will never return.
+ * An arbiter serves 2 or 4 F replicas, including degraded ones (A6). The F replicas cannot change while there
+ * is an arbiter: remove it, change them, and set it again. The arbiter can be added or removed only while no
+ * replica is degraded, because without it the survivors would be fewer than the locality requires. The one
+ * exception changes no quorum: a learner can replace a degraded replica that will never return.
  */
 import { arbitratedReplicas, configLearnersMax, configMembersMax } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';

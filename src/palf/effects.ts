@@ -1,7 +1,7 @@
 /**
- * The effects of a palf core: one tagged union, executed in order. A reply or message that promises durability is attached as
- * `thenReply` or `thenSend` to the write that makes it true, and the driver sends it when that write has succeeded. There is
- * no other way to make such a promise (L8).
+ * The effects of a palf core: one tagged union, executed in order. A reply or message that promises
+ * durability is attached as `thenReply` or `thenSend` to the write that makes it true, and the driver sends
+ * it when that write has succeeded. There is no other way to make such a promise (L8).
  */
 import type { AccessMode, ConfigVersion, LogPosition } from '../base/log-access.ts';
 import type { Lsn, MonoMs, NodeId, ProposalId, Scn } from '../base/scalars.ts';
@@ -127,8 +127,8 @@ export type PalfEffect =
       readonly thenSend: readonly PalfSend[];
     }
   /**
-   * Discards the log after `to`. It is issued only once a durable meta image records it, and never with a write in
-   * flight. With `flashback`, the committed end moves back too.
+   * Discards the log after `to`. It is issued only once a durable meta image records it, and never with a
+   * write in flight. With `flashback`, the committed end moves back too.
    */
   | {
       readonly kind: 'truncateLog';
@@ -141,8 +141,9 @@ export type PalfEffect =
   /** The committed end advanced to `end`. */
   | { readonly kind: 'commitTo'; readonly end: LogPosition }
   /**
-   * `leader`: this replica leads and has the complete log. It is repeated with a higher proposal id when the leader
-   * opens a new proposal. `follower`: it no longer leads, and the outcome of its uncommitted entries is unknown.
+   * `leader`: this replica leads and has the complete log. It is repeated with a higher proposal id when the
+   * leader opens a new proposal. `follower`: it no longer leads, and the outcome of its uncommitted entries
+   * is unknown.
    */
   | {
       readonly kind: 'roleChanged';
@@ -153,7 +154,7 @@ export type PalfEffect =
     }
   /** The leader known to this replica has changed. */
   | { readonly kind: 'leaderHint'; readonly leader: NodeId | null }
-  /** This member should lead instead. It is repeated until a transfer is requested (`drainsBeforeTransfer`). */
+  /** This member should lead instead. It repeats until a transfer is requested (`drainsBeforeTransfer`). */
   | { readonly kind: 'successor'; readonly node: NodeId }
   | { readonly kind: 'reply'; readonly token: Token; readonly outcome: PalfOutcome }
   /** Requests at least one flushed group, starting at the boundary `from` and ending no later than `to`. */
@@ -164,10 +165,11 @@ export type PalfEffect =
       readonly to: Lsn;
       readonly bytesMax: number;
     }
-  /** Required log is gone everywhere. A copy of `peer`'s database, at or after `base`, must replace the local one. */
+  /** No replica has the required log. A copy of `peer`'s database, at or after `base`, must replace ours. */
   | { readonly kind: 'rebuildFrom'; readonly peer: NodeId; readonly base: LogPosition }
   /**
-   * A leader offers a follower to park, and gets a `peerRest`. The offer is null if the follower is not responding.
+   * A leader offers a follower to park, and gets a `peerRest`. The offer is null if the follower is not
+   * responding.
    */
   | { readonly kind: 'offerRest'; readonly node: NodeId; readonly offer: QuiesceOffer | null }
   /** The leader resumes lease renewals with that follower. */

@@ -1,16 +1,19 @@
 /**
  * Leadership transfer, to a named member or to a better one.
  *
- * The leader stops accepting entries and waits until the target has the whole log and, unless the leader's own disk is the
- * reason for the transfer, everything is committed. It then gives up its lease and notifies the target, which starts an
- * election at once. A better member is undamaged, healthy, has the whole log, and ranks before this replica in the primary
- * zone list; while the leader's disk is slow, the rank does not matter. The member must qualify twice in a row, and not right
- * after the term began, so that leadership never bounces between two members. Transfers for the primary zone wait while the
- * leader is asked to stay. With `drainsBeforeTransfer`, a healthy leader only names the better member, and the layer above
- * requests the transfer when its transactions have finished (E12). A leader that can go quiet stays outside its primary zone until
- * its log grows or it is told to `seek` a better member: a returning server cannot take over thousands of streams at once.
+ * The leader stops accepting entries and waits until the target has the whole log and, unless the leader's
+ * own disk is the reason for the transfer, everything is committed. It then gives up its lease and notifies
+ * the target, which starts an election at once. A better member is undamaged, healthy, has the whole log, and
+ * ranks before this replica in the primary zone list; while the leader's disk is slow, the rank does not
+ * matter. The member must qualify twice in a row, and not right after the term began, so that leadership
+ * never bounces between two members. Transfers for the primary zone wait while the leader is asked to stay.
+ * With `drainsBeforeTransfer`, a healthy leader only names the better member, and the layer above requests
+ * the transfer when its transactions have finished (E12). A leader that can go quiet stays outside its
+ * primary zone until its log grows or it is told to `seek` a better member: a returning server cannot take
+ * over thousands of streams at once.
  *
- * Must never transfer to a member that lacks the agreed record: no replica that has the record would vote for it.
+ * Must never transfer to a member that lacks the agreed record: no replica that has the record would vote for
+ * it.
  */
 import { type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
@@ -40,7 +43,7 @@ export interface HandOverHost {
 
 /** The number of leases that a term lasts before an automatic transfer. */
 const settledLeases = 4;
-/** Under overload it lasts this multiple of the patience longer, because a transfer costs as much as a takeover. */
+/** Overload adds this multiple of `patienceMs`, because a transfer costs as much as a takeover. */
 const settledPatiences = 16;
 /** The number of consecutive responses in which a member must qualify as better. */
 const sightings = 2;
@@ -98,7 +101,8 @@ export class HandOver {
       return out.refuse(token, { why: 'not-member', node: target });
     if (target === self) return out.reply(token, { kind: 'transferred', to: self });
     const peer = this.#leadership.peer(target);
-    // An optional request may have waited behind many others, while its target's server was stopped or the primary zone changed.
+    // An optional request may have waited behind many others, while its target's server was stopped or the
+    // primary zone changed.
     if (this.#transfer !== undefined || (isOptional && (peer === undefined || !this.isWanted(peer))))
       return out.refuse(token, { why: 'busy' });
     if (peer === undefined || !this.#mayWin(peer)) return this.#refuse(target, token);

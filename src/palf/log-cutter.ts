@@ -1,7 +1,8 @@
 /**
- * Truncates a replica's log in crash-safe steps: wait until no write is in flight, durably record the truncation (with the
- * change it belongs to), discard the bytes, and record that it is done. Nothing may be written after the truncation point
- * until the last step is durable, because the next start would truncate it too.
+ * Truncates a replica's log in crash-safe steps: wait until no write is in flight, durably record the
+ * truncation (with the change it belongs to), discard the bytes, and record that it is done. Nothing may be
+ * written after the truncation point until the last step is durable, because the next start would truncate it
+ * too.
  */
 import { assert, must } from '../base/assert.ts';
 import type { LogPosition } from '../base/log-access.ts';

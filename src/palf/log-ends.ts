@@ -1,6 +1,7 @@
 /**
- * The end positions of the newest groups: all groups after the committed end, and a few before it. Two logs that share a
- * position (LSN, SCN and chained checksum) are equal up to it, so log matching needs nothing else.
+ * The end positions of the newest groups: all groups after the committed end, and a few before it. Two logs
+ * that share a position (LSN, SCN and chained checksum) are equal up to it, so log matching needs nothing
+ * else.
  */
 import { assert, must } from '../base/assert.ts';
 import type { LogPosition } from '../base/log-access.ts';

@@ -1,10 +1,11 @@
 /**
- * Replaces a follower's log with a copy from another replica (rebuild). First the replacement is durably recorded, then the
- * driver removes the old files and copies, and then the log starts where the copy does.
+ * Replaces a follower's log with a copy from another replica (rebuild). First the replacement is durably
+ * recorded, then the driver removes the old files and copies, and then the log starts where the copy does.
  *
- * Must never let the replica vote based on log that it no longer has: unless the copy reaches as far as its old log ever did,
- * it stays impaired until a leader has brought it up to date. The old end is stored with the mark. It remains a bound on
- * everything acknowledged here across restarts, because nothing is acknowledged until the mark is durably cleared (`receiver`).
+ * Must never let the replica vote based on log that it no longer has: unless the copy reaches as far as its
+ * old log ever did, it stays impaired until a leader has brought it up to date. The old end is stored with
+ * the mark. It remains a bound on everything acknowledged here across restarts, because nothing is
+ * acknowledged until the mark is durably cleared (`receiver`).
  */
 import { assert } from '../base/assert.ts';
 import type { NodeId } from '../base/scalars.ts';
@@ -41,9 +42,10 @@ export class LogReplacement {
   }
 
   /**
-   * Resumes a rebuild that a restart interrupted when there is no leader to request it: the election may need this vote. The
-   * source does not affect safety, since a copy holds only committed log and `finish` decides whether it restores the vote.
-   * A member is skipped if it may have missed a flashback known here, or if its copy could not make this vote count for it.
+   * Resumes a rebuild that a restart interrupted when there is no leader to request it: the election may need
+   * this vote. The source does not affect safety, since a copy holds only committed log and `finish` decides
+   * whether it restores the vote. A member is skipped if it may have missed a flashback known here, or if its
+   * copy could not make this vote count for it.
    */
   onCanvass(from: NodeId, { standing }: PalfMessageOf<'canvass'>): void {
     const { meta, log, lease, now } = this.#replica;
@@ -54,7 +56,7 @@ export class LogReplacement {
     if (isCurrent && isAhead) this.#receiver.askForCopy(from, log.committed);
   }
 
-  /** Drops a write of log that is being replaced and found no space. None of it is on disk or was acknowledged. */
+  /** Drops a write of replaced log that found no space. None of it is on disk or was acknowledged. */
   giveUpWrite(ioId: number): void {
     const { meta, log } = this.#replica;
     assert(meta.durable.impaired === 'rebuilding', 'only log that is being replaced is given up');
@@ -70,8 +72,8 @@ export class LogReplacement {
     assert(base.lsn <= checkpointLsn, 'the base is not behind the checkpoint');
     log.restart(base, history);
     this.#receiver.restart();
-    // A copy is committed log. If it reaches this replica's old end, it contains everything that was acknowledged here
-    // and committed. Otherwise the replica votes again once a leader has repaired it.
+    // A copy is committed log. If it reaches this replica's old end, it contains everything that was
+    // acknowledged here and committed. Otherwise the replica votes again once a leader has repaired it.
     const { replacedEnd } = meta.wanted;
     const isWhole = replacedEnd !== undefined && base.lsn >= replacedEnd;
     meta.change({ base, checkpointLsn, impaired: isWhole ? null : 'damaged', replacedEnd: undefined });

@@ -1,6 +1,7 @@
 /**
- * Serves log to the candidate that this replica has promised: the groups after a position, if this log contains that position.
- * Concurrent reads are bounded; the candidate repeats a request that could not be started.
+ * Serves log to the candidate that this replica has promised: the groups after a position, if this log
+ * contains that position. Concurrent reads are bounded; the candidate repeats a request that could not be
+ * started.
  */
 import type { NodeId } from '../base/scalars.ts';
 import { samePosition } from '../codec/clog.ts';

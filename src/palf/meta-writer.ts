@@ -1,9 +1,9 @@
 /**
- * Writes a replica's meta image. Tracks the durable image, the desired image, and the single write in flight. The changes of
- * one step, and those made while a write is in flight, are combined into the next image.
+ * Writes a replica's meta image. Tracks the durable image, the desired image, and the single write in flight.
+ * The changes of one step, and those made while a write is in flight, are combined into the next image.
  *
- * Promises are made with `then`: one is sent when everything desired at that moment is durable, never earlier (E5, L8). While
- * the disk hangs, only the newest message of each kind is kept for each node.
+ * Promises are made with `then`: one is sent when everything desired at that moment is durable, never earlier
+ * (E5, L8). While the disk hangs, only the newest message of each kind is kept for each node.
  */
 import { assert, must } from '../base/assert.ts';
 import type { LogPosition, ProposalEra } from '../base/log-access.ts';
@@ -69,7 +69,8 @@ export class MetaWriter {
   }
 
   /**
-   * The longest lease that is durable whether or not the write in flight succeeds; that write may store a shorter one.
+   * The longest lease that is durable whether or not the write in flight succeeds; that write may store a
+   * shorter one.
    */
   get sureLeaseMs(): number {
     return Math.min(this.#durable.leaseMs, this.#inFlight?.image.leaseMs ?? this.#durable.leaseMs);

@@ -5,8 +5,8 @@ import type { PalfEffect, PalfOutcome, PalfRefusal, PalfSend, PalfTrace } from '
 import type { Token } from './inputs.ts';
 
 /**
- * Queues a message in place of an earlier one of its kind to the same node. A later response subsumes an earlier one,
- * so the queue stays bounded while the disk hangs.
+ * Queues a message in place of an earlier one of its kind to the same node. A later response subsumes an
+ * earlier one, so the queue stays bounded while the disk hangs.
  */
 export function owe(sends: PalfSend[], send: PalfSend): void {
   const at = sends.findIndex(({ to, message }) => to === send.to && message.kind === send.message.kind);

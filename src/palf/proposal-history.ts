@@ -1,13 +1,13 @@
 /**
- * Records which proposal wrote each part of a log, as a list of eras. The list depends only on the log's groups, so it is the
- * same on every site that has the same bytes. Two logs forked where their eras diverge. The list is bounded; the oldest eras
- * are dropped first.
+ * Records which proposal wrote each part of a log, as a list of eras. The list depends only on the log's
+ * groups, so it is the same on every site that has the same bytes. Two logs forked where their eras diverge.
+ * The list is bounded; the oldest eras are dropped first.
  */
 import { proposalErasMax } from '../base/limits.ts';
 import type { ProposalEra } from '../base/log-access.ts';
 import type { Lsn, ProposalId } from '../base/scalars.ts';
 
-/** Returns the history after a group of `proposalId` at `startLsn`. It is the same list if that era continues. */
+/** Returns the history after a group of `proposalId` at `startLsn`: the same list if that era continues. */
 export function extendHistory(
   history: readonly ProposalEra[],
   proposalId: ProposalId,

@@ -1,14 +1,17 @@
 /**
- * The follower's side of log replication: accepts matching groups, truncates conflicting log, and acknowledges its position.
+ * The follower's side of log replication: accepts matching groups, truncates conflicting log, and
+ * acknowledges its position.
  *
- * Only log that has been matched against this leader's may be acknowledged. The leader has all committed log, so the local
- * committed prefix matches too, unless a flashback is pending here; that log is never acknowledged without comparison. A
- * suffix that diverges from the leader's log was abandoned by a majority, and is durably truncated before anything written in
- * its place is acknowledged. Truncation never goes below the committed end (L7): logs that diverge there mean a flashback, and
- * the record that describes it is accepted first (`record-acceptor`).
+ * Only log that has been matched against this leader's may be acknowledged. The leader has all committed log,
+ * so the local committed prefix matches too, unless a flashback is pending here; that log is never
+ * acknowledged without comparison. A suffix that diverges from the leader's log was abandoned by a majority,
+ * and is durably truncated before anything written in its place is acknowledged. Truncation never goes below
+ * the committed end (L7): logs that diverge there mean a flashback, and the record that describes it is
+ * accepted first (`record-acceptor`).
  *
- * An ack is sent by the write that makes it true, and its proposal is durable before that write begins (L8, E5). Duplicates
- * are acknowledged again. Groups that arrive early are answered with the end of the local log.
+ * An ack is sent by the write that makes it true, and its proposal is durable before that write begins (L8,
+ * E5). Duplicates are acknowledged again. Groups that arrive early are answered with the end of the local
+ * log.
  */
 import type { LogPosition } from '../base/log-access.ts';
 import {
@@ -55,8 +58,8 @@ export class Receiver {
     if (proposal === this.#proposal) return;
     const { meta, log, cutter } = this.#replica;
     this.#proposal = proposal;
-    // The local log is a prefix of the accepted leader's log, except for a suffix that is being truncated with its
-    // record.
+    // The local log is a prefix of the accepted leader's log, except for a suffix that is being truncated
+    // with its record.
     const end = Math.min(log.tail.lsn, cutter.endsAt?.lsn ?? log.tail.lsn);
     this.#matched = lsn(meta.wanted.accepted === proposal ? end : 0);
     this.#told = lsn(0);
@@ -78,7 +81,8 @@ export class Receiver {
   }
 
   /**
-   * True if log after the record's truncation point counts as committed here, but was not matched with this leader's.
+   * True if log after the record's truncation point counts as committed here, but was not matched with this
+   * leader's.
    */
   get isOverrun(): boolean {
     const { log, sureCommitted } = this.#replica;
@@ -108,8 +112,8 @@ export class Receiver {
 
   onPush(from: NodeId, message: PalfMessageOf<'push'>): void {
     const { log, cutter, meta, now } = this.#replica;
-    // A rebuild is always completed, even across restarts. A leader whose log ends before the local committed end
-    // flashed back.
+    // A rebuild is always completed, even across restarts. A leader whose log ends before the local committed
+    // end flashed back.
     if (meta.wanted.impaired === 'rebuilding')
       return this.askForCopy(from, message.prev.lsn < log.committed.lsn ? message.prev : log.committed);
     if (!this.#takesLog) return;
@@ -132,7 +136,8 @@ export class Receiver {
       }
       case 'continues': {
         const bytes = fit.groups.reduce((sum, group) => sum + group.bytes.length, 0);
-        // Only unflushed log is limited. Uncommitted log is whatever the leader accepted, in one raw write or many.
+        // Only unflushed log is limited. Uncommitted log is whatever the leader accepted, in one raw write or
+        // many.
         const isFull = log.pendingBytes + bytes > windowBytesMax || log.pendingGroups > 2 * windowGroupsMax;
         // The leader sends it again.
         if (isFull && bytes > 0) return;
@@ -152,7 +157,8 @@ export class Receiver {
   }
 
   /**
-   * Reports the local end if the leader sends no log but announces a committed end that this replica has not matched.
+   * Reports the local end if the leader sends no log but announces a committed end that this replica has not
+   * matched.
    */
   onQuiet(from: NodeId, committed: Lsn): void {
     const { log, now, settings } = this.#replica;
@@ -174,7 +180,7 @@ export class Receiver {
     return [{ to: this.#from, message: this.#ackOf(this.#durableEnd(end)) }];
   }
 
-  /** After a rebuild the log starts at the copy's base, which is durable only once the meta image is. `flushed` acknowledges it then. */
+  /** The base of a rebuilt log is durable only once the meta image is. `flushed` acknowledges it then. */
   get #isBasePending(): boolean {
     const { durable, wanted } = this.#replica.meta;
     return durable.impaired === 'rebuilding' && wanted.impaired !== 'rebuilding';
@@ -265,9 +271,9 @@ export class Receiver {
   }
 
   /**
-   * Handles committed log that the leader lacks. If it lies after the local record's truncation point, it came from a
-   * leader that never saw the flashback, and is truncated again. If no flashback explains it, or the database contains
-   * it, only a rebuild can reconcile the two.
+   * Handles committed log that the leader lacks. If it lies after the local record's truncation point, it
+   * came from a leader that never saw the flashback, and is truncated again. If no flashback explains it, or
+   * the database contains it, only a rebuild can reconcile the two.
    */
   onParted(from: NodeId, { at, base }: PalfMessageOf<'parted'>): void {
     const { log, meta, cutter, sureCommitted: sure } = this.#replica;

@@ -1,17 +1,20 @@
 /**
- * Accepts a leader's config record in one durable step, which means "this record, and this leader's log from its start on".
+ * Accepts a leader's config record in one durable step, which means "this record, and this leader's log from
+ * its start on".
  *
- * A record is accepted only when the flushed log matches the leader's up to the leader's start and the record's barrier. Later
- * log that did not come from this leader is abandoned, and is truncated in the same step. So `accepted` means that the replica
- * holds everything committed before this leader, and nothing that is not in the leader's log. Nothing is acknowledged to a
- * leader before that, because a replica that restarts in between could not tell the leader's log from abandoned log. A removed
- * replica is in no quorum, and accepts the record as it is.
+ * A record is accepted only when the flushed log matches the leader's up to the leader's start and the
+ * record's barrier. Later log that did not come from this leader is abandoned, and is truncated in the same
+ * step. So `accepted` means that the replica holds everything committed before this leader, and nothing that
+ * is not in the leader's log. Nothing is acknowledged to a leader before that, because a replica that
+ * restarts in between could not tell the leader's log from abandoned log. A removed replica is in no quorum,
+ * and accepts the record as it is.
  *
- * A record may list flashbacks that this replica has not applied; the log is truncated at the lowest of them. If the leader
- * started at or before that point, the truncation happens in the step that accepts the record: until then another leader may
- * still undo the flashback, and this replica may hold the last copy of the truncated log. If the leader's log continues past
- * that point, it was extended after the flashback, which happens only once a quorum has accepted it. Then the truncation
- * happens first, on its own, and the later log is pushed as usual (M3).
+ * A record may list flashbacks that this replica has not applied; the log is truncated at the lowest of them.
+ * If the leader started at or before that point, the truncation happens in the step that accepts the record:
+ * until then another leader may still undo the flashback, and this replica may hold the last copy of the
+ * truncated log. If the leader's log continues past that point, it was extended after the flashback, which
+ * happens only once a quorum has accepted it. Then the truncation happens first, on its own, and the later
+ * log is pushed as usual (M3).
  *
  * Maintains C1, C3, C5, M2, and L7 except for flashbacks.
  */
@@ -52,8 +55,8 @@ export class RecordAcceptor {
   }
 
   /**
-   * True if this replica may accept a record that an arbiter passes on. It is accepted either as if its leader had sent
-   * it, since a late message by another path makes no difference, or for its contents alone.
+   * True if this replica may accept a record that an arbiter passes on. It is accepted either as if its
+   * leader had sent it, since a late message by another path makes no difference, or for its contents alone.
    */
   mayTakeRecord(from: NodeId, message: PalfMessageOf<'record'>): boolean {
     const { record } = message;
@@ -70,10 +73,10 @@ export class RecordAcceptor {
   }
 
   /**
-   * Accepts the record without acknowledging it, so the record's leader gains nothing, even if a higher proposal was
-   * promised meanwhile. Log after that leader's start that did not come from it is truncated as usual: candidates rely
-   * on the holder of a leader's record having a prefix of its log. Without that prefix only the record is accepted, and
-   * `accepted` does not change.
+   * Accepts the record without acknowledging it, so the record's leader gains nothing, even if a higher
+   * proposal was promised meanwhile. Log after that leader's start that did not come from it is truncated as
+   * usual: candidates rely on the holder of a leader's record having a prefix of its log. Without that prefix
+   * only the record is accepted, and `accepted` does not change.
    */
   takeRecord(message: PalfMessageOf<'record'>): void {
     const { log, meta } = this.#replica;
@@ -94,18 +97,20 @@ export class RecordAcceptor {
   }
 
   /**
-   * True if any committed log that is missing here is in every quorum, although this replica lacks the log that the
-   * record's leader started with. Any part of that which no other replica holds is abandoned like any other tail.
+   * True if any committed log that is missing here is in every quorum, although this replica lacks the log
+   * that the record's leader started with. Any part of that which no other replica holds is abandoned like
+   * any other tail.
    *
-   * All records agreed from `since` to this one have the same members, the arbiter accepted them, and the local record
-   * is not older, so it was accepted with everything that earlier members committed. A majority of these members has
-   * everything committed since, and every vote without that leader includes one of them; it counts by its `accepted`,
-   * which does not change. (With two members the arbiter may have missed records in between: nothing commits without
-   * both, and the arbiter accepts whatever is agreed without this replica.) The barrier is still required (C3): a
-   * record that has one was made after a majority accepted its leader's first record, and one of them can accept it.
+   * All records agreed from `since` to this one have the same members, the arbiter accepted them, and the
+   * local record is not older, so it was accepted with everything that earlier members committed. A majority
+   * of these members has everything committed since, and every vote without that leader includes one of them;
+   * it counts by its `accepted`, which does not change. (With two members the arbiter may have missed records
+   * in between: nothing commits without both, and the arbiter accepts whatever is agreed without this
+   * replica.) The barrier is still required (C3): a record that has one was made after a majority accepted
+   * its leader's first record, and one of them can accept it.
    *
-   * This does not hold across a change of access mode, which fixes where the log ends or cancels a flashback, and which
-   * half of the members may have agreed with the arbiter.
+   * This does not hold across a change of access mode, which fixes where the log ends or cancels a flashback,
+   * and which half of the members may have agreed with the arbiter.
    */
   #missesNothing({ record, barrier, since }: PalfMessageOf<'record'>): boolean {
     const { config } = this.#replica;
@@ -137,7 +142,7 @@ export class RecordAcceptor {
     return this.#receiver.compared >= log.tail.lsn ? null : missedCut(record, meta.wanted.cutApplied);
   }
 
-  /** Returns the leader's start if this log was truncated there too, but has since received another leader's log. */
+  /** Returns the leader's start if this log was truncated there too, but then got another leader's log. */
   #cutAgain({ record, start }: PalfMessageOf<'config'>): LogPosition | null {
     const cut = overrunCut(record, this.#replica.log.tail);
     // Log from this leader may have overtaken its record, and then belongs to a later mode.
@@ -162,7 +167,7 @@ export class RecordAcceptor {
   #take(from: NodeId, message: PalfMessageOf<'config'>, cut: LogPosition | null): void {
     const { log, meta } = this.#replica;
     const { start, barrier, record, proposal } = message;
-    // Every leader has all committed log, so it cannot diverge here. If it did, the record must still be refused.
+    // Every leader has all committed log, so it cannot diverge here. If it does, the record is refused.
     const holdsStart = log.holds(start);
     const isShared = holdsStart === true || (start.lsn <= this.#receiver.matched && holdsStart !== false);
     if (isShared) this.#receiver.matchUpTo(start.lsn);
@@ -175,7 +180,7 @@ export class RecordAcceptor {
         config: record,
         accepted: proposal,
         ...this.#cutsOf(record),
-        // The lost log was acknowledged to earlier leaders, so its committed part lies before this leader's start.
+        // The lost log was acknowledged to earlier leaders, so its committed part precedes this one's start.
         ...(isNewLeader && meta.wanted.impaired === 'damaged' ? { impaired: null } : {}),
       });
       this.#confirm(from, message);
@@ -199,7 +204,8 @@ export class RecordAcceptor {
   /** Returns a local group boundary that leaves no log after `cut`. */
   #cutPosition(cut: LogPosition): LogPosition {
     const { log } = this.#replica;
-    // All replicas share the committed log up to the lowest missed truncation point, so that is a local boundary too.
+    // All replicas share the committed log up to the lowest missed truncation point, so that is a local
+    // boundary too.
     if (log.committed.lsn >= cut.lsn) return cut;
     return log.floor(cut.lsn) ?? log.committed;
   }
@@ -239,8 +245,9 @@ export class RecordAcceptor {
   }
 
   /**
-   * Handles a flashback that cannot be applied: the database contains truncated log, the point is unknown, or this is a
-   * later copy. The leader is sent the local end, and has one lease to match it before a rebuild starts.
+   * Handles a flashback that cannot be applied: the database contains truncated log, the point is unknown, or
+   * this is a later copy. The leader is sent the local end, and has one lease to match it before a rebuild
+   * starts.
    */
   #rebuild(from: NodeId, { proposal, record, start }: PalfMessageOf<'config'>): void {
     const { now, settings, out } = this.#replica;

@@ -1,6 +1,6 @@
 /**
- * A replica's log as seen by its core: the window of log that is not yet durable, the ends of the newest groups, the proposal
- * history and the committed position. It is independent of leadership.
+ * A replica's log as seen by its core: the window of log that is not yet durable, the ends of the newest
+ * groups, the proposal history and the committed position. It is independent of leadership.
  *
  * Maintains L5 (committed ≤ flushed ≤ tail; committed decreases only in a flashback) and L6.
  */
@@ -212,7 +212,7 @@ export class ReplicaLog {
     this.dropUnsubmitted();
   }
 
-  /** Moves the committed end to the last group at or before `at`; never back, never beyond what is durable here. */
+  /** Advances the committed end to the last group at or before `at`, but never past the durable end. */
   commit(at: Lsn): void {
     if (at <= this.#committed.lsn) return;
     const end = must(this.#index.floor(at <= this.flushed.lsn ? at : this.flushed.lsn), 'committed end');

@@ -1,7 +1,7 @@
 /**
- * The timing settings and preferences of a replica, and the bound they imply: the longest that a log stream can be leaderless
- * after its leader dies, while a majority is reachable. A configuration that exceeds the guaranteed bound is rejected at
- * startup.
+ * The timing settings and preferences of a replica, and the bound they imply: the longest that a log stream
+ * can be leaderless after its leader dies, while a majority is reachable. A configuration that exceeds the
+ * guaranteed bound is rejected at startup.
  */
 import { assert } from '../base/assert.ts';
 import { type MonoMs, monoMs } from '../base/scalars.ts';
@@ -13,7 +13,7 @@ export interface PalfSettings {
   readonly leaseMs: number;
   /** How often a leader renews its lease. */
   readonly renewMs: number;
-  /** Renewals are aligned to this many slots in each `renewMs`. With fewer, an idle process wakes less often. */
+  /** Renewals are aligned to this many slots per `renewMs`. With fewer, an idle process wakes less often. */
   readonly renewalParts: number;
   /** The unit of the delays between election attempts. */
   readonly canvassMs: number;
@@ -21,7 +21,10 @@ export interface PalfSettings {
   readonly priority: number;
   /** A transfer to a better member is left to the layer above, which first lets its transactions finish. */
   readonly drainsBeforeTransfer: boolean;
-  /** This long after its term began or its followers woke, a leader relies on the leases between servers. Null means never. */
+  /**
+   * This long after its term began or its followers woke, a leader relies on the leases between servers. Null
+   * means never.
+   */
   readonly quiesceAfterMs: number | null;
   /** How long a stream with an arbiter waits for a member before it degrades it. */
   readonly arbitrationTimeoutMs: number;
@@ -40,7 +43,7 @@ export const palfSettingsDefault: PalfSettings = {
   degradationPolicy: 'LS_POLICY',
 };
 
-/** This ranks after every zone. A replica with this priority or a worse one should lead only if no other can. */
+/** This ranks after every zone. A replica with this priority or worse should lead only if no other can. */
 export const unfitPriority = 500;
 
 /** A new leader is guaranteed within this time of the old one's death. */
@@ -51,7 +54,7 @@ export const arbitrationTimeoutMsMin = 3_000;
 
 /** The number of pre-vote rounds after which a candidate overrides soft objections. */
 export const modestRounds = 3;
-/** The rounds for which supporters wait for a candidate: one more than it needs to insist, and one that may be lost. */
+/** Supporters wait this many rounds for a candidate: one more than it needs to insist, plus a lost one. */
 export const awaitedRounds = modestRounds + 2;
 /** Every clock may run so much slower or faster than true time without two leases ever overlapping. */
 export const clockDrift = 0.01;
@@ -59,8 +62,8 @@ export const clockDrift = 0.01;
 export const surelyKept = (leaseMs: number): number => (leaseMs * (1 - clockDrift)) / (1 + clockDrift);
 
 /**
- * Returns the time of the next renewal. It is aligned with those of this server's other leaders, so that their requests
- * and responses share packets.
+ * Returns the time of the next renewal. It is aligned with those of this server's other leaders, so that
+ * their requests and responses share packets.
  */
 export function renewalAt(
   now: MonoMs,
@@ -79,7 +82,8 @@ export const roundMs = (settings: Timing, rank: number): number => settings.canv
 export const verdictMs = (settings: PalfSettings): number => settings.arbitrationTimeoutMs / 2;
 
 /**
- * The sum of the old lease, the rounds until a candidate may insist, one lost vote, and one lease to recover the log.
+ * The sum of the old lease, the rounds until a candidate may insist, one lost vote, and one lease to recover
+ * the log.
  */
 function takeoverMs(settings: Timing): number {
   const canvass = (modestRounds + 1) * roundMs(settings, 2);
@@ -87,9 +91,10 @@ function takeoverMs(settings: Timing): number {
 }
 
 /**
- * The takeover time if the leader's death leaves no majority. By the arbitration timeout another replica leads or is
- * about to. A verdict follows within two renewals, and two rounds to the arbiter finish the degrade (4F replicas are
- * degraded one by one). A timeout above the default is an operator's choice, and is not counted.
+ * The takeover time if the leader's death leaves no majority. By the arbitration timeout another replica
+ * leads or is about to. A verdict follows within two renewals, and two rounds to the arbiter finish the
+ * degrade (4F replicas are degraded one by one). A timeout above the default is an operator's choice, and is
+ * not counted.
  */
 export function degradedTakeoverMs(settings: PalfSettings): number {
   const timeoutMs = Math.min(settings.arbitrationTimeoutMs, palfSettingsDefault.arbitrationTimeoutMs);

@@ -1,6 +1,6 @@
 /**
- * Ranks replicas as candidates: by record version, then log completeness, then position in the primary zone list, and finally
- * name, so that the order is total.
+ * Ranks replicas as candidates: by record version, then log completeness, then position in the primary zone
+ * list, and finally name, so that the order is total.
  */
 import type { NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';

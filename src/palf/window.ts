@@ -1,11 +1,13 @@
 /**
- * The sliding window: log that is ordered but not yet durable. It assigns LSNs and SCNs, closes groups, accepts groups written
- * by other replicas, and decides what the next durable write contains. One write is in flight at a time. Entries ordered in
- * the meantime are coalesced into the next one, so the batch size adapts to the disk (feedback freeze).
+ * The sliding window: log that is ordered but not yet durable. It assigns LSNs and SCNs, closes groups,
+ * accepts groups written by other replicas, and decides what the next durable write contains. One write is in
+ * flight at a time. Entries ordered in the meantime are coalesced into the next one, so the batch size adapts
+ * to the disk (feedback freeze).
  *
- * A group header records the committed end known to its writer, and the scanner treats that as proof of what was durable
- * before the group. A leader may know of commits in log that this replica is only now writing, in the same write. The
- * committed end in such a header is lowered to the start of the write; otherwise a torn write would look like corruption.
+ * A group header records the committed end known to its writer, and the scanner treats that as proof of what
+ * was durable before the group. A leader may know of commits in log that this replica is only now writing, in
+ * the same write. The committed end in such a header is lowered to the start of the write; otherwise a torn
+ * write would look like corruption.
  *
  * Maintains L5 (accepted ≥ submitted ≥ flushed), L6 (no gaps, SCNs advance) and L9 (bounded).
  */
@@ -50,7 +52,7 @@ export class SlidingWindow {
   #inFlight: Flush | undefined;
   readonly #onClosed: (group: ClosedGroup) => void;
 
-  /** @param onClosed called, in order, for every group that is added at the tail */
+  /** @param onClosed Called, in order, for every group that is added at the tail. */
   constructor(end: LogPosition, blockBytes: number, onClosed: (group: ClosedGroup) => void = () => {}) {
     this.#room = blockRoom(blockBytes);
     this.#onClosed = onClosed;
@@ -102,9 +104,7 @@ export class SlidingWindow {
     return this.pendingGroups < windowGroupsMax && this.pendingBytes + bytes <= windowBytesMax;
   }
 
-  /**
-   * Orders an entry: its parts get LSNs and SCNs, above `scnFloor`. Returns where its last part ends, and that one's SCN.
-   */
+  /** Assigns LSNs, and SCNs above `scnFloor`, to an entry's parts. Returns the last part's end and SCN. */
   order(entry: NewEntry, scnFloor: Scn, owner: GroupOwner): { readonly endLsn: Lsn; readonly scn: Scn } {
     const body = new EntryBody(entry.body);
     assert(body.left <= entryBodyBytesMax, 'an entry keeps to its size limit');
@@ -151,7 +151,7 @@ export class SlidingWindow {
     }
   }
 
-  /** Groups that are not durable yet, from the one that starts at `from` on: not more than `bytesMax`, but one at least. */
+  /** Returns the groups from `from` on that are not yet durable: up to `bytesMax`, but at least one. */
   groupsFrom(from: Lsn, bytesMax: number): readonly ClosedGroup[] {
     const groups: ClosedGroup[] = [];
     let bytes = 0;
@@ -239,8 +239,8 @@ export class SlidingWindow {
   }
 
   /**
-   * Opens a group at the tail. Every group leaves space for a padding header after it, so that its block can always be
-   * closed. If the rest of a block is too small for a useful part of the body, it is padded.
+   * Opens a group at the tail. Every group leaves space for a padding header after it, so that its block can
+   * always be closed. If the rest of a block is too small for a useful part of the body, it is padded.
    */
   #openGroup(bodyBytes: number, owner: GroupOwner): GroupBuilder {
     const smallest = groupHeaderBytes + entryHeadBytesMax + Math.min(bodyBytes, splitBytesMin);

@@ -1,6 +1,6 @@
 /**
- * The logging port. Records are structured, with the context first. Log one line per change of role, membership or epoch,
- * and nothing per log entry. Never log secrets or clients' SQL text.
+ * The logging port. Records are structured, with the context first. Log one line per change of role,
+ * membership or epoch, and nothing per log entry. Never log secrets or clients' SQL text.
  */
 import { pino } from 'pino';
 import { lastMoment, standardError } from './standard-error.ts';
@@ -16,7 +16,7 @@ export interface Logger {
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error' | 'silent';
 
 export interface ProcessLogger extends Logger {
-  /** for itself and all its children */
+  /** Sets the level of this logger and all its children. */
   setLevel(level: LogLevel): void;
   /** An error after which the process ends: it returns when the line is read, or its reader took too long. */
   lastWords(context: object, message: string): void;

@@ -1,6 +1,7 @@
 /**
- * TLS keys that need no CA. A key is derived from a secret, so every holder of the secret has the same one and nothing is stored.
- * A client knows the server by its pin: a hash of the public key. The certificate only carries that key, and never expires.
+ * TLS keys that need no CA. A key is derived from a secret, so every holder of the secret has the same one
+ * and nothing is stored. A client knows the server by its pin: a hash of the public key. The certificate only
+ * carries that key, and never expires.
  */
 import {
   createPrivateKey,
@@ -13,7 +14,7 @@ import {
 } from 'node:crypto';
 
 export interface PinnedKey {
-  /** PEM */
+  /** The certificate in PEM format. */
   readonly certificate: string;
   readonly key: string;
   readonly pin: string;

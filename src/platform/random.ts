@@ -4,7 +4,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 export interface Random {
   bytes(count: number): Uint8Array;
   uuid(): string;
-  /** uniform in [0, 1) */
+  /** Returns a uniformly distributed number in [0, 1). */
   fraction(): number;
 }
 

@@ -1,4 +1,4 @@
-/** Identifies the operating-system user at the other end of a loopback TCP connection, from Linux's socket tables. */
+/** Identifies the user at the other end of a loopback TCP connection, from Linux's socket tables. */
 import { readFile } from 'node:fs/promises';
 import { SocketAddress } from 'node:net';
 import { endianness } from 'node:os';
@@ -14,7 +14,7 @@ export interface SocketEnds {
 /** The kernel can skip a row while other sockets open and close. */
 const readsMax = 3;
 
-/** The uid that owns the client's socket. Null if the client has closed it, or the system has no such tables. */
+/** Returns the uid that owns the client's socket, or null if it is closed or there are no socket tables. */
 export async function peerUid(ends: SocketEnds): Promise<number | null> {
   for (let read = 0; read < readsMax; read++) {
     for (const path of ['/proc/net/tcp', '/proc/net/tcp6']) {
@@ -37,7 +37,7 @@ export function peerUidIn(table: string, ends: SocketEnds): number | null {
   return null;
 }
 
-/** `listed` is ADDRESS:PORT in hexadecimal; the address consists of 32-bit words in the machine's byte order. */
+/** `listed` is ADDRESS:PORT in hexadecimal. The address consists of 32-bit words in native byte order. */
 function isEnd(listed: string, address: string | undefined, port: number | undefined): boolean {
   const [words = '', listedPort = ''] = listed.split(':');
   if (address === undefined || Number.parseInt(listedPort, 16) !== port) return false;

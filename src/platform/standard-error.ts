@@ -1,7 +1,8 @@
 /**
- * Non-blocking writes to standard error. If a log collector stops reading, its pipe fills up, and a blocking write would
- * stall every tenant. A helper thread cannot block there either, because the process could not exit before that thread does.
- * Output that does not fit in the pipe is buffered up to a limit and dropped beyond it.
+ * Non-blocking writes to standard error. If a log collector stops reading, its pipe fills up, and a blocking
+ * write would stall every tenant. A helper thread cannot block there either, because the process could not
+ * exit before that thread does. Output that does not fit in the pipe is buffered up to a limit and dropped
+ * beyond it.
  */
 import { writeSync } from 'node:fs';
 import { type MonoMs, monoMs } from '../base/scalars.ts';
@@ -25,8 +26,8 @@ class StandardError {
   #again: Timer | null = null;
 
   constructor() {
-    // Node makes a pipe or a socket non-blocking together with its stream; the stream itself is not used, for it has no limit
-    // and cannot be emptied by a process that must end. Files and terminals stay as they are.
+    // Node makes a pipe or socket non-blocking when it creates the stream. The stream itself is not used: its
+    // buffer is unbounded and cannot be flushed at exit. Files and terminals are unaffected.
     void process.stderr;
     process.on('exit', () => this.writeOut());
   }
@@ -66,8 +67,8 @@ class StandardError {
         else this.#waiting.shift();
       }
     } catch (error) {
-      // A disk without room for lines may be the very thing they tell of: it must not end what waits for room. The next
-      // line tries again.
+      // The log may be on the full disk that it reports, so a failed write must not end a process that is
+      // waiting for space. The next line tries again.
       return codeOf(error) !== 'EAGAIN';
     }
     if (this.#lost === 0) return true;

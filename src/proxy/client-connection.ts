@@ -1,6 +1,6 @@
 /**
- * Life cycle of one client connection at the proxy: the handshake, then one command at a time. It keeps the prepared
- * statements, answers SHOW PROXY…, and hands every other command to its `RoutedSession`.
+ * Life cycle of one client connection at the proxy: the handshake, then one command at a time. It keeps the
+ * prepared statements, answers SHOW PROXY…, and hands every other command to its `RoutedSession`.
  */
 import type { Socket } from 'node:net';
 import { isObError, ObError } from '../base/errors.ts';
@@ -48,7 +48,7 @@ export interface ConnectionHost {
   /** Undefined: there is no such tenant. Throws OBS_PROXY_AMBIGUOUS_TENANT. */
   find(tenant: string, cluster: string | null): Promise<Target | undefined>;
   watch(identity: string): TenantWatch;
-  /** a session has left the watch */
+  /** Called when a session has left the watch. */
   unwatch(watch: TenantWatch): void;
   loggedIn(connection: ClientConnection): void;
   closed(connection: ClientConnection): void;
@@ -65,11 +65,11 @@ export class ClientConnection {
   #isDraining = false;
   #handOver: HandOver | undefined;
   #isHandedOver = false;
-  /** waiting for a command, not for a packet of a login */
+  /** True while the next packet is a command, and not part of a login. */
   #awaitsCommand = false;
   #tenant = '';
   #endReason: string | undefined;
-  /** the client has sent COM_SET_OPTION, which can allow queries of several statements */
+  /** The client has sent COM_SET_OPTION, which can enable multi-statement queries. */
   #hasSetOption = false;
   #collation: number | undefined;
   #clientName: string | undefined;
@@ -112,7 +112,7 @@ export class ClientConnection {
     }
   }
 
-  /** Ends when the client is between transactions, or is handed over then. The keys of a TLS connection cannot leave the process. */
+  /** Closes or hands over the connection between transactions. TLS keys cannot leave the process. */
   drain(handOver?: HandOver): void {
     this.#isDraining = true;
     this.#handOver = handOver;
@@ -381,5 +381,5 @@ export class ClientConnection {
   }
 }
 
-/** Keywords are ASCII in every character set. One byte more than is examined shows that a text is too long. */
+/** Keywords are ASCII in every character set. One extra byte shows that a text is too long to classify. */
 const textOf = (payload: Buffer): string => payload.toString('latin1', 1, classifiedBytesMax + 2);

@@ -1,7 +1,8 @@
 /**
  * Reduces a statement to its digest: the text without literals and comments. Pure.
  *
- * Must never keep a literal. Where the end of a string or a comment depends on the SQL mode or the dialect, the digest ends.
+ * Must never keep a literal. Where the end of a string or a comment depends on the SQL mode or the dialect,
+ * the digest ends.
  */
 import { digestCharactersMax } from './limits.ts';
 
@@ -35,6 +36,6 @@ export function digestOf(text: string): string {
     .slice(0, digestCharactersMax);
 }
 
-/** A statement with a syntax error may have a literal without its quotes, so only a leading keyword is kept. */
+/** A statement with a syntax error may have an unquoted literal, so only a leading keyword is kept. */
 export const malformedDigestOf = (text: string): string =>
   `${/^(?:select|insert|update|delete|replace|create|alter|drop|set|show|with)\b/i.exec(digestOf(text))?.[0] ?? ''}…`;

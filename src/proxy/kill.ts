@@ -1,6 +1,7 @@
 /**
- * Takes a KILL to the servers other than the leader, where its session may be reading on a replica or finishing a snapshot. Each
- * server checks the caller's privileges itself, and knows the sessions of every worker and proxy.
+ * Forwards a KILL to the servers other than the leader, where its session may be reading on a replica or
+ * finishing a snapshot. Each server checks the caller's privileges itself, and knows the sessions of every
+ * worker and proxy.
  */
 import { catalogue } from '../base/catalogue.ts';
 import type { Kill } from '../client/retry-rules.ts';

@@ -1,7 +1,8 @@
 /**
- * A session's prepared statements, as the proxy keeps them to define them on another server: the text and the parameter types
- * that were bound last. Long data stays here until the execution, so that it goes to the server that runs the statement.
- * Statement ids are the same on every server, and commands are forwarded unchanged.
+ * A session's prepared statements, as the proxy keeps them to define them on another server: the text and the
+ * parameter types that were bound last. Long data stays here until the execution, so that it goes to the
+ * server that runs the statement. Statement ids are the same on every server, and commands are forwarded
+ * unchanged.
  */
 import { ObError } from '../base/errors.ts';
 import type { Classification } from '../client/retry-rules.ts';
@@ -22,9 +23,9 @@ export interface ProxiedStatement {
   readonly text: Uint8Array;
   readonly parameterCount: number;
   readonly classification: Classification;
-  /** replaced when the client binds other types */
+  /** The parameter types that the client bound last. */
   types: Uint8Array;
-  /** COM_STMT_SEND_LONG_DATA payloads; null if they exceeded the limit */
+  /** The COM_STMT_SEND_LONG_DATA payloads, or null if they exceeded the limit. */
   longData: Uint8Array[] | null;
 }
 
@@ -63,7 +64,7 @@ export class ProxiedStatements {
     this.#longDataBytes = longDataBytes;
   }
 
-  /** A server counts only the statements that it has. Throws OBS_SQL_TOO_MANY_PREPARED, OBS_SQL_PREPARED_BYTES. */
+  /** A server counts only its own statements. Throws OBS_SQL_TOO_MANY_PREPARED, OBS_SQL_PREPARED_BYTES. */
   mustHaveRoom(textBytes: number): void {
     if (this.#statements.size >= preparedStatementsMax)
       throw new ObError('OBS_SQL_TOO_MANY_PREPARED', { max: preparedStatementsMax });
@@ -97,7 +98,7 @@ export class ProxiedStatements {
     return this.#statements.get(id === lastPreparedId ? this.#lastId : id);
   }
 
-  /** Notes the types that a COM_STMT_EXECUTE binds; false if it binds none. The server reports a malformed packet. */
+  /** Records the types of a COM_STMT_EXECUTE; false if it has none. The server reports malformed packets. */
   bind(statement: ProxiedStatement, payload: Buffer): boolean {
     const flagAt = executeHeadBytes + ((statement.parameterCount + 7) >> 3);
     const end = flagAt + 1 + 2 * statement.parameterCount;
@@ -108,7 +109,7 @@ export class ProxiedStatements {
     return true;
   }
 
-  /** Sends what the server must have before a command on this statement. `binds`: that command has the types itself. */
+  /** Sends what the server needs before a command on this statement. If `binds`, the command has types. */
   sendAhead(link: ServerLink, statement: ProxiedStatement, binds: boolean, writer: PacketWriter): void {
     const { id, text, types, longData } = statement;
     const known = link.statements.get(id);

@@ -1,8 +1,8 @@
 /**
- * One authenticated session and its links: one to the leader, and one to a replica if it reads there. Sends each command to
- * the right server, moves the session when that server changes, and applies the retry rules when it is lost.
+ * One authenticated session, with a link to the leader and one to a replica if it reads there. Routes each
+ * command, moves the session when its server changes, and applies the retry rules when that server is lost.
  *
- * The state to move is what the servers reported with their responses, so the old server is not needed for a move.
+ * Servers report the session's state with their responses, so a move does not need the old server.
  */
 import { catalogue } from '../base/catalogue.ts';
 import { ObError } from '../base/errors.ts';
@@ -45,15 +45,15 @@ export interface SessionLogin {
 }
 
 export interface Command {
-  /** with its packet header */
+  /** The command, including its packet header. */
   readonly bytes: Buffer;
   readonly classification: Classification;
   readonly statement?: ProxiedStatement;
-  /** it carries the statement's parameter types */
+  /** True if the command carries the statement's parameter types. */
   readonly binds?: boolean;
 }
 
-/** What another worker needs to continue a session. That worker may be of another version, so fields may only be added. */
+/** The state that another worker needs to continue a session. Its version may differ, so only add fields. */
 export interface SessionSnapshot {
   readonly login: SessionLogin;
   readonly flags: number;
@@ -72,7 +72,7 @@ const idleTimeoutNumber = catalogue.OBS_SQL_IDLE_TIMEOUT.mysql.number;
 export const errorNumberOf = (packet: Buffer): number =>
   packet.length >= 7 && packet[4] === 0xff ? packet.readUInt16LE(5) : unknownErrorNumber;
 
-/** No replica reaches this SCN. It stands for that of a write that may have committed, until the leader has answered a read. */
+/** No replica reaches this SCN. It marks a write of unknown outcome until the leader has answered a read. */
 const unknownScn = Number.POSITIVE_INFINITY;
 export const droppedReason = 'the tenant was dropped';
 const transactionFlags = frameFlag.bound | frameFlag.inTransaction;
@@ -81,45 +81,45 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
   readonly login: SessionLogin;
   readonly watch: TenantWatch;
   readonly statements = new ProxiedStatements();
-  /** of the last response */
+  /** The frame flags of the last response. */
   flags: number = frameFlag.autocommit;
-  /** the number of the next packet to the client */
+  /** The sequence number of the next packet to the client. */
   sequence = 0;
-  /** the error number of the last command */
+  /** The error number of the last command. */
   error: number | null = null;
-  /** why the session has closed its client's connection */
+  /** Why the session has closed its client's connection. */
   endReason: string | undefined;
   readonly #options: SessionOptions;
   readonly #client: PacketChannel;
   #leader: ServerLink | undefined;
   #replica: ServerLink | undefined;
-  /** has the current counters */
+  /** The link whose server has the session's current counters. */
   #last: ServerLink | undefined;
-  /** are logging in: their responses are not for the client */
+  /** The links that are logging in. Their responses are not for the client. */
   readonly #opening = new Set<ServerLink>();
-  /** a command is on its way to the leader, or runs there */
+  /** True while a command is being sent to the leader or is running there. */
   #usesLeader = false;
-  /** the last login at a leader that no command asked for */
+  /** The last login at a leader that was not caused by a command. */
   #attached: { readonly key: string; readonly at: number } | undefined;
   #attaching: Promise<void> | undefined;
-  /** collects the response in place of the client */
+  /** If set, the response is collected here and not sent to the client. */
   #withheld: Buffer[] | undefined;
-  /** the beginning of the last response, until its command ends */
+  /** The beginning of the last response, until its command ends. */
   #response = noBytes;
   #state = noBytes;
   #holdsLocks = false;
   readonly #counters = Buffer.alloc(countersBytes);
-  /** a replica must have reached this SCN to show the session's own writes */
+  /** A replica must have reached this SCN to show the session's own writes. */
   #writtenScn = 0;
-  /** of the last response */
+  /** The SCN that the last response reported. */
   #reportedScn = 0;
-  /** `splitReads` at the login: only then does the leader report the SCN of each write */
+  /** The value of `splitReads` at login. Only if it was set does the leader report each write's SCN. */
   #splitsReads: boolean;
   #statementBytesMax = 0;
   #mayWrite = false;
-  /** the client has not been told that its transaction went with a link */
+  /** The transaction was lost with a link, and the client has not been told yet. */
   #isTransactionLost = false;
-  /** `#replica` was chosen under this */
+  /** The routing under which `#replica` was chosen. */
   #replicaRouting: Routing | undefined;
   #replicaRetryAt = 0;
 
@@ -140,7 +140,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     return (this.flags & frameFlag.inTransaction) !== 0;
   }
 
-  /** for a response that the proxy writes itself */
+  /** The status flags for a response that the proxy writes itself. */
   get statusFlags(): number {
     const autocommit = (this.flags & frameFlag.autocommit) === 0 ? 0 : status.autocommit;
     return autocommit | (this.inTransaction ? status.inTransaction : 0);
@@ -214,7 +214,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
       this.#writtenScn = this.#reportedScn;
   }
 
-  /** A session between commands follows the leader too. There SHOW PROCESSLIST lists it, and KILL and its idle limit end it. */
+  /** Moves an idle session to the leader, so that SHOW PROCESSLIST, KILL and the idle limit apply to it. */
   async attach(): Promise<void> {
     const hold = this.#newHold();
     const member = this.watch.leaderNow(hold);
@@ -440,7 +440,7 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
     }
   }
 
-  /** Waits for the leader and logs in there. Undefined: the login failed, and `#response` says why, or the client left. */
+  /** Awaits the leader and logs in. Returns undefined on failure (see `#response`) or if the client left. */
   async #connect(hold: Hold, schema: string | null): Promise<ServerLink | undefined> {
     while (!this.#client.closed) {
       const member = await this.watch.leader(this, hold);

@@ -1,4 +1,4 @@
-/** The SHOW PROXY… statements, which a worker answers from its own state. A user tenant sees only its own rows. */
+/** Answers SHOW PROXY… statements from a worker's own state. A user tenant sees only its own rows. */
 import type { Cell, Column } from '../base/cell.ts';
 import type { ClientConnection } from './client-connection.ts';
 import type { ProxySettings } from './settings.ts';

@@ -1,7 +1,7 @@
 /**
- * Decides whether a silent worker is hung. Killing a worker disconnects its clients, so one that merely waits for a processor or
- * for the disk, or that works through a burst, gets more time. Pure. Silence is counted in the supervisor's own ticks, so a pause
- * of the supervisor or of the whole machine does not count.
+ * Decides whether a silent worker is hung. Killing a worker disconnects its clients, so one that merely waits
+ * for a processor or for the disk, or that works through a burst, gets more time. Pure. Silence is counted in
+ * the supervisor's own ticks, so a pause of the supervisor or of the whole machine does not count.
  */
 
 /** Interval of a worker's heartbeats and of the supervisor's checks. */
@@ -15,7 +15,7 @@ export const starvedMs = 60_000;
 
 /** What the operating system says of a process. */
 export interface ProcessSample {
-  /** a thread is running, ready to run, or waiting for the disk */
+  /** A thread is running, ready to run, or waiting for the disk. */
   readonly isRunnable: boolean;
   readonly cpuMs: number;
 }
@@ -31,7 +31,7 @@ export class HangDetector {
     this.#wasBlocked = false;
   }
 
-  /** Returns why the worker is hung, or null. `sample` is called only during a silence, and returns null if the system cannot tell. */
+  /** Returns why the worker is hung, or null. `sample` runs only during a silence; null means unknown. */
   tick(sample: () => ProcessSample | null): string | null {
     this.#silentMs += tickMs;
     if (this.#silentMs < blockedMs - tickMs) return null;

@@ -21,8 +21,8 @@ const ignoreSurvivable = (error: unknown): void => {
 };
 
 /**
- * Takes the tenant's writer for the transfer, waiting up to `drainMs` for it. Writes that come later wait behind it: they are
- * sent to the new leader, or run here if the transfer fails.
+ * Takes the tenant's writer for the transfer, waiting up to `drainMs` for it. Writes that come later wait
+ * behind it: they are sent to the new leader, or run here if the transfer fails.
  */
 export async function transferAfterWrites(
   replica: Replica,
@@ -55,7 +55,7 @@ function untilConfirmed({ replyHold, log }: Replica, clock: Clock): Promise<void
   });
 }
 
-/** Transfers to each better member that the log names, one attempt at a time. The log names it again if an attempt fails. */
+/** Transfers to each better member that the log names, one at a time. After a failure it is named again. */
 export function followSuccessors(replica: Replica, host: ReplicaHost): (node: NodeId) => void {
   let isRunning = false;
   return node => {

@@ -1,6 +1,7 @@
 /**
- * The SCNs that a replica reports: as of when its log and its database are current. While a tenant is idle they follow the
- * closed SCN. A follower learns that from its leader, and asks only while a client or a proxy reads from it.
+ * The SCNs that a replica reports: as of when its log and its database are current. While a tenant is idle
+ * they follow the closed SCN. A follower learns that from its leader, and asks only while a client or a proxy
+ * reads from it.
  */
 import type { LogReader } from '../base/log-access.ts';
 import { type Scn, scn } from '../base/scalars.ts';
@@ -27,7 +28,7 @@ export class ReplicaScns {
   #told: ClosedEnd | null = null;
   #askedAt = Number.NEGATIVE_INFINITY;
 
-  /** @param askLeader starts a request to the leader, whose response goes to `told` */
+  /** @param askLeader Starts a request to the leader, whose response goes to `told`. */
   constructor(replica: Replica, clock: Clock, askLeader: () => void) {
     this.#replica = replica;
     this.#clock = clock;
@@ -53,7 +54,7 @@ export class ReplicaScns {
     return closedAt(known, this.#told, applied.lsn);
   }
 
-  /** `readable` for a client or a proxy that chooses a replica. A follower that has fallen behind the clock asks again. */
+  /** Returns `readable` for the choice of a replica. A follower that lags the clock asks its leader again. */
   probe(): Scn {
     const { readable } = this;
     const now = this.#clock.now();

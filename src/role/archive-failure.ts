@@ -1,7 +1,7 @@
-/** Classifies the failures of an archive during a role change, and gives them the next step that fits that role change. */
+/** Classifies archive failures during a role change, and adds the next step that fits that change. */
 import { isObError, ObError } from '../base/errors.ts';
 
-/** The archive did not respond, or refused: its storage is missing, read-only, corrupt, or another tenant's. */
+/** The archive did not respond, or its storage is missing, read-only, corrupt, or another tenant's. */
 export const isArchiveFailure = (error: unknown): error is ObError =>
   isObError(error) && error.code.startsWith('OBS_ARCHIVE_');
 

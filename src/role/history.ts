@@ -28,7 +28,7 @@ export const roleChangeKinds: Readonly<Record<OperationKind, RoleChange['kind'] 
   'undo-activate': 'rollback',
 };
 
-/** `journal` is oldest first, and the result newest first. A rollback is listed apart from the change that it undid. */
+/** `journal` is oldest first, and the result newest first. A rollback is listed as a separate change. */
 export function roleChangesOf(journal: readonly JournalEntry[]): RoleChange[] {
   const groups = Map.groupBy(journal, ({ operationId, kind }) => `${operationId} ${roleChangeKinds[kind]}`);
   return [...groups.values()].reverse().flatMap(entries => {

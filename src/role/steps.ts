@@ -1,7 +1,7 @@
 /**
- * The journaled steps of every role change, in execution order. If a row's `step` is X, then X may be partly done and no
- * later step has started. Every step can therefore be rerun from its start. The tests that kill a site at every step read
- * this table.
+ * The journaled steps of every role change, in execution order. If a row's `step` is X, then X may be partly
+ * done and no later step has started. Every step can therefore be rerun from its start. The tests that kill a
+ * site at every step read this table.
  */
 import type { WallMicros } from '../base/scalars.ts';
 

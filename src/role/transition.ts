@@ -1,8 +1,8 @@
 /**
  * Updates of the role row, and the guards that every procedure passes before an effect that enables writes.
  *
- * Must never update a row other than the one the caller checked. An update is a function of the latest row: after a
- * concurrent change, the guard runs again on the new row and the update is recomputed.
+ * Must never update a row other than the one the caller checked. An update is a function of the latest row:
+ * after a concurrent change, the guard runs again on the new row and the update is recomputed.
  */
 import { ObError } from '../base/errors.ts';
 import type { WallMicros } from '../base/scalars.ts';
@@ -59,8 +59,9 @@ const stillAt =
   };
 
 /**
- * Ends the current step and begins `next` in one compare-and-set, which may itself be a step (`passed`). A step that
- * ends as `failed` leaves work for another site, described in `detail`, and the command ends as incomplete.
+ * Ends the current step and begins `next` in one compare-and-set, which may itself be a step (`passed`). A
+ * step that ends as `failed` leaves work for another site, described in `detail`, and the command ends as
+ * incomplete.
  */
 export function* advance(
   context: RoleContext,

@@ -1,7 +1,8 @@
 /**
- * Paces large log messages into a connection that all tenants share. A bulk load hands over megabytes at once. Sent at once, they
- * would block the event loop while they are hashed, and every other tenant's commit would queue behind them. They wait here
- * instead, and the tenants take turns. Small messages bypass the queue, unless their own tenant has one waiting.
+ * Paces large log messages into a connection that all tenants share. A bulk load hands over megabytes at
+ * once. Sent at once, they would block the event loop while they are hashed, and every other tenant's commit
+ * would queue behind them. They wait here instead, and the tenants take turns. Small messages bypass the
+ * queue, unless their own tenant has one waiting.
  */
 import { must } from '../base/assert.ts';
 import { afterEvents, type Clock } from '../platform/clock.ts';

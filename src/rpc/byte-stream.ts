@@ -1,9 +1,10 @@
 /**
- * A byte stream between two nodes on a dedicated connection, used to copy files. Chunks and values arrive in order, with
- * credit-based flow control. Either end aborts the stream if the other stalls for long: the sender holds resources that others
- * need, and the reader may have another source.
+ * A byte stream between two nodes on a dedicated connection, used to copy files. Chunks and values arrive in
+ * order, with credit-based flow control. Either end aborts the stream if the other stalls for long: the
+ * sender holds resources that others need, and the reader may have another source.
  *
- * Must never wait indefinitely for the other side, which may hang while its connection still sends keep-alives.
+ * Must never wait indefinitely for the other side, which may hang while its connection still sends
+ * keep-alives.
  */
 import { isFatal, ObError } from '../base/errors.ts';
 import { nodeCreditBytes, nodeJsonBytesMax, nodePieceBytes } from '../base/limits.ts';
@@ -22,8 +23,8 @@ export type StreamItem =
 
 export interface ByteStream {
   /**
-   * Returns the next item, or undefined at the end. Calls must not overlap. Throws the sender's error, or if the
-   * connection is lost or stalls.
+   * Returns the next item, or undefined at the end. Calls must not overlap. Throws the sender's error, or if
+   * the connection is lost or stalls.
    */
   next(): Promise<StreamItem | undefined>;
   /** Ends it early. */
@@ -34,12 +35,12 @@ export interface ByteStream {
 export interface ByteSink {
   /** True while the reader is still connected. */
   readonly open: boolean;
-  /** Resolves when the reader's credit allows more; the bytes belong to the transport from now on. Rejects at its end. */
+  /** Takes ownership of the bytes. Resolves when there is credit for more, or rejects if the stream ends. */
   write(bytes: Uint8Array): Promise<void>;
   note(body: unknown): Promise<void>;
 }
 
-/** The stream ends when it resolves; what it throws is thrown at the reader. */
+/** The stream ends when the handler resolves. If it throws, the reader gets the error. */
 export type StreamHandler = (body: unknown, from: RequestOrigin, sink: ByteSink) => Promise<void>;
 
 /** Wakes a single waiter on any event. */

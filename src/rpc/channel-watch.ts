@@ -1,6 +1,7 @@
 /**
- * One keep-alive timer for all connections of a process. It pings idle connections, and closes those that have received
- * nothing for too long, whatever their TCP state. Time during which this process was stalled does not count.
+ * One keep-alive timer for all connections of a process. It pings idle connections, and closes those that
+ * have received nothing for too long, whatever their TCP state. Time during which this process was stalled
+ * does not count.
  */
 import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';

@@ -1,13 +1,13 @@
 /**
- * TLS between the servers and the arbiter of a cluster, without certificate files. The cluster secret itself says that it is used,
- * so no member can be configured differently from the others.
+ * TLS between the servers and the arbiter of a cluster, without certificate files. The cluster secret itself
+ * says that it is used, so no member can be configured differently from the others.
  */
 import type { Net } from '../platform/net.ts';
 import { derivePinnedKey } from '../platform/pinned-key.ts';
 
 export const tlsSecretPrefix = 'obtls_';
 
-/** Accepts connections for each of the secrets, and connects for the first. Plain text is accepted only if one of them allows it. */
+/** Accepts any of the secrets, and connects with the first. Accepts plain text only if a secret allows it. */
 export function clusterNet(net: Net, secrets: readonly string[]): Net {
   const keys = secrets
     .filter(secret => secret.startsWith(tlsSecretPrefix))

@@ -1,7 +1,7 @@
 /**
- * Encrypts values that servers of a cluster send each other, because they may contain credentials. A value is serialised as
- * JSON, encrypted under the shared key, and encoded as text for a request. `context` must be the same at both ends. The
- * receiver validates the decrypted value.
+ * Encrypts values that servers of a cluster send each other, because they may contain credentials. A value is
+ * serialised as JSON, encrypted under the shared key, and encoded as text for a request. `context` must be
+ * the same at both ends. The receiver validates the decrypted value.
  */
 import type { SecretBox } from './secret-box.ts';
 

@@ -1,8 +1,10 @@
 /**
- * Finds the leader of a tenant's log stream and sends it a request. Tries the leader known to the local replica, then the last
- * server that answered, then each server that has a replica, following the leader hints they return.
+ * Finds the leader of a tenant's log stream and sends it a request. Tries the leader known to the local
+ * replica, then the last server that answered, then each server that has a replica, following the leader
+ * hints they return.
  *
- * Must never retry on a second server a request that the first may have executed, unless the caller marks it as repeatable.
+ * Must never retry on a second server a request that the first may have executed, unless the caller marks it
+ * as repeatable.
  */
 import { isObError, ObError } from '../base/errors.ts';
 import { type NodeId, nodeId, type TenantId } from '../base/scalars.ts';
@@ -47,7 +49,7 @@ export class LeaderCalls {
     for (const tenant of this.#known.keys()) if (!tenants.has(tenant)) this.#known.delete(tenant);
   }
 
-  /** Throws what the leader threw, also if retries did not get past it; OBS_CLUSTER_NO_LEADER when none was found in time. */
+  /** Throws the leader's error, even after retries, or OBS_CLUSTER_NO_LEADER if none was found in time. */
   async ask(
     tenant: TenantId,
     what: string,
@@ -129,7 +131,10 @@ function finalError(what: string, errors: readonly ObError[]): ObError {
   return new ObError('OBS_CLUSTER_NO_LEADER', { what, why });
 }
 
-/** Not every error of that kind: a standby refuses writes wherever its log leads, and another site has leaders of its own. */
+/**
+ * Other errors of this kind do not count: a standby refuses writes on every server, and another site has its
+ * own leaders.
+ */
 export const isLedElsewhere = ({ code }: ObError): boolean =>
   code === 'OBS_CLUSTER_NOT_LEADER' || code === 'OBS_TENANT_NOT_LEADER' || code === 'OBS_LOG_NOT_LEADER';
 

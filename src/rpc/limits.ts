@@ -19,11 +19,11 @@ export const nodeSilenceMs = 3_000;
 export const nodeQueueBytesMax = 67_108_864;
 /** Parts up to this size are copied together, which is cheaper than a separate fragment. */
 export const nodeCopyBytesMax = 2_048;
-/** How long a commit notice waits to share a frame with log. A follower may show the last commit this much later. */
+/** How long a commit notice waits to share a frame with log. A follower may show the commit this late. */
 export const nodeNoticeWaitMs = 5;
 /** Log messages from this size on wait for their turn at the connection. */
 export const bulkMessageBytesMin = 65_536;
-/** Bytes of them that are written in one turn of the event loop, or queued before a small message. One message may be larger. */
+/** Limits bulk bytes per event loop turn, and ahead of a small message. A single message may be larger. */
 export const bulkTurnBytes = 262_144;
 /** How often a full connection is checked for room. */
 export const bulkPollMs = 1;

@@ -1,6 +1,6 @@
 /**
- * The accepting side of the handshake. Until it completes, the number of such connections, their frame size and their lifetime
- * are bounded, and no request is acted on.
+ * The accepting side of the handshake. Until it completes, the number of such connections, their frame size
+ * and their lifetime are bounded, and no request is acted on.
  */
 import { must } from '../base/assert.ts';
 import { isObError, ObError } from '../base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * The interface for requests to the servers of the cluster, including this one. `NodeLinks` carries them between servers; a
- * standalone server handles them locally.
+ * The interface for requests to the servers of the cluster, including this one. `NodeLinks` carries them
+ * between servers; a standalone server handles them locally.
  */
 import type { NetAddress } from '../base/address.ts';
 import { ObError } from '../base/errors.ts';
@@ -12,8 +12,8 @@ export type { RequestHandler, RequestOptions } from './requests.ts';
 
 export interface NodeCalls {
   /**
-   * Throws what the handler there threw; kind `unavailable` with OBS_NODE_TIMEOUT and OBS_NODE_LOST when it may have been done, with any other code
-   * when it was not.
+   * Throws the remote handler's error. Among errors of kind `unavailable`, OBS_NODE_TIMEOUT and OBS_NODE_LOST
+   * mean that the request may have been executed, and any other code that it was not.
    */
   request(to: NodeId, op: string, body: unknown, options?: RequestOptions): Promise<unknown>;
   /** Asks whichever server is at an address. */

@@ -1,9 +1,9 @@
 /**
- * A message channel over one connection between two nodes. Until both are authenticated, frames are small and have no MAC;
- * afterwards every frame ends with one.
+ * A message channel over one connection between two nodes. Until both are authenticated, frames are small and
+ * have no MAC; afterwards every frame ends with one.
  *
- * The first invalid byte closes the connection, and only verified data reaches the listener. Never throws because of what the
- * other end does.
+ * The first invalid byte closes the connection, and only verified data reaches the listener. Never throws
+ * because of what the other end does.
  */
 import { ObError } from '../base/errors.ts';
 import {
@@ -93,8 +93,8 @@ export class NodeChannel {
   }
 
   /**
-   * Sends at once when nothing is queued; nothing when closed. Returns the payload (a transcript needs it), or undefined
-   * when the message is over the limit of its kind and was not sent.
+   * Sends at once if nothing is queued, and sends nothing if closed. Returns the payload, which a transcript
+   * needs, or undefined if the message exceeds the limit of its kind and was not sent.
    */
   send(message: NodeMessage): Uint8Array | undefined {
     const { type, payload } = encodeNodeMessage(message);

@@ -1,7 +1,7 @@
 /**
- * The listener for connections from other nodes. It performs the handshake on each connection and passes it to its cluster. A
- * server serves one cluster. An arbiter serves many: it selects one by the name in the hello, and trusts the connection only
- * after the secret of that cluster is proven.
+ * The listener for connections from other nodes. It performs the handshake on each connection and passes it
+ * to its cluster. A server serves one cluster. An arbiter serves many: it selects one by the name in the
+ * hello, and trusts the connection only after the secret of that cluster is proven.
  */
 import type { NetAddress } from '../base/address.ts';
 import { ObError } from '../base/errors.ts';

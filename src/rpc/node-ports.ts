@@ -1,4 +1,4 @@
-/** What all connections of one process share: the platform ports, this node's identity and the cluster secret. */
+/** All connections of a process share these: the platform ports, the node identity and the cluster secret. */
 import type { NodeId } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';

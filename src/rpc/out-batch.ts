@@ -1,6 +1,6 @@
 /**
- * Batches the log messages for one node into as few frames as the limits allow. Large parts are referenced in place. Small
- * ones are copied together, because a separate fragment costs more than the copy.
+ * Batches the log messages for one node into as few frames as the limits allow. Large parts are referenced in
+ * place. Small ones are copied together, because a separate fragment costs more than the copy.
  */
 import { assert } from '../base/assert.ts';
 import { nodeFrameBytes } from '../base/limits.ts';

@@ -1,6 +1,6 @@
 /**
- * Tracks connection errors with other nodes for the operator. Errors are counted by node and code, kept for the status, and
- * each is logged at most once a minute.
+ * Tracks connection errors with other nodes for the operator. Errors are counted by node and code, kept for
+ * the status, and each is logged at most once a minute.
  */
 import type { ErrorCode } from '../base/catalogue.ts';
 import type { ObError } from '../base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * The wire form of errors: code, message and plain details. A disk failure or bug on another node is not fatal for this one,
- * and is reported here only as a failed request.
+ * The wire form of errors: code, message and plain details. A disk failure or bug on another node is not
+ * fatal for this one, and is reported here only as a failed request.
  */
 import { AssertionError } from '../base/assert.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
@@ -24,7 +24,7 @@ export function remoteError(error: unknown, self: NodeId): ToldError {
   return { code: told.code, message: told.message.slice(0, textMax), details };
 }
 
-/** Converts the error of a local request. An uncatalogued one shows no more than it would from another node. */
+/** Converts a local request's error. An uncatalogued one shows no more than it would from another node. */
 export const errorHere = (error: unknown, self: NodeId): unknown =>
   isObError(error) || error instanceof AssertionError
     ? error

@@ -1,6 +1,6 @@
 /**
- * Encrypts the credentials that the sys tenant stores, with AES-256-GCM under the site's key file, so that the sys tenant's
- * log, its database and their copies contain no plaintext secret.
+ * Encrypts the credentials that the sys tenant stores, with AES-256-GCM under the site's key file, so that
+ * the sys tenant's log, its database and their copies contain no plaintext secret.
  */
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto';
 import { assert } from '../base/assert.ts';
@@ -21,7 +21,7 @@ export class SecretBox {
     this.#random = random;
   }
 
-  /** Nonce, tag and ciphertext. `context` must be the same when it is opened: a secret cannot be moved elsewhere. */
+  /** Returns nonce, tag and ciphertext. Decryption needs the same `context`, so a secret cannot be moved. */
   seal(clear: string, context: string): Uint8Array {
     const nonce = this.#random.bytes(nonceBytes);
     const cipher = createCipheriv('aes-256-gcm', this.#key, nonce).setAAD(Buffer.from(context));

@@ -1,6 +1,7 @@
 /**
- * Counters and histograms of the work a server does, and the decorators of the ports that feed them. No label names a tenant, so
- * their number is fixed. A decorator returns the promise of the port itself: it never delays or changes a result.
+ * Counters and histograms of the work a server does, and the decorators of the ports that feed them. No label
+ * names a tenant, so their number is fixed. A decorator returns the promise of the port itself: it never
+ * delays or changes a result.
  */
 import { Counter, Histogram, type Registry } from 'prom-client';
 import { catalogue } from '../base/catalogue.ts';

@@ -1,6 +1,6 @@
 /**
- * Entry point of a proxy worker process. Cached bytecode shortens the replacement of a worker. Supervisors of other releases start
- * this file by its path, so it must not move.
+ * Entry point of a proxy worker process. Cached bytecode shortens the replacement of a worker. Supervisors of
+ * other releases start this file by its path, so it must not move.
  */
 import { enableCompileCache, flushCompileCache } from 'node:module';
 

@@ -1,6 +1,7 @@
 /**
- * The dialect of a session that has asked for the columnstore. Statements about the session are left to the MySQL dialect. All
- * others go to DuckDB untranslated, whose parser decides what may run; nothing falls back to the rows.
+ * The dialect of a session that has asked for the columnstore. Statements about the session are left to the
+ * MySQL dialect. All others go to DuckDB untranslated, whose parser decides what may run; nothing falls back
+ * to the rows.
  */
 import { ObError } from '../base/errors.ts';
 import { dialectStatementsMax } from './limits.ts';
@@ -12,7 +13,7 @@ const sessionVerbs = new Set(['set', 'use', 'show', 'kill', 'begin', 'start', 'c
 /** MySQL clients ask for these by themselves. */
 const sessionValues = new Set(['@@', 'database', 'connection_id']);
 
-/** DuckDB's comments, strings and quoted names, then words and single characters. One that is not closed reaches to the end. */
+/** Matches DuckDB's comments, strings, quoted names, words and symbols. An unclosed one runs to the end. */
 const tokenPattern =
   /--[^\n]*|\/\*[^]*?(?:\*\/|$)|e'(?:[^'\\]+|\\[^]|'')*'?|'[^']*'?|"[^"]*"?|(\$(?:[a-z_]\w*)?\$)[^]*?(?:\1|$)|[\w$]+|@@|\S/gi;
 
@@ -72,6 +73,6 @@ const refusal = (what: string): readonly Plan[] => [
   { kind: 'error', error: new ObError('OBS_COLUMNSTORE_REFUSED', { what }) },
 ];
 
-/** DuckDB reads strings as SQLite does. But brackets and backticks quote no names, so the check must look inside them. */
+/** DuckDB reads strings as SQLite does, but brackets and backticks do not quote, so look inside them too. */
 const mayBeMisread = (text: string, { clientName }: LexicalMode): boolean =>
   misreadValue(text.replaceAll(/[[\]`]/g, ' '), clientName) !== undefined;

@@ -1,6 +1,6 @@
 /**
- * Authenticates a client against the tenant's users, directly or through a proxy. Drives `login-core.ts`. Never reveals why a
- * login was rejected, except to tell a local client that root@sys has no password yet.
+ * Authenticates a client against the tenant's users, directly or through a proxy. Drives `login-core.ts`.
+ * Never reveals why a login was rejected, except to tell a local client that root@sys has no password yet.
  */
 import { ObError } from '../base/errors.ts';
 import { parseLoginName } from '../mysql/handshake.ts';
@@ -22,17 +22,17 @@ import { readUser, rootUser, type StoredUser } from './users.ts';
 
 /** The two ways in which a local client shows that it could read the data directory anyway. */
 export interface DirectoryOwner {
-  /** the client's process runs as the directory's owner or as root; false if the system cannot tell */
+  /** True if the client's process runs as the directory's owner or as root. False if that is unknown. */
   isPeer(ends: SocketEnds): Promise<boolean>;
-  /** a secret kept in the directory */
+  /** A secret kept in the directory. */
   readonly token: string;
 }
 
 export interface LoginOptions extends HandshakeOptions {
-  /** identifies who may log in as root@sys while it has no password; null allows no one */
+  /** Identifies who may log in as root@sys while it has no password. Null allows no one. */
   readonly owner: DirectoryOwner | null;
   readonly directory: TenantDirectory;
-  /** when set, a login naming another cluster is refused */
+  /** When set, a login naming another cluster is refused. */
   readonly clusterName: string | null;
 }
 

@@ -1,14 +1,16 @@
 /**
- * Decides which names mean the tenant's one database for a session, and what USE, CREATE DATABASE and DROP DATABASE do. Pure.
+ * Decides which names mean the tenant's one database for a session, and what USE, CREATE DATABASE and DROP
+ * DATABASE do. Pure.
  *
- * The database answers to the tenant's name, to SQLite's `main`, to the name that CREATE DATABASE stored in the tenant, and to the name that the
- * client connected with. A session may take any other name only while the tenant has no tables, or as its first choice when
- * no name is stored: drivers and mysqldump send the database of a connection as a USE after login.
+ * The database answers to the tenant's name, to SQLite's `main`, to the name that CREATE DATABASE stored in
+ * the tenant, and to the name that the client connected with. A session may take any other name only while
+ * the tenant has no tables, or as its first choice when no name is stored: drivers and mysqldump send the
+ * database of a connection as a USE after login.
  */
 import { ObError } from '../base/errors.ts';
 
 export interface DatabaseInfo {
-  /** the default collation of new tables; null: none was chosen */
+  /** The default collation of new tables, or null if none was chosen. */
   readonly collation: string | null;
   readonly storedName: string | null;
   readonly empty: boolean;
@@ -23,7 +25,7 @@ const same = (name: string, other: string | null): boolean => name.toLowerCase()
 export interface SavedDatabaseNames {
   readonly current: string | null;
   readonly currentIsOwn: boolean;
-  /** the tenant's name where the session began; a standby may have another */
+  /** The tenant's name where the session began; a standby may have another. */
   readonly tenant: string;
   readonly login: string | null;
   readonly chosen: string | null;
@@ -32,19 +34,19 @@ export interface SavedDatabaseNames {
 }
 
 export class DatabaseNames {
-  /** what DATABASE() returns */
+  /** The value of DATABASE(). */
   current: string | null = null;
-  /** names without a qualifier are the tenant's tables */
+  /** True if unqualified names refer to the tenant's tables. */
   currentIsOwn = true;
-  /** as last read from the tenant */
+  /** The stored database name, as last read from the tenant. */
   stored: string | null = null;
   #tenant: string;
   #login: string | null = null;
-  /** the last of the tenant's names that was selected */
+  /** The last of the tenant's names that was selected. */
   #chosen: string | null = null;
-  /** the last name for which CREATE DATABASE succeeded */
+  /** The last name for which CREATE DATABASE succeeded. */
   #created: string | null = null;
-  /** a second database was refused, so the client expects an unknown name to have tables of its own */
+  /** A second database was refused, so the client expects an unknown name to have tables of its own. */
   #wasRefused = false;
 
   constructor(tenant: string) {
@@ -101,7 +103,8 @@ export class DatabaseNames {
       this.#select(name, true);
       return;
     }
-    // A script that ignores errors continues as if it were in the other database. Its statements must find no tables.
+    // A script that ignores errors continues as if it were in the other database. Its statements must find no
+    // tables.
     if (this.#wasRefused || this.current === null) this.#select(null, false);
     throw new ObError('OBS_SQL_UNKNOWN_DATABASE', { database: name });
   }

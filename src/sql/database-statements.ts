@@ -1,7 +1,7 @@
 /**
- * Executes CREATE, ALTER and DROP DATABASE as `database-names.ts` decides. The database's name is stored in the hidden
- * table `__obs_database`, so that it is replicated and later connections find it. The table exists only once a name was stored.
- * The default collation is kept in the same way, in `__obs_collation`.
+ * Executes CREATE, ALTER and DROP DATABASE as `database-names.ts` decides. The database's name is stored in
+ * the hidden table `__obs_database`, so that it is replicated and later connections find it. The table exists
+ * only once a name was stored. The default collation is kept in the same way, in `__obs_collation`.
  */
 import { ObError } from '../base/errors.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
@@ -17,8 +17,8 @@ export const readDatabaseInfo = (engine: TenantEngine): Promise<DatabaseInfo> =>
   withInternalSession(engine, { weak: true }, databaseInfoOf);
 
 /**
- * The client's own transaction must have ended. Only a statement that changes the stored name needs a privilege and the writer.
- * Returns the tenant's default collation.
+ * The client's own transaction must have ended. Only a statement that changes the stored name needs a
+ * privilege and the writer. Returns the tenant's default collation.
  */
 export async function executeDatabaseStatement(
   plan: DatabasePlan,
@@ -57,7 +57,8 @@ async function storeName(
 ): Promise<void> {
   if (names[action](name, conditional, seen) === seen.storedName) return;
   const mayWrite = holds(privileges, 'DDL');
-  // The database exists under this name already, so IF NOT EXISTS succeeds even where the name cannot be stored.
+  // The database exists under this name already, so IF NOT EXISTS succeeds even where the name cannot be
+  // stored.
   if (!seen.empty && !(mayWrite && tenant.writable())) return;
   if (!mayWrite) throw new ObError('OBS_SQL_PRIVILEGE', { privilege: 'DDL' });
   await tenant.admit();

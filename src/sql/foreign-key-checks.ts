@@ -1,17 +1,18 @@
 /**
- * Implements foreign_key_checks for one session. SQLite can toggle foreign keys only outside a transaction, so a change
- * requested inside one is deferred until it ends.
+ * Implements foreign_key_checks for one session. SQLite can toggle foreign keys only outside a transaction,
+ * so a change requested inside one is deferred until it ends.
  *
- * Turning checks off must not be deferred if rows can still change: a DELETE of parent rows would cascade to children that
- * the client meant to keep. A transaction that has only read therefore ends its engine transaction and begins a new one at
- * its first write. In a transaction that has done more, the change is rejected.
+ * Turning checks off must not be deferred if rows can still change: a DELETE of parent rows would cascade to
+ * children that the client meant to keep. A transaction that has only read therefore ends its engine
+ * transaction and begins a new one at its first write. In a transaction that has done more, the change is
+ * rejected.
  */
 import { ObError } from '../base/errors.ts';
 
 export class ForeignKeyChecks {
-  /** as the engine has it */
+  /** The setting in effect in the engine. */
   #on = true;
-  /** as the client set it last */
+  /** The setting that the client chose last. */
   #wanted = true;
   /** The open transaction has written, locked or set a savepoint: nothing can take its place. */
   written = false;

@@ -2,25 +2,25 @@
 import { resultBytesMaxDefault, resultRowsMaxDefault, statementBytesMaxDefault } from './limits.ts';
 
 export interface FrontEndLimits {
-  /** all connections of this server (error 1040) */
+  /** Limits all connections of this server (error 1040). */
   readonly connectionsMax: number;
-  /** connections of one tenant (error 1226) */
+  /** Limits the connections of one tenant (error 1226). */
   readonly tenantConnectionsMax: number;
-  /** one client packet (error 1153) */
+  /** Limits one client packet (error 1153). */
   readonly statementBytesMax: number;
-  /** of a result that is returned whole */
+  /** Limits a result that is returned whole. */
   readonly resultRowsMax: number;
   readonly streamedRowsMax: number;
   readonly resultBytesMax: number;
-  /** a write transaction that is idle for longer is rolled back */
+  /** A write transaction that is idle for longer is rolled back. */
   readonly idleInTransactionMs: number;
-  /** how long BEGIN waits for the tenant's write lock (error 1205) */
+  /** How long BEGIN waits for the tenant's write lock (error 1205). */
   readonly lockWaitMs: number;
-  /** the workers end a statement after this long; the front-end only reports it */
+  /** The workers end a statement after this long; the front-end only reports it. */
   readonly statementMsMax: number;
-  /** a connection that sends nothing for longer is closed (wait_timeout) */
+  /** A connection that sends nothing for longer is closed (wait_timeout). */
   readonly idleMs: number;
-  /** how long open transactions may continue at shutdown */
+  /** How long open transactions may continue at shutdown. */
   readonly drainMs: number;
 }
 

@@ -1,4 +1,4 @@
-/** Sessions in which the server runs its own statements on a tenant, beside the client's session and its transaction. */
+/** Sessions for the server's own statements on a tenant, outside the client's session and transaction. */
 import type { Cell } from '../base/cell.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 

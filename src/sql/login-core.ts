@@ -6,13 +6,13 @@ import { scrambleProves } from '../mysql/scrambles.ts';
 import { type Challenge, isEmptyScramble } from '../mysql/server-handshake.ts';
 import type { StoredUser } from './users.ts';
 
-/** No password has this hash: unknown users are checked against it, so that they take as long as known ones. */
+/** No password has this hash. Unknown users are checked against it, so they take as long as known ones. */
 const decoyHash = new Uint8Array(32).fill(0x5a);
 
 interface LoginProof {
   readonly challenge: Challenge;
   readonly scramble: Uint8Array;
-  /** the client's socket comes from this machine */
+  /** The client's socket comes from this machine. */
   readonly loopback: boolean;
 }
 

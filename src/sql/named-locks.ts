@@ -1,6 +1,7 @@
 /**
- * GET_LOCK and its family. The locks live in the memory of the tenant's leader, so a leader change loses them. A session that
- * held one learns that from an error in place of its next statement: it must never go on as if it still excluded others.
+ * GET_LOCK and its family. The locks live in the memory of the tenant's leader, so a leader change loses
+ * them. A session that held one learns that from an error in place of its next statement: it must never go on
+ * as if it still excluded others.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
@@ -12,9 +13,9 @@ import type { SessionOwner } from './session-state.ts';
 
 interface Lock {
   holder: NamedLocks;
-  /** a session may take its own lock again */
+  /** A session may take its own lock again. */
   count: number;
-  /** in order of arrival */
+  /** The waiting sessions, in order of arrival. */
   readonly waiters: Map<NamedLocks, (isGranted: boolean) => void>;
 }
 
@@ -39,7 +40,7 @@ export class NamedLocks {
   readonly #clock: Clock;
   readonly #held = new Map<string, LockTable>();
   #awaited: Lock | undefined;
-  /** the session held locks on the server that it came from */
+  /** The session held locks on the server that it came from. */
   #heldElsewhere = false;
   #isClosed = false;
 

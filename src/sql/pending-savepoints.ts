@@ -1,6 +1,7 @@
 /**
- * The savepoints of a transaction that has not written. There is nothing to roll back yet, so they are only remembered, and set
- * when the transaction takes the writer. Frameworks set one for each nested block, also around reads.
+ * The savepoints of a transaction that has not written. There is nothing to roll back yet, so they are only
+ * remembered, and set when the transaction takes the writer. Frameworks set one for each nested block, also
+ * around reads.
  */
 import { ObError } from '../base/errors.ts';
 import { quoteName } from './dialect/print/fragment.ts';
@@ -9,14 +10,17 @@ import type { EnginePlan } from './plan.ts';
 import { tableKey } from './table-shapes.ts';
 
 export class PendingSavepoints {
-  /** their statements, oldest first */
+  /** The SAVEPOINT statements, oldest first. */
   #statements: string[] = [];
 
   get isEmpty(): boolean {
     return this.#statements.length === 0;
   }
 
-  /** Runs a savepoint statement. False: there is no room, so the engine must. Throws OBS_SQL_NO_SUCH_SAVEPOINT. */
+  /**
+   * Runs a savepoint statement. Returns false if the list is full, so that the engine must run it. Throws
+   * OBS_SQL_NO_SUCH_SAVEPOINT.
+   */
   run({ sql, savepointWanted: name }: EnginePlan): boolean {
     if (name === undefined) {
       const fits = this.#statements.length < pendingSavepointsMax && sql.length <= pendingSavepointTextMax;

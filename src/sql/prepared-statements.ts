@@ -1,6 +1,6 @@
 /**
- * The prepared statements of one connection, with the COM_STMT_SEND_LONG_DATA data buffered for their next execution.
- * Limited in count and bytes. A connection never reuses a statement id.
+ * The prepared statements of one connection, with the COM_STMT_SEND_LONG_DATA data buffered for their next
+ * execution. Limited in count and bytes. A connection never reuses a statement id.
  */
 import { ObError } from '../base/errors.ts';
 import {
@@ -20,26 +20,26 @@ export interface PreparedStatement {
   readonly id: number;
   readonly source: StatementText;
   readonly parameterCount: number;
-  /** kept when it is stable; else each execution translates again */
+  /** The plan, if it is stable. Otherwise each execution translates the statement again. */
   readonly plan: EnginePlan | null;
-  /** the session's when the plan was made */
+  /** The session's schema version when the plan was made. */
   schemaVersion: number;
   plannedFor?: PlannedSchema | undefined;
-  /** as bound last */
+  /** The parameter types that the client bound last. */
   types: ParameterTypes;
   readonly longData: Map<number, Uint8Array[]>;
-  /** what went wrong with long data, which has no answer of its own */
+  /** The deferred error of COM_STMT_SEND_LONG_DATA, which has no response of its own. */
   longDataError: ObError | null;
 }
 
-/** Added to the id of a statement for the columnstore. A proxy keeps ids unchanged, so the session's next server knows it too. */
+/** Marks the id of a columnstore statement. Proxies keep ids, so the session's next server sees it too. */
 const columnstoreMark = 2 ** 31;
 
 export class PreparedStatements {
   readonly #statements = new Map<number, PreparedStatement>();
-  /** continues on the session's next server */
+  /** The numbering continues on the session's next server. */
   lastId = 0;
-  /** of texts and parameters */
+  /** The total size of the texts and parameters. */
   #bytes = 0;
   #longDataBytes = 0;
 

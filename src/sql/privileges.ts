@@ -1,6 +1,6 @@
 /**
- * Tenant-wide user privileges. Pure. A user cannot grant, revoke or reset anything beyond their own privileges, so the right
- * to create users does not lead to root access.
+ * Tenant-wide user privileges. Pure. A user cannot grant, revoke or reset anything beyond their own
+ * privileges, so the right to create users does not lead to root access.
  */
 import { ObError } from '../base/errors.ts';
 import type { Privilege, StatementClass } from './plan.ts';

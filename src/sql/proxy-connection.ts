@@ -1,6 +1,6 @@
 /**
- * The server's end of a proxy's connection: wraps responses in frames (`mysql/proxy-frames.ts`), reports the session's state
- * when it changes, and restores the state of a session that arrives from another server.
+ * The server's end of a proxy's connection: wraps responses in frames (`mysql/proxy-frames.ts`), reports the
+ * session's state when it changes, and restores the state of a session that arrives from another server.
  *
  * Must never refuse a statement that may have had an effect: the proxy sends a refused statement again.
  */
@@ -36,7 +36,7 @@ import {
 } from './session-items.ts';
 import { decodeSnapshot, encodeSnapshot } from './session-snapshot.ts';
 
-/** A statement that fails with one of these has had no effect, and may succeed on the tenant's next leader. */
+/** A statement that fails with one of these had no effect, and may succeed on the tenant's next leader. */
 const leaderChanges: ReadonlySet<ErrorCode> = new Set([
   'OBS_TENANT_NOT_LEADER',
   'OBS_TENANT_WRITES_REFUSED',
@@ -57,7 +57,7 @@ export function leaderOf({ code, details }: ObError): string | null {
   return code === 'OBS_TENANT_NOT_LEADER' && parseAddress(leader) !== undefined ? leader : null;
 }
 
-/** The tenant as a proxy's session sees it. A standby must not answer for the primary: its data may be old. */
+/** The tenant as a proxied session sees it. A standby may be stale, so it must not answer for the primary. */
 export function proxiedAccess(tenant: TenantAccess, purpose: SessionPurpose): TenantAccess {
   if (purpose === 'site') return tenant;
   const mustBePrimary = (): void => {
@@ -75,9 +75,9 @@ export class ProxyConnection implements ResponseChannel {
   #served: { readonly session: Session; readonly commands: ConnectionCommands } | undefined;
   readonly #counters = Buffer.alloc(countersBytes);
   readonly #reportedVersions: (number | boolean)[] = [];
-  /** as the proxy was last told */
+  /** The value last reported to the proxy. */
   #wasBound = false;
-  /** a read must see this SCN */
+  /** A read must see this SCN. */
   #scnMin = 0;
 
   constructor(channel: PacketChannel, writer: PacketWriter, claim: ProxyClaim) {
@@ -139,7 +139,7 @@ export class ProxyConnection implements ResponseChannel {
     );
   }
 
-  /** Closes the connection. KILL and the idle limit end the session; otherwise no command is running, and it may move. */
+  /** Closes the connection. KILL and the idle limit end the session; otherwise it is idle and may move. */
   end(error: ObError): void {
     if (error.code === 'OBS_SQL_INTERRUPTED' || error.code === 'OBS_SQL_IDLE_TIMEOUT') {
       encodeError(this.#writer.start(0), error);

@@ -1,6 +1,7 @@
 /**
- * Answers a proxy's probes. Each probe starts a query on the tenant's engine, and is answered at once with how long the
- * previous query has been running. The proxy can thus tell a hung process from an engine that is busy or stuck.
+ * Answers a proxy's probes. Each probe starts a query on the tenant's engine, and is answered at once with
+ * how long the previous query has been running. The proxy can thus tell a hung process from an engine that is
+ * busy or stuck.
  */
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../base/errors.ts';
@@ -15,7 +16,7 @@ import { leaderOf, type ProxyConnection } from './proxy-connection.ts';
 
 const namesSchema = z.array(z.string());
 
-/** A proxy that waits for a leader probes many times a second. One of release 0.2.0 does so for all its tenants. */
+/** A proxy that awaits a leader probes many times a second. Release 0.2.0 does so for all its tenants. */
 const queryGapMs = 200;
 /** The gap grows with the tenants that the proxy watches, to one query for each such time. */
 const queryGapMsPerTenant = 40;

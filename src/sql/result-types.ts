@@ -19,7 +19,7 @@ function withType(column: Column, { type, length, nullable, isStored, table }: R
   };
 }
 
-/** A statement that runs again has the same types and columns, and the encoder remembers what it has made of them. */
+/** A repeated statement gets the same column objects, so that the encoder can reuse their cached encoding. */
 const known = new WeakMap<
   readonly ResultType[],
   { readonly given: readonly Column[]; readonly typed: readonly Column[] }

@@ -1,8 +1,9 @@
 /**
- * Tracks a session's read in progress so that KILL QUERY can cancel it. The client gets its error at once. A read without
- * interrupt checks runs to completion, and its result is discarded.
+ * Tracks a session's read in progress so that KILL QUERY can cancel it. The client gets its error at once. A
+ * read without interrupt checks runs to completion, and its result is discarded.
  *
- * Must never be used for a statement that may write, because the client could not be told whether the write happened.
+ * Must never be used for a statement that may write, because the client could not be told whether the write
+ * happened.
  */
 import { ObError } from '../base/errors.ts';
 import type { EnginePlan } from './plan.ts';
@@ -49,7 +50,7 @@ export class RunningRead {
     return giveUp !== undefined;
   }
 
-  /** The end of a read that was given up: resolves with its failure, if it failed. Undefined when there is none. */
+  /** Resolves when a cancelled read ends, with its error if any. Returns undefined if none was cancelled. */
   takeLeft(): Promise<unknown> | undefined {
     const left = this.#left;
     this.#left = undefined;

@@ -1,6 +1,7 @@
 /**
- * The list of all state that a session keeps between commands. COM_RESET_CONNECTION resets each item. A proxy saves and restores
- * each one, to move the session or to read on a replica. COM_CHANGE_USER needs no list, because it creates a new session.
+ * The list of all state that a session keeps between commands. COM_RESET_CONNECTION resets each item. A proxy
+ * saves and restores each one, to move the session or to read on a replica. COM_CHANGE_USER needs no list,
+ * because it creates a new session.
  *
  * A new setting should be a session variable, which `assignments` covers. Other new state needs an item here.
  */
@@ -30,7 +31,7 @@ interface Item {
 }
 
 interface SnapshotItem<Value> extends Item {
-  /** differs whenever the saved value does */
+  /** Returns a value that changes whenever the saved state does. */
   version(parts: SessionParts): number | boolean;
   save(parts: SessionParts): Value;
   restore(parts: SessionParts, value: Value): Promise<void> | void;
@@ -50,7 +51,7 @@ const endsWithTransaction = (): void => {};
 export const snapshotItems: {
   readonly [Name in keyof SessionSnapshot]-?: SnapshotItem<SessionSnapshot[Name]>;
 } = {
-  /** session and user variables: also the character sets, the dialect, PRAGMAs and the next transaction's settings */
+  /** Session and user variables, including character sets, dialect, PRAGMAs and next-transaction settings. */
   assignments: {
     version: ({ state }) => state.settings.version,
     save: ({ state }) => state.settings.assignments(),
@@ -65,7 +66,7 @@ export const snapshotItems: {
       state.settings.useTenantDefaults();
     },
   },
-  /** the current database, and the names that mean the tenant's */
+  /** The current database, and the names that mean the tenant's. */
   names: {
     version: ({ state }) => state.version,
     save: ({ state }) => state.databases.save(),
@@ -78,7 +79,7 @@ export const snapshotItems: {
     restore: ({ state }, warnings) => void (state.warnings = warnings),
     reset: ({ state }) => state.clearWarnings(),
   },
-  /** Any other open transaction cannot move: the proxy reports its loss. No transaction reads on a replica. */
+  /** No other open transaction can move: the proxy reports its loss. No transaction reads on a replica. */
   deferred: {
     version: ({ transaction }) => transaction().isMovable,
     save: ({ transaction }) => transaction().isMovable,
@@ -91,7 +92,7 @@ export const snapshotItems: {
     restore: ({ transaction }, locksTables) => void (transaction().locksTables = locksTables),
     reset: endsWithTransaction,
   },
-  /** Named locks cannot move, so the next server reports their loss. The proxy keeps their holder's reads on the leader. */
+  /** Named locks cannot move, so the next server reports their loss. Their holder reads on the leader. */
   holdsLocks: {
     version: ({ locks }) => locks.holdsAny,
     save: ({ locks }) => locks.holdsAny,
@@ -127,7 +128,7 @@ export const counterItems: Readonly<Record<string, CounterItem>> = {
     restore: ({ prepared }, from) => void (prepared.lastId = from.u32('statement id')),
     reset: ({ prepared }) => prepared.clear(),
   },
-  /** of COM_SET_OPTION */
+  /** The option that COM_SET_OPTION sets. */
   multiStatements: {
     save: (parts, to, at) => to.writeUInt8(Number(parts.multiStatements), at),
     restore: (parts, from) => void (parts.multiStatements = from.u8('option') === 1),
@@ -140,7 +141,8 @@ const counterList = Object.values(counterItems);
 
 export async function resetSession(parts: SessionParts): Promise<void> {
   await parts.replaceTransaction();
-  // This count does not move: the counters have a fixed size, and a snapshot after every write would cost too much.
+  // This count does not move: the counters have a fixed size, and a snapshot after every write would cost too
+  // much.
   parts.state.totalChanges = 0;
   for (const item of [...Object.values(snapshotItems), ...counterList]) item.reset(parts);
 }

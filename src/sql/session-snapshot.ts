@@ -1,6 +1,6 @@
 /**
- * The state that a proxy carries from one server of a session to the next, and its encoding. Servers of different versions
- * exchange it: add only optional fields.
+ * The state that a proxy carries from one server of a session to the next, and its encoding. Servers of
+ * different versions exchange it: add only optional fields.
  */
 import { z } from 'zod';
 import type { Cell } from '../base/cell.ts';
@@ -14,10 +14,10 @@ export interface SessionSnapshot {
   readonly assignments: readonly Assignment[];
   readonly names: SavedDatabaseNames;
   readonly warnings: readonly Warning[];
-  /** a transaction is open that has no snapshot and has not written */
+  /** A transaction is open that has no snapshot and has not written. */
   readonly deferred: boolean;
   readonly locksTables: boolean;
-  /** of GET_LOCK; the locks themselves cannot move */
+  /** True if the session holds GET_LOCK locks. The locks themselves cannot move. */
   readonly holdsLocks?: boolean | undefined;
   readonly hasSeenOk?: boolean | undefined;
 }

@@ -1,4 +1,4 @@
-/** Bundles the dialect, the views and the administration statements for the front-end. One instance per process. */
+/** Bundles the dialect, views and administration statements for the front-end, once per process. */
 import type { Clock } from '../platform/clock.ts';
 import { executeAdmin } from './admin/execute.ts';
 import { loadTableShape } from './dialect/schema/table-shape.ts';
@@ -10,9 +10,9 @@ import type { ServerRow } from './views/view-types.ts';
 
 export interface StatementServicesOptions {
   readonly clock: Clock;
-  /** a query over the views that takes longer is given up */
+  /** A query on the views is abandoned after this long. */
   readonly viewTimeoutMs: number;
-  /** this server as the views show it; null while it is not known */
+  /** Returns this server as the views show it, or null while it is not known. */
   readonly server: () => ServerRow | null;
 }
 

@@ -1,10 +1,10 @@
 /**
- * Executes CREATE USER, ALTER USER, DROP USER, GRANT, REVOKE and SHOW GRANTS on the tenant's user table, each as one
- * transaction. The caller must hold every privilege that the statement grants or affects, and root's privileges cannot be
- * reduced.
+ * Executes CREATE USER, ALTER USER, DROP USER, GRANT, REVOKE and SHOW GRANTS on the tenant's user table, each
+ * as one transaction. The caller must hold every privilege that the statement grants or affects, and root's
+ * privileges cannot be reduced.
  *
- * The caller's privileges are read in that transaction, because the connection may predate a REVOKE or DROP USER of the
- * caller.
+ * The caller's privileges are read in that transaction, because the connection may predate a REVOKE or DROP
+ * USER of the caller.
  */
 import { unreachable } from '../base/assert.ts';
 import { ObError } from '../base/errors.ts';
@@ -24,7 +24,7 @@ import {
 } from './users.ts';
 
 interface UserStatementContext {
-  /** internal, outside a transaction */
+  /** An internal session with no open transaction. */
   readonly session: EngineSession;
   readonly random: Random;
   readonly user: string;

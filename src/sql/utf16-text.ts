@@ -1,6 +1,7 @@
 /**
- * Makes MySQL's byte functions work on UTF-8 in an adopted database whose text is UTF-16. SQLite converts between text and
- * bytes in the encoding of the file, so each such conversion in a translated statement gets an argument that needs none.
+ * Makes MySQL's byte functions work on UTF-8 in an adopted database whose text is UTF-16. SQLite converts
+ * between text and bytes in the encoding of the file, so each such conversion in a translated statement gets
+ * an argument that needs none.
  */
 import { must } from '../base/assert.ts';
 import { sqliteTokens } from '../base/sqlite-script.ts';
@@ -8,7 +9,7 @@ import { functionPrefix } from '../builtins/functions/definition.ts';
 import { quoteName } from './dialect/print/fragment.ts';
 import type { Plan } from './plan.ts';
 
-/** Matches the tokens of a whole operand, where `( )` stands for a group: a literal, a column, a call or a group. */
+/** Matches the tokens of a whole operand: a literal, a column, a call or a group, which appears as `( )`. */
 const operand = /^(x '|\S+( \. \S+)*|((?!distinct |not |select )\w+ )?\( \))$/;
 
 /** SQLite's own functions that read their arguments as text. */

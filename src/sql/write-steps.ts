@@ -1,4 +1,4 @@
-/** Runs a write that changes several tables. Its first plan is a query, whose one value each of the others takes as a parameter. */
+/** Runs a multi-table write. Its first plan is a query, whose single value is a parameter of the others. */
 import type { Cell } from '../base/cell.ts';
 import type { EnginePlan, Plan } from './plan.ts';
 

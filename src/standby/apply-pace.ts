@@ -1,7 +1,8 @@
 /**
- * Spaces the applies of all followers of a server. An apply has a fixed cost, on the event loop and in a worker, that exceeds
- * that of the few commits in it. The more tenants are busy, the longer each of them gathers log, up to a bound.
- * Those that gather for long are due at the same instants, so that they share a message to their worker.
+ * Spaces the applies of all followers of a server. An apply has a fixed cost, on the event loop and in a
+ * worker, that exceeds that of the few commits in it. The more tenants are busy, the longer each of them
+ * gathers log, up to a bound. Those that gather for long are due at the same instants, so that they share a
+ * message to their worker.
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';

@@ -1,8 +1,9 @@
 /**
  * Validates a received chunk against the log it must continue, and truncates it at an SCN. Pure.
  *
- * Only the bytes are trusted: every group header is checked, and so is the checksum chain from the local log end (D1, D7).
- * Truncation is always at a group boundary, so the log remains a byte prefix of the source's log.
+ * Only the bytes are trusted: every group header is checked, and so is the checksum chain from the local log
+ * end (D1, D7). Truncation is always at a group boundary, so the log remains a byte prefix of the source's
+ * log.
  */
 import { assert, must } from '../base/assert.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
@@ -23,7 +24,7 @@ export type CutChunk =
       readonly message: string;
     };
 
-/** The part of `chunk` whose groups have an SCN of at most `until`, if it continues a log that ends at `end`. */
+/** Returns the groups of `chunk` with an SCN of at most `until`, if it continues a log that ends at `end`. */
 export function cutChunk(chunk: LogChunk, end: LogPosition, until: Scn): CutChunk {
   if (chunk.start.lsn !== end.lsn) {
     if (holdsInsideGroup(chunk, end.lsn)) return forked(end.lsn);
@@ -46,7 +47,7 @@ export function cutChunk(chunk: LogChunk, end: LogPosition, until: Scn): CutChun
   return { kind: 'chunk', chunk: cutAt(chunk, groups, until), reachedUntil: true };
 }
 
-/** True if a group of the source spans `at`. Since `at` is a local group boundary, the histories then differ. */
+/** True if a group of the source spans `at`. That is a local group boundary, so the histories differ. */
 function holdsInsideGroup(chunk: LogChunk, at: Lsn): boolean {
   if (at <= chunk.start.lsn || at >= chunk.end.lsn) return false;
   const groups = decodeChunk(chunk);

@@ -1,7 +1,7 @@
 /**
- * Closed SCNs: statements that a log has no entry after an LSN with an SCN at or below some value. An idle tenant writes
- * nothing, so the SCN of its last entry does not say how current a copy is. The closed SCN does, and it follows the
- * primary's clock. Pure.
+ * Closed SCNs: statements that a log has no entry after an LSN with an SCN at or below some value. An idle
+ * tenant writes nothing, so the SCN of its last entry does not say how current a copy is. The closed SCN
+ * does, and it follows the primary's clock. Pure.
  *
  * Must never place a copy at or after the SCN of an entry that it lacks (D8).
  */
@@ -11,7 +11,7 @@ import { decodeGroup, isProblem } from '../codec/clog.ts';
 import { decodeEntries } from '../codec/clog-entry.ts';
 import { quietGapMicros } from './limits.ts';
 
-/** The log has no entry after `lsn` with an SCN at or below `scn`. The SCN of the last entry before `lsn` always qualifies. */
+/** No entry after `lsn` has an SCN up to `scn`. The SCN of the last entry before `lsn` always qualifies. */
 export interface ClosedEnd {
   readonly lsn: Lsn;
   readonly scn: Scn;
@@ -23,7 +23,7 @@ export const laterScn = (one: Scn, other: Scn): Scn => (one > other ? one : othe
 export const withClosed = (end: LogPosition, closed: Scn | undefined): LogPosition =>
   closed === undefined || closed <= end.scn ? end : { ...end, scn: closed };
 
-/** The closed SCN at the start of a chunk: just before its first entry. A chunk without a pause in it is not decoded. */
+/** Returns the closed SCN just before a chunk's first entry. A chunk that spans no pause is not decoded. */
 export function closedBefore({ start, end, bytes }: LogChunk): Scn {
   if (end.scn - start.scn < quietGapMicros) return start.scn;
   for (let at = start; at.lsn < end.lsn; ) {

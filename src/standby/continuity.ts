@@ -1,7 +1,7 @@
 /**
- * Checks whether a standby's log is a prefix of the source's log, from the end that the standby reports (LSN, chained
- * checksum, proposal history). A diverged log is rejected, never merged (D7). Recycled log is distinguished from log that
- * never existed.
+ * Checks whether a standby's log is a prefix of the source's log, from the end that the standby reports (LSN,
+ * chained checksum, proposal history). A diverged log is rejected, never merged (D7). Recycled log is
+ * distinguished from log that never existed.
  */
 import { ObError } from '../base/errors.ts';
 import type { LogPosition, LogReader, ProposalEra } from '../base/log-access.ts';
@@ -17,7 +17,7 @@ function eraAt(history: readonly ProposalEra[], at: number): ProposalEra | undef
   return found;
 }
 
-/** Returns the first LSN below `end` at which the two histories name different eras, if their overlap has one. */
+/** Returns the first LSN below `end` at which the two histories overlap and name different eras, if any. */
 export function firstEraConflict(
   mine: readonly ProposalEra[],
   theirs: readonly ProposalEra[],

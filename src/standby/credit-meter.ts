@@ -1,6 +1,6 @@
 /**
- * Credit-based flow control: how many bytes the source may send. Consumed credit is returned no faster than the bandwidth
- * limit, so throttled log is never received only to wait in memory. Pure.
+ * Credit-based flow control: how many bytes the source may send. Consumed credit is returned no faster than
+ * the bandwidth limit, so throttled log is never received only to wait in memory. Pure.
  */
 import { type MonoMs, monoMs } from '../base/scalars.ts';
 
@@ -15,7 +15,7 @@ export class CreditMeter {
   #allowedBytes = 0;
   #filledAt: MonoMs = monoMs(0);
 
-  /** @param bytesPerSecond 0 for no limit */
+  /** @param bytesPerSecond The bandwidth limit, or 0 for none. */
   constructor(bytesPerSecond: number) {
     this.#bytesPerMs = bytesPerSecond / 1_000;
   }

@@ -1,8 +1,9 @@
 /**
- * The SCN up to which one replica of a group's member may apply its log. It asks how far the other members are complete only
- * while it holds log back, so an idle group costs nothing.
+ * The SCN up to which one replica of a group's member may apply its log. It asks how far the other members
+ * are complete only while it holds log back, so an idle group costs nothing.
  *
- * Must never pass an SCN up to which some member is not complete: a failover could then not cut all members at one SCN (Y2).
+ * Must never pass an SCN up to which some member is not complete: a failover could then not cut all members
+ * at one SCN (Y2).
  */
 import { type Scn, scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
 import type { Clock, Timer } from '../platform/clock.ts';

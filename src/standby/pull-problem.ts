@@ -1,6 +1,6 @@
 /**
- * The error that stops a standby from pulling, as the pull core sees it: a catalogued error reduced to the fields that
- * decide the next step, and the V$OB_LS_LOG_RESTORE_STATUS state that it maps to.
+ * The error that stops a standby from pulling, as the pull core sees it: a catalogued error reduced to the
+ * fields that decide the next step, and the V$OB_LS_LOG_RESTORE_STATUS state that it maps to.
  */
 import type { ErrorCode } from '../base/catalogue.ts';
 import { isObError, type ObError } from '../base/errors.ts';

@@ -16,16 +16,16 @@ export interface PullSourcesShape {
 }
 
 /**
- * `staleMicros`: how long the primary may have continued beyond the reported end; 0 from the primary itself. The SCN of
- * a reported end is its closed SCN.
+ * `staleMicros` is how long the primary may have continued beyond the reported end; the primary itself
+ * reports 0. The SCN of a reported end is its closed SCN.
  */
 export type PullerInput =
   | { readonly kind: 'start'; readonly end: LogPosition }
   | { readonly kind: 'stop' }
   | { readonly kind: 'sources'; readonly sources: PullSourcesShape }
-  /** RECOVER … UNTIL */
+  /** Sent for RECOVER … UNTIL. */
   | { readonly kind: 'until'; readonly scn: Scn }
-  /** RECOVER … CANCEL */
+  /** Sent for RECOVER … CANCEL. */
   | { readonly kind: 'cancel' }
   | {
       readonly kind: 'connected';
@@ -68,7 +68,7 @@ export type PullerInput =
       readonly epoch: RoleEpoch;
       readonly wall: WallMicros;
     }
-  /** The shared link has confirmed a quiet subscription's last heartbeat again. `wall` is the time of its ping. */
+  /** The shared link reconfirmed a quiet subscription's last heartbeat. `wall` is the time of its ping. */
   | {
       readonly kind: 'still-quiet';
       readonly link: LinkId;

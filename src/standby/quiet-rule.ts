@@ -1,11 +1,13 @@
 /**
- * When the subscription of an idle tenant may go quiet, and what one beat of a shared link then states for all quiet
- * subscriptions on it: their logs still end where their last heartbeats said. Pure.
+ * When the subscription of an idle tenant may go quiet, and what one beat of a shared link then states for
+ * all quiet subscriptions on it: their logs still end where their last heartbeats said. Pure.
  *
- * A beat states the worst value of any subscription that it covers. One that would make it much worse is woken first, and
- * sends heartbeats of its own. A beat wakes only a few for that, and none while most lag (`base/outliers.ts`).
+ * A beat states the worst value of any subscription that it covers. One that would make it much worse is
+ * woken first, and sends heartbeats of its own. A beat wakes only a few for that, and none while most lag
+ * (`base/outliers.ts`).
  *
- * Must never state more than holds for each covered tenant, or cover one whose role or source has changed (D8).
+ * Must never state more than holds for each covered tenant, or cover one whose role or source has changed
+ * (D8).
  */
 import { type Scn, scn, type WallMicros } from '../base/scalars.ts';
 import type { LinkBeat, QuietStatement } from '../codec/peer-message.ts';
@@ -35,7 +37,7 @@ export interface QuietPromise {
 /** The clock has moved on for some time without a log entry. */
 export const isIdle = (lastScn: Scn, closedScn: Scn): boolean => closedScn - lastScn >= idleAfterMicros;
 
-/** Collects one beat. Primaries and relaying standbys are stated separately, because the latter are always a little stale. */
+/** Builds one beat. Relaying standbys are always a little stale, so they are stated apart from primaries. */
 export class BeatBuilder {
   readonly #wall: WallMicros;
   readonly #direct = { closedScn: Number.POSITIVE_INFINITY, staleMicros: 0 };

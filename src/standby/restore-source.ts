@@ -1,7 +1,8 @@
 /**
- * Parses and prints LOG_RESTORE_SOURCE. `SERVICE=host:port;host:port USER=user@tenant PASSWORD=secret` pulls over the
- * network, and `LOCATION=uri` from an archive. With both, the archive is the fallback. '' means no source. `DELAY=10m`
- * delays apply for either kind of source and stays in effect until another DELAY is given.
+ * Parses and prints LOG_RESTORE_SOURCE. `SERVICE=host:port;host:port USER=user@tenant PASSWORD=secret` pulls
+ * over the network, and `LOCATION=uri` from an archive. With both, the archive is the fallback. '' means no
+ * source. `DELAY=10m` delays apply for either kind of source and stays in effect until another DELAY is
+ * given.
  *
  * The display form never includes the password or the keys in a location.
  */
@@ -31,8 +32,8 @@ type Key = 'SERVICE' | 'USER' | 'PASSWORD' | 'LOCATION' | 'DELAY';
 const keys: readonly Key[] = ['SERVICE', 'USER', 'PASSWORD', 'LOCATION', 'DELAY'];
 
 /**
- * Parses the text, and returns null if it is blank. Throws OBS_STANDBY_SOURCE_INVALID, which lists every mistake and
- * never repeats the password.
+ * Parses the text, and returns null if it is blank. Throws OBS_STANDBY_SOURCE_INVALID, which lists every
+ * mistake and never repeats the password.
  */
 export function parseRestoreSource(text: string): RestoreSource | null {
   if (text.length > restoreSourceLengthMax) {

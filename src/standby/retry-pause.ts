@@ -1,6 +1,6 @@
 /**
- * Backoff before a standby retries its source: exponential up to a limit, with jitter so that hundreds of standbys do not
- * reconnect at once. Pure: the jitter comes from a seed.
+ * Backoff before a standby retries its source: exponential up to a limit, with jitter so that hundreds of
+ * standbys do not reconnect at once. Pure: the jitter comes from a seed.
  */
 import { backoffMs } from '../base/backoff.ts';
 export const retryFirstMs = 100;

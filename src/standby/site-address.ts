@@ -1,6 +1,6 @@
 /**
- * A site's address: the `host:port` of each node, separated by `;`. This form is used wherever a site is addressed. A
- * tenant's leader moves between nodes, so the list is tried until the leader is found.
+ * A site's address: the `host:port` of each node, separated by `;`. This form is used wherever a site is
+ * addressed. A tenant's leader moves between nodes, so the list is tried until the leader is found.
  */
 import { addressText, isLocalHost, type NetAddress, parseAddress } from '../base/address.ts';
 import { siteAddressesMax, siteAddressLengthMax } from '../base/limits.ts';
@@ -25,7 +25,7 @@ export function parseSiteAddress(text: string): readonly NetAddress[] | undefine
   return known.length === addresses.length ? known : undefined;
 }
 
-/** Returns the first loopback or wildcard address of a site. Another machine that used it would connect to itself. */
+/** Returns a site's first loopback or wildcard address, with which another machine would reach itself. */
 export const ownMachineAddress = (text: string | null): string | undefined =>
   parseSiteAddress(text ?? '')
     ?.filter(({ host }) => isLocalHost(host))

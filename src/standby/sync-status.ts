@@ -1,10 +1,10 @@
 /**
  * A standby's sync status: the states of OceanBase's V$OB_LS_LOG_RESTORE_STATUS, and lag in three stages.
  *
- * Lag is measured against the last log end that the source reported: `transport` is log not yet received, `flush` is log not
- * yet durable, and `apply` is log not yet visible to readers. Each includes the previous stages. Bytes are as of
- * `datumTime`. Seconds keep growing while the source is unreachable, because it may still be committing. Must never report
- * zero for an unknown lag.
+ * Lag is measured against the last log end that the source reported: `transport` is log not yet received,
+ * `flush` is log not yet durable, and `apply` is log not yet visible to readers. Each includes the previous
+ * stages. Bytes are as of `datumTime`. Seconds keep growing while the source is unreachable, because it may
+ * still be committing. Must never report zero for an unknown lag.
  */
 import type { LogPosition } from '../base/log-access.ts';
 import { type Lsn, type RoleEpoch, type Scn, type WallMicros, wallMicros } from '../base/scalars.ts';
@@ -40,7 +40,7 @@ export interface StandbyLag {
   readonly datumTime: WallMicros | null;
 }
 
-/** The source's last reported end with its closed SCN, and its local arrival time. The loss certificate uses it. */
+/** The source's last reported end, with its closed SCN and local arrival time, for the loss certificate. */
 export interface SourceEnd {
   readonly lsn: Lsn;
   readonly scn: Scn;
@@ -49,8 +49,9 @@ export interface SourceEnd {
 }
 
 /**
- * Returns the source's end after it reported one at `wall`. A relaying standby still responds long after it lost the
- * primary, with which its last contact was `staleMicros` ago. A later end already known in this epoch is kept.
+ * Returns the source's end after it reported one at `wall`. A relaying standby still responds long after it
+ * lost the primary, with which its last contact was `staleMicros` ago. A later end already known in this
+ * epoch is kept.
  */
 export function sourceEndTold(
   known: SourceEnd | null,
@@ -70,9 +71,9 @@ export function sourceEndTold(
 }
 
 /**
- * Returns the source's end after an archive showed one at `wall`. An archive may lag, and still responds when the
- * primary is long dead, so the last contact is the SCN of that end. The primary's clock may be ahead of this one, so
- * only a new end advances that time.
+ * Returns the source's end after an archive showed one at `wall`. An archive may lag, and still responds when
+ * the primary is long dead, so the last contact is the SCN of that end. The primary's clock may be ahead of
+ * this one, so only a new end advances that time.
  */
 export function sourceEndArchived(
   known: SourceEnd | null,
@@ -84,7 +85,7 @@ export function sourceEndArchived(
   return { lsn, scn, wall: wallMicros(Math.max(known?.wall ?? 0, Math.min(scn, wall))), epoch };
 }
 
-/** Each position has its closed SCN, so that the first commit after a quiet period does not make it look like lag. */
+/** Each position has its closed SCN, so that a quiet period does not look like lag at the next commit. */
 export interface StagePositions {
   readonly received: Pick<LogPosition, 'lsn' | 'scn'>;
   readonly flushed: Pick<LogPosition, 'lsn' | 'scn'>;
@@ -95,8 +96,8 @@ const unknown: LagPair = { bytes: null, seconds: null };
 export const unknownLag: StandbyLag = { transport: unknown, flush: unknown, apply: unknown, datumTime: null };
 
 /**
- * Log beyond the last reported end counts as contact: this site wrote it while it was primary. Other log does not,
- * because it carries the time of the primary's clock, which may be ahead of this one.
+ * Log beyond the last reported end counts as contact: this site wrote it while it was primary. Other log does
+ * not, because it carries the time of the primary's clock, which may be ahead of this one.
  */
 function primaryHeard(source: SourceEnd, flushed: StagePositions['flushed'], now: WallMicros): WallMicros {
   if (flushed.lsn <= source.lsn) return source.wall;
@@ -104,8 +105,8 @@ function primaryHeard(source: SourceEnd, flushed: StagePositions['flushed'], now
 }
 
 /**
- * Returns how long the primary may have continued beyond this log's end, which a standby reports downstream. Without
- * any contact with the source, the log's own SCN is used.
+ * Returns how long the primary may have continued beyond this log's end, which a standby reports downstream.
+ * Without any contact with the source, the log's own SCN is used.
  */
 export function staleSince(
   source: SourceEnd | null,

@@ -1,6 +1,7 @@
 /**
- * Parses LOG_ARCHIVE_DEST: `LOCATION=uri [BINDING=Optional|Mandatory] [PIECE_SWITCH_INTERVAL=1d] [LAG_TARGET=1s]`. As in
- * OceanBase, the text replaces the whole setting: omitted options revert to their defaults. '' means no destination.
+ * Parses LOG_ARCHIVE_DEST:
+ * `LOCATION=uri [BINDING=Optional|Mandatory] [PIECE_SWITCH_INTERVAL=1d] [LAG_TARGET=1s]`. As in OceanBase,
+ * the text replaces the whole setting: omitted options revert to their defaults. '' means no destination.
  */
 import { parseDuration } from '../base/duration.ts';
 import { ObError } from '../base/errors.ts';

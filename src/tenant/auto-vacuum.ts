@@ -1,8 +1,8 @@
 /**
- * Enables auto-vacuum for a new tenant, so that each commit releases free pages. SQLite accepts the setting only for a file
- * with no pages, but every replica creates its own first page when it opens. The leader therefore rewrites the still empty
- * database with the setting. This is an ordinary commit, so it reaches followers, standbys and restores. The setting is stored
- * only in that page.
+ * Enables auto-vacuum for a new tenant, so that each commit releases free pages. SQLite accepts the setting
+ * only for a file with no pages, but every replica creates its own first page when it opens. The leader
+ * therefore rewrites the still empty database with the setting. This is an ordinary commit, so it reaches
+ * followers, standbys and restores. The setting is stored only in that page.
  */
 import type { TenantEngine } from './engine.ts';
 

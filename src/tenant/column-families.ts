@@ -1,6 +1,7 @@
 /**
- * The server's part of the table API: the options of column families, in the hidden table `__obs_family`, and the removal of
- * expired cells. A family is the user's table `table$family`; its options count only while that table exists.
+ * The server's part of the table API: the options of column families, in the hidden table `__obs_family`, and
+ * the removal of expired cells. A family is the user's table `table$family`; its options count only while
+ * that table exists.
  */
 import type { Cell } from '../base/cell.ts';
 import { ObError } from '../base/errors.ts';
@@ -75,7 +76,7 @@ export async function listFamilies(session: EngineSession, table: string | null)
   }));
 }
 
-/** Deletes the versions that are too old or too many. Each statement covers a short range of keys, so writers hardly wait. */
+/** Deletes expired and excess versions. Each statement covers a short key range, so writers hardly wait. */
 export async function expireCells(session: EngineSession, row: FamilyRow, nowMs: number): Promise<number> {
   const name = `"${`${row.table}$${row.family}`.replaceAll('"', '""')}"`;
   // T is the negated timestamp. No T is greater than NULL.

@@ -1,10 +1,12 @@
 /**
- * The encoding of messages between the main thread and a worker. Structured clone has a cost for each object, property name
- * and buffer, on both sides, and a statement pays it twice. The messages of every statement (a read, a run of writes, small
- * results and redo bodies) are therefore flattened into plain values in one array. Any other message is an unchanged element of that array.
+ * The encoding of messages between the main thread and a worker. Structured clone has a cost for each object,
+ * property name and buffer, on both sides, and a statement pays it twice. The messages of every statement (a
+ * read, a run of writes, small results and redo bodies) are therefore flattened into plain values in one
+ * array. Any other message is an unchanged element of that array.
  *
- * Preserves the order of requests and of replies. Decoding returns what was encoded, except that a small body arrives in one
- * part, and equal column lists arrive as one object, so that the front-end can cache what it derives from them.
+ * Preserves the order of requests and of replies. Decoding returns what was encoded, except that a small body
+ * arrives in one part, and equal column lists arrive as one object, so that the front-end can cache what it
+ * derives from them.
  */
 import type { Cell, Column } from '../base/cell.ts';
 import type { StatementResult } from './engine.ts';

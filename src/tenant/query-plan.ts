@@ -1,6 +1,7 @@
 /**
- * Uses SQLite's query plan to detect potentially unbounded statements: those whose cost is a product of tables that are not
- * tiny, or has no bound at all. A wrong guess in either direction costs only a short delay.
+ * Uses SQLite's query plan to detect potentially unbounded statements: those whose cost is a product of
+ * tables that are not tiny, or has no bound at all. A wrong guess in either direction costs only a short
+ * delay.
  */
 import type { Connection } from './pages/connection.ts';
 

@@ -1,10 +1,12 @@
 /**
- * Decides which client statements reach SQLite and how each is run. The binding offers no authorizer, so the leading keywords
- * decide, before the text is prepared: some PRAGMAs take effect during preparation, even under EXPLAIN.
+ * Decides which client statements reach SQLite and how each is run. The binding offers no authorizer, so the
+ * leading keywords decide, before the text is prepared: some PRAGMAs take effect during preparation, even
+ * under EXPLAIN.
  *
- * Must never allow a statement that changes how the database is journalled or checkpointed (ATTACH, VACUUM INTO, journal
- * PRAGMAs), creates per-connection state (TEMP objects, per-connection PRAGMAs), or ends a shared transaction (BEGIN, COMMIT).
- * It fails closed: unknown keywords are rejected, with SQLite's own message for a typo.
+ * Must never allow a statement that changes how the database is journalled or checkpointed (ATTACH, VACUUM
+ * INTO, journal PRAGMAs), creates per-connection state (TEMP objects, per-connection PRAGMAs), or ends a
+ * shared transaction (BEGIN, COMMIT). It fails closed: unknown keywords are rejected, with SQLite's own
+ * message for a typo.
  */
 import { isCollated } from '../base/collations.ts';
 import { ObError } from '../base/errors.ts';
@@ -73,7 +75,10 @@ const writingPragmas = new Set(['user_version', 'application_id', 'incremental_v
 /** Names that have side effects inside a SELECT. Reading the table `pragma_optimize` writes and commits. */
 const actingNames = /load_extension|pragma_optimize/i;
 
-/** Returns the next token as a name, or '' at the end. `kind` is `'` for a string, `"` for a quoted name, and otherwise the name. */
+/**
+ * Returns the next token as a name, or '' at the end. `kind` is `'` for a string, `"` for a quoted name, and
+ * otherwise the name.
+ */
 type NextToken = () => { readonly kind: string; readonly name: string };
 
 function tokensOf(sql: string): NextToken {
@@ -89,8 +94,8 @@ const forbid = (what: string, instead: string): never => {
 };
 
 /**
- * Says how a statement is to be run, or throws OBS_SQL_FORBIDDEN / OBS_SQL_HIDDEN_TABLE. `internal` work may name
- * hidden tables and turn auto_vacuum on; nothing else is different for it.
+ * Returns how to run a statement, or throws OBS_SQL_FORBIDDEN or OBS_SQL_HIDDEN_TABLE. `internal` statements
+ * differ only in that they may name hidden tables and enable auto_vacuum.
  */
 export function guardStatement(sql: string, options: { internal: boolean }): StatementKind {
   if (options.internal && sql === autoVacuumSql) return 'alone';
@@ -110,7 +115,7 @@ export function guardStatement(sql: string, options: { internal: boolean }): Sta
 
 /** True if the statement is first tried as a read. The session calls this before anything is prepared. */
 export function startsAsRead(sql: string): boolean {
-  // This runs for every statement, so UPDATE, INSERT, DELETE and REPLACE are recognised by their first letter.
+  // This runs for every statement, so the first letter identifies UPDATE, INSERT, DELETE and REPLACE.
   if ('UIDRuidr'.includes(sql.charAt(0))) return false;
   if (sql.startsWith('SELECT ') || sql.startsWith('select ')) return true;
   return readingWords.has(firstWord(sql));

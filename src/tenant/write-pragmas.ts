@@ -1,6 +1,6 @@
 /**
- * The per-connection PRAGMAs that change what a write does. Sessions share the writer, so each statement carries its session's
- * values as bits, and the worker turns them off again afterwards.
+ * The per-connection PRAGMAs that change what a write does. Sessions share the writer, so each statement
+ * carries its session's values as bits, and the worker turns them off again afterwards.
  */
 
 /** By bit number. All are off by default. */

@@ -1,6 +1,7 @@
 /**
- * Keeps keep-alive entries flowing while a standby of an earlier release follows this tenant, directly or through other
- * standbys: it knows no closed SCN. A primary holds its engine awake, and a standby asks its own source.
+ * Keeps keep-alive entries flowing while a standby of an earlier release follows this tenant, directly or
+ * through other standbys: it knows no closed SCN. A primary holds its engine awake, and a standby asks its
+ * own source.
  */
 import type { TenantEngine } from '../../tenant/engine.ts';
 import type { TenantReplica } from '../tenant-replica.ts';

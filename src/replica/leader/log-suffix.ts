@@ -1,4 +1,4 @@
-/** Finds where another history diverged from this log and measures the log after that point: the exact loss of a failover. */
+/** Measures the log after the point where another history diverged from it: the exact loss of a failover. */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
 import { type LogStreamId, lsn } from '../../base/scalars.ts';
@@ -22,7 +22,7 @@ export async function passesThrough(log: LogReader, { lsn: at, checksum }: LogPo
   }
 }
 
-/** `cut` is a group boundary of this log. Throws OBS_LOG_RECYCLED when the suffix is not all here any more. */
+/** `cut` is a group boundary of this log. Throws OBS_LOG_RECYCLED if part of the suffix is gone. */
 export async function countLogSuffix(log: LogReader, cut: LogPosition): Promise<LogSuffix> {
   const { end, stream } = log.state();
   const assembler = new EntryAssembler(cut);
@@ -36,7 +36,7 @@ export async function countLogSuffix(log: LogReader, cut: LogPosition): Promise<
   return { transactions, end };
 }
 
-/** The seal at the end of the log, or null. Only keep-alives can follow a seal, so only the last `suffixReadBytes` are read. */
+/** Returns the final seal, or null. Only keep-alives follow a seal, so the last `suffixReadBytes` suffice. */
 export async function finalSeal(log: LogReader): Promise<RoleEntry | null> {
   const { beginLsn, end, stream } = log.state();
   let seal: RoleEntry | null = null;

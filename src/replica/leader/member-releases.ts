@@ -1,4 +1,4 @@
-/** Finds the servers of a tenant that run a release without protection modes. As leaders they would not wait for the standby. */
+/** Finds a tenant's servers that predate protection modes. As leaders they would not wait for the standby. */
 import { isSurvivable } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import type { ReplicaHost } from '../host.ts';
@@ -23,7 +23,7 @@ export class MemberReleases {
     return node === undefined ? null : `server ${this.#nameOf(node)} runs a release without protection modes`;
   }
 
-  /** Asks the servers that are not known to be current. Resolves with why one cannot be relied on, or null. */
+  /** Queries the servers not known to be current. Resolves with why one cannot be relied on, or null. */
   async check(): Promise<string | null> {
     const unsure = this.#others().filter(node => this.#isCurrent.get(node) !== true);
     await Promise.all(unsure.map(node => this.#probe(node)));

@@ -1,4 +1,4 @@
-/** The next step for a tenant that the restart check keeps closed, with the tenant's and the sites' names filled in. Pure. */
+/** Gives the next step for a tenant that the restart check keeps closed, naming it and its sites. Pure. */
 import type { ObError } from '../../base/errors.ts';
 import type { RoleRow } from '../../role/row.ts';
 

@@ -6,9 +6,9 @@ import type { StoredRestoreSource } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 
 /**
- * Returns null for a blank text. The delay of the source `before` stays unless the text names another DELAY, because
- * delayed log may be log that must never be applied. Throws OBS_STANDBY_SOURCE_INVALID, OBS_ARCHIVE_URI_INVALID,
- * OBS_ARCHIVE_IN_DATA_DIRECTORY.
+ * Returns null for a blank text. The delay of the source `before` stays unless the text names another DELAY,
+ * because delayed log may be log that must never be applied. Throws OBS_STANDBY_SOURCE_INVALID,
+ * OBS_ARCHIVE_URI_INVALID, OBS_ARCHIVE_IN_DATA_DIRECTORY.
  */
 export async function storedSource(
   text: string,
@@ -19,7 +19,7 @@ export async function storedSource(
   const delayMs = source !== null && namesDelay(text) ? source.delayMs : (before?.delayMs ?? 0);
   if (source === null) return delayMs === 0 ? null : { service: null, location: null, delayMs };
   const { service, location } = source;
-  // The archive is opened only when log is needed, so check its location now, while the operator sees the error.
+  // The archive is opened only when log is needed, so check it now, while the operator sees the error.
   if (location !== null) {
     const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
     await checkLocation(location, { clock, variables, dataDirectory, timing });

@@ -1,6 +1,7 @@
 /**
- * Paces the retries of a server's role managers: restart checks, fence notices and searches for a primary. Each repeats every
- * second, so thousands of tenants that wait for the same site would take all the CPU time of both ends.
+ * Paces the retries of a server's role managers: restart checks, fence notices and searches for a primary.
+ * Each repeats every second, so thousands of tenants that wait for the same site would take all the CPU time
+ * of both ends.
  *
  * The queue only delays. A tenant that a client, an operator or another site asks for does not wait in it.
  */

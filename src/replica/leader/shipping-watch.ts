@@ -1,6 +1,6 @@
 /**
- * Notices when a leader's archive or one of its standbys lags behind the log. The followers then elect this tenant before the idle
- * ones if the leader is lost. It has no timer while everything is shipped.
+ * Notices when a leader's archive or one of its standbys lags behind the log. The followers then elect this
+ * tenant before the idle ones if the leader is lost. It has no timer while everything is shipped.
  */
 import type { Lsn } from '../../base/scalars.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';

@@ -1,6 +1,7 @@
 /**
- * Decides which connections speak for a standby in the protection modes: those that send protection polls, as a running
- * standby's pull does. A replica that is still being copied pulls log under the same name, but may yet be discarded.
+ * Decides which connections speak for a standby in the protection modes: those that send protection polls, as
+ * a running standby's pull does. A replica that is still being copied pulls log under the same name, but may
+ * yet be discarded.
  *
  * Must never let a connection confirm a commit before it has polled.
  */

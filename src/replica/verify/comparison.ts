@@ -8,7 +8,7 @@ export interface Difference {
   readonly isMinority: boolean;
 }
 
-/** For each copy, its pages that are not the most common version. A page that a copy lacks counts as a version. */
+/** Returns each copy's pages that differ from the most common version. A missing page counts as a version. */
 export function differences(copies: readonly Buffer[]): Difference[][] {
   const found = copies.map((): Difference[] => []);
   const [first] = copies;

@@ -1,8 +1,8 @@
 /**
- * Runs `verify`. The database is compared one range of pages at a time: every copy reads the range,
- * the newest of their log ends is chosen, and every copy hashes the range as of that LSN. Pages that are equal at one LSN stay
- * equal under the same redo, so the result holds at the LSN of the last range. Memory and retained log do not depend on the
- * size of the database.
+ * Runs `verify`. The database is compared one range of pages at a time: every copy reads the range, the
+ * newest of their log ends is chosen, and every copy hashes the range as of that LSN. Pages that are equal at
+ * one LSN stay equal under the same redo, so the result holds at the LSN of the last range. Memory and
+ * retained log do not depend on the size of the database.
  *
  * Must never report a copy as equal unless it took part in every range.
  */
@@ -65,7 +65,7 @@ export async function verifyTenant(
 
   let comparedAt: Lsn | null = null;
   let comparedPages = 0;
-  // Pages added after the first range are left out, or a database that grows faster than the rate would never finish.
+  // Pages added after the first range are skipped, or a run on a fast-growing database would never end.
   let lastPage = Number.POSITIVE_INFINITY;
   report('running', `${copies.length} copies`);
   for (let firstPage = 1; firstPage <= lastPage; firstPage += pages) {

@@ -1,4 +1,4 @@
-/** Finds every copy of a tenant, by following restore sources and downstream standbys from the site where `verify` runs. */
+/** Finds every copy of a tenant by following restore sources and downstream standbys from this site. */
 import type { CopyIdentity, NotComparedReason } from '../../api/verify-types.ts';
 import { isObError, type ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';

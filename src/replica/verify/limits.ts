@@ -8,12 +8,12 @@ export const heldRangesMax = 4;
 /** The most log that a replica redoes over one range, and how much of it is read at once. */
 export const redoBytesMax = 268_435_456;
 export const redoReadBytes = 1_048_576;
-/** The longest wait for a lagging copy to receive the log up to the agreed LSN, and how often its log is checked. */
+/** The longest wait for a lagging copy's log to reach the agreed LSN, and how often it is checked. */
 export const catchUpMsMax = 60_000;
 export const catchUpPollMs = 10;
 /** Time allowed for a request beyond its rate-limited reading. Covers a checkpoint that waits for readers. */
 export const requestSlackMs = 30_000;
-/** Time allowed for a login at another site. Generous, because one failure takes that site out of the whole run. */
+/** The timeout of a login at another site. It is long, because one failure excludes the site from the run. */
 export const loginMs = 10_000;
 /** Sites in one verification, replicas of one site, and sites that relay one request. */
 export const sitesMax = 128;

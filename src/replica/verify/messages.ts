@@ -1,6 +1,6 @@
 /**
- * The requests and responses of `verify`, between the servers of a cluster and between sites. Every field is bounded. Unknown
- * fields are ignored, so that a later release can add some.
+ * The requests and responses of `verify`, between the servers of a cluster and between sites. Every field is
+ * bounded. Unknown fields are ignored, so that a later release can add some.
  */
 import { z } from 'zod';
 import { followersMax, verifyRateMin } from '../../base/limits.ts';

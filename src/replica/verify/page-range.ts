@@ -1,7 +1,7 @@
 /**
- * Consecutive pages of a database in memory. They are read from the file while checkpoints write to it, so they belong to no
- * single LSN. Redo is idempotent: applied from the checkpoint before the read to any LSN that the file had not passed, it
- * yields the exact pages at that LSN, as in recovery.
+ * Consecutive pages of a database in memory. They are read from the file while checkpoints write to it, so
+ * they belong to no single LSN. Redo is idempotent: applied from the checkpoint before the read to any LSN
+ * that the file had not passed, it yields the exact pages at that LSN, as in recovery.
  */
 import { hash } from 'node:crypto';
 import { type DecodedRedo, type RedoVisitor, visitRedoPages } from '../../codec/redo.ts';

@@ -1,9 +1,9 @@
 /**
- * A replica's part of `verify`: reads a range of pages through the engine, and hashes them as of the LSN that the
- * coordinator chooses afterwards. Writes, apply and checkpoints continue meanwhile.
+ * A replica's part of `verify`: reads a range of pages through the engine, and hashes them as of the LSN that
+ * the coordinator chooses afterwards. Writes, apply and checkpoints continue meanwhile.
  *
- * Must never open the database file: closing it would drop the worker's POSIX locks. A range and the log retained for it are
- * freed after a time limit if the coordinator does not return.
+ * Must never open the database file: closing it would drop the worker's POSIX locks. A range and the log
+ * retained for it are freed after a time limit if the coordinator does not return.
  */
 import type { z } from 'zod';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -184,7 +184,7 @@ export class RangeHasher {
 
 const keyOf = ({ tenant }: Replica, { run }: ReplicaStep): string => `${tenant.id} ${run}`;
 
-/** Moves the WAL into the file, so that its pages are compared too and less log is redone. The result is exact without it. */
+/** Checkpoints so that the WAL's pages are compared too and less is redone. Exactness does not need it. */
 async function tryCheckpoint(engine: TenantEngine): Promise<void> {
   try {
     await engine.checkpoint();

@@ -1,8 +1,10 @@
 /**
- * A site's part of `verify`, run by the tenant's leader: lists the site's replicas and neighbouring sites, and passes each
- * request on to a replica or a neighbour. A cascaded standby is reached through its source, which has credentials for it.
+ * A site's part of `verify`, run by the tenant's leader: lists the site's replicas and neighbouring sites,
+ * and passes each request on to a replica or a neighbour. A cascaded standby is reached through its source,
+ * which has credentials for it.
  *
- * Must never connect to an address that a request names: a request can only select a neighbour that this site already knows.
+ * Must never connect to an address that a request names: a request can only select a neighbour that this site
+ * already knows.
  */
 import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
@@ -26,7 +28,7 @@ import type { RangeHasher } from './range-hasher.ts';
 export interface VerifySiteOptions {
   readonly host: TenantHost;
   readonly replica: TenantReplica;
-  /** Only read, so a verification can finish after the term has ended: a leader that finds damage hands over. */
+  /** This is only read, so a verification can outlast the term: a leader that finds damage hands over. */
   readonly leader: TenantLeader;
   readonly hasher: RangeHasher;
 }

@@ -1,4 +1,4 @@
-/** A server's entry points for `verify`: the operation, and the requests from other servers and other sites. */
+/** A server's entry points for `verify`: the operation, and requests from other servers and sites. */
 import type { Progress } from '../../api/tenant-types.ts';
 import type { Verification } from '../../api/verify-types.ts';
 import { ObError } from '../../base/errors.ts';
@@ -38,7 +38,7 @@ export class Verifier {
     return this.#hasher.run(replica, step);
   }
 
-  /** The leader's tenant for other sites, extended by `verifySiteOp`. It needs the privilege of a role change. */
+  /** The leader's tenant for other sites, plus `verifySiteOp`, which needs the role change privilege. */
   peerTenant(replica: TenantReplica, leader: TenantLeader): PeerTenant {
     const host = this.#host;
     const tenant = leader.peerTenant();

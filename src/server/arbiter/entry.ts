@@ -4,7 +4,7 @@ import type { ArbiterConfig } from './config.ts';
 
 export { readArbiterConfig, sampleArbiterConfig } from './config.ts';
 
-/** Starts an arbiter in this process. Throws OBS_ARBITER_*, OBS_CLUSTER_SECRET_FILE, OBS_SERVER_CANNOT_LISTEN. */
+/** Starts an in-process arbiter. Throws OBS_ARBITER_*, OBS_CLUSTER_SECRET_FILE, OBS_SERVER_CANNOT_LISTEN. */
 export const startArbiter = async (config: ArbiterConfig): Promise<RunningArbiter> =>
   (await import('./compose.ts')).startArbiter(config);
 

@@ -1,6 +1,6 @@
 /**
- * Schema builders shared by the server and arbiter configurations. Each key has a type, a range, a default and a
- * description, from which the parser, the sample file and the reference table are derived.
+ * Schema builders shared by the server and arbiter configurations. Each key has a type, a range, a default
+ * and a description, from which the parser, the sample file and the reference table are derived.
  */
 import { z } from 'zod';
 import { parseAddress } from '../../base/address.ts';

@@ -1,6 +1,6 @@
 /**
- * Reads and validates the server's configuration file. All errors are reported at once, each with its key; no value is
- * guessed.
+ * Reads and validates the server's configuration file. All errors are reported at once, each with its key; no
+ * value is guessed.
  */
 import { dirname, resolve } from 'node:path';
 import { parseStoreLocation, type StoreLocation } from '../../archive/store/location.ts';
@@ -48,7 +48,7 @@ export function parseConfig(
   };
 }
 
-/** With a null path, the environment is the whole configuration. Throws OBS_CONFIG_UNREADABLE or OBS_CONFIG_INVALID. */
+/** With a null path, reads only the environment. Throws OBS_CONFIG_UNREADABLE or OBS_CONFIG_INVALID. */
 export const readConfig = (
   path: string | null,
   environment: Environment = { variables: process.env },
@@ -77,8 +77,8 @@ export function firstSysPassword({ sysPasswordFile: path }: ServerConfig): strin
 }
 
 /**
- * Null without a location. This is no part of reading the configuration, because commands lack the server's AWS variables. Throws
- * OBS_CONFIG_INVALID.
+ * Returns null if no location is set. This is separate from reading the configuration, because commands lack
+ * the server's AWS variables. Throws OBS_CONFIG_INVALID.
  */
 export function checkedArchive({ archive: { location } }: ServerConfig): StoreLocation | null {
   try {
@@ -144,7 +144,7 @@ function clusterAddressProblems({ secretFile, advertise, host, port }: ServerCon
   return [`cluster.host: '${host}' is not a host name or address that other servers can connect to`];
 }
 
-/** Checks that the worst case of the consensus timing still replaces a dead leader within the guaranteed time. */
+/** Checks that the consensus timing replaces a dead leader in the guaranteed time, even in the worst case. */
 function palfProblems(palf: ServerConfig['palf']): string[] {
   const problems: string[] = [];
   if (palf.renewMs * 3 > palf.leaseMs)

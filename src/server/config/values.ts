@@ -1,6 +1,7 @@
 /**
- * Converts ordinary spellings in a configuration file to the values that its schema expects: `2s`, `8GiB`, a quoted number,
- * `INFO`, a section without keys. A key's name gives its unit. What cannot be converted is left for the schema to report.
+ * Converts ordinary spellings in a configuration file to the values that its schema expects: `2s`, `8GiB`, a
+ * quoted number, `INFO`, a section without keys. A key's name gives its unit. What cannot be converted is
+ * left for the schema to report.
  */
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';

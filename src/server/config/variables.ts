@@ -1,6 +1,7 @@
 /**
- * Reads configuration keys from environment variables. A name is derived from the key's path, and the same name with `_FILE` names a
- * file that holds the value. Must never put a value into a message: it may be a secret.
+ * Reads configuration keys from environment variables. A name is derived from the key's path, and the same
+ * name with `_FILE` names a file that holds the value. Must never put a value into a message: it may be a
+ * secret.
  */
 import { readFileSync, statSync } from 'node:fs';
 import { parse } from 'yaml';
@@ -41,7 +42,7 @@ const typoEditsMax = 2;
 export const variableOf = (program: Program, path: string): string =>
   prefixes[program] + path.replaceAll(/\.|(?<=[a-z\d])(?=[A-Z])/g, '_').toUpperCase();
 
-/** Kubernetes sets these for every service of the namespace, so a service `obstandby-sql` gives OBSTANDBY_SQL_PORT=tcp://…. */
+/** Kubernetes sets these for each service in the namespace: `obstandby-sql` gives OBSTANDBY_SQL_PORT. */
 const isServiceLink = (name: string, value: string): boolean =>
   /_SERVICE_(HOST|PORT(_\w+)?)$|_PORT_\d+_(TCP|UDP|SCTP)(_[A-Z]+)?$/.test(name) ||
   (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value));
@@ -82,7 +83,7 @@ export function overridesOf(program: Program, keys: readonly ConfigKey[], variab
   return { values, problems, unknown };
 }
 
-/** The text of a file without its final line break. The messages leave out the path, in case it is the secret itself. */
+/** Reads a file without its final line break. Errors omit the path, in case it is the secret itself. */
 export function readValue(path: string): string {
   let text: string | undefined;
   try {

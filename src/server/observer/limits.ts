@@ -6,7 +6,7 @@ export const pairsMax = 256;
 export const abandonedAfterMs = 30 * 86_400_000;
 /** Requests of one pair that wait for the journal. */
 export const waitingPerPairMax = 64;
-/** No waiver is accepted above this size of the live values. Before a compaction, the journal is eight times as large. */
+/** No waiver is accepted above this size of live values. The uncompacted journal is eight times as large. */
 export const liveBytesMax = 128 * 1024 * 1024;
 /** A renewal with the most waivers takes less than a third of this. */
 export const bodyBytesMax = 256 * 1024;

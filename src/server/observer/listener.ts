@@ -1,4 +1,4 @@
-/** The observer's listener for the sites: JSON over HTTPS. `client.ts` is the other end. A refusal is one line of plain text. */
+/** The observer's listener for sites (`client.ts`): JSON over HTTPS. A refusal is one line of plain text. */
 import type { IncomingMessage } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { z } from 'zod';

@@ -30,7 +30,7 @@ export const monitoringKeys = (httpPort: number) => ({
 export const portProblems = ({ listen, http }: WitnessConfig): string[] =>
   listen.port !== 0 && listen.port === http.port ? ['listen.port, http.port: must differ'] : [];
 
-/** With a null path, the environment is the whole configuration. The reader throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
+/** With a null path, only the environment is read. Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
 export const configReader =
   <Config>(parse: (source: string, baseDirectory: string, environment: Environment) => Config) =>
   (path: string | null, environment: Environment): Config =>

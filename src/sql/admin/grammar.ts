@@ -1,7 +1,7 @@
 /**
- * Parser for OceanBase's administration statements. A statement must name its tenant in the sys tenant, and must not in a
- * user tenant. Unsupported OceanBase statements are rejected by name; anything else is error 1064. Errors never include a
- * literal.
+ * Parser for OceanBase's administration statements. A statement must name its tenant in the sys tenant, and
+ * must not in a user tenant. Unsupported OceanBase statements are rejected by name; anything else is error
+ * 1064. Errors never include a literal.
  */
 import { ObError } from '../../base/errors.ts';
 import type { StatementText } from '../dialect/lex/statement-text.ts';
@@ -10,7 +10,10 @@ import { durationMs, optionalEquals, TenantClauses, until } from './clauses.ts';
 import type { AdminStatement } from './statement.ts';
 import { parseTenantStatement } from './tenant-grammar.ts';
 
-/** Null when the statement is none of these. Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED_YET, OBS_SQL_TENANT_CLAUSE. */
+/**
+ * Returns null for any other statement. Throws OBS_SQL_PARSE, OBS_SQL_NOT_SUPPORTED_YET,
+ * OBS_SQL_TENANT_CLAUSE.
+ */
 export function parseAdminStatement(statement: StatementText, sys: boolean): AdminStatement | null {
   const cursor = new TokenCursor(statement);
   if (!cursor.take('alter', 'system')) return parseTenantStatement(cursor, sys);

@@ -1,4 +1,7 @@
-/** Rewrites a libSQL client's statement for a session of the SQLite dialect, which knows only `?` and has MySQL's transaction statements. */
+/**
+ * Rewrites a libSQL client's statement for a session of the SQLite dialect, which knows only `?` and has
+ * MySQL's transaction statements.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../../base/errors.ts';
 import { type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
@@ -12,13 +15,13 @@ export const sqliteError = (message: string): ObError =>
 
 export interface NumberedText {
   readonly sql: string;
-  /** The name of each parameter as SQLite numbers them, with its sign. Null for `?` and for an unused number. */
+  /** The parameter names with their prefixes, in SQLite's numbering. `?` and unused numbers are null. */
   readonly names: readonly (string | null)[];
   /** For each `?` of `sql`, its index in `names`. */
   readonly uses: readonly number[];
 }
 
-/** SQLite names a result column by its text, so each parameter leaves its name in a comment for `withParameterNames`. */
+/** SQLite names result columns by their text, so parameter names stay in comments (`withParameterNames`). */
 export async function numberParameters(text: string): Promise<NumberedText> {
   const parameter = /\?\d*|[:@$][\w$\u0080-\uffff]+/y;
   const names: (string | null)[] = [];
@@ -67,7 +70,7 @@ export function argumentsOf({ names, uses }: NumberedText, options: LibsqlOption
 const ownObjects =
   "FROM sqlite_schema WHERE '__' || 'obs_' NOT IN (substr(name, 1, 6), substr(tbl_name, 1, 6))";
 
-/** Leaves the server's tables out of `sqlite_schema`. Migration tools would otherwise list them, and try to drop them. */
+/** Hides the server's tables from `sqlite_schema`, or migration tools would list and try to drop them. */
 export function withoutHiddenObjects(text: string): string {
   if (text.length >= largeTextMin || !/sqlite_(master|schema)/i.test(text)) return text;
   const tokens = [...sqliteTokens(text)];

@@ -1,10 +1,11 @@
 /**
- * Detects text into which a driver put values by MySQL's rules, where SQLite would read them differently. Some drivers use
- * backslash escapes although the server announces NO_BACKSLASH_ESCAPES. SQLite would store `\n` as two characters, and would end
- * a string at `\'` and run the rest of the value as SQL.
+ * Detects text into which a driver put values by MySQL's rules, where SQLite would read them differently.
+ * Some drivers use backslash escapes although the server announces NO_BACKSLASH_ESCAPES. SQLite would store
+ * `\n` as two characters, and would end a string at `\'` and run the rest of the value as SQL.
  *
- * Any literal may be the application's own, such as `ESCAPE '\'`, or an escaped value. The text is refused if some choice for
- * each literal gives a complete statement with an escaped value in it. It fails closed when there are too many choices to try.
+ * Any literal may be the application's own, such as `ESCAPE '\'`, or an escaped value. The text is refused if
+ * some choice for each literal gives a complete statement with an escaped value in it. It fails closed when
+ * there are too many choices to try.
  */
 import { sqliteTokens } from '../../base/sqlite-script.ts';
 
@@ -22,7 +23,7 @@ const obedientClients: ReadonlySet<string> = new Set([
 /** The name for a token's session. libSQL's clients know nothing of MySQL's escapes. */
 export const libsqlClient = 'libsql';
 
-/** These may ignore the announcement at login, and use backslash escapes until a statement has returned an OK packet. */
+/** These drivers may ignore the flag at login, and use backslash escapes until a statement returns OK. */
 export const obeysLate = (clientName: string | undefined): boolean =>
   clientName === 'pymysql' || clientName === 'mysqlnd';
 
@@ -73,7 +74,7 @@ function hasEscapedValue(text: string, clientName: string): boolean {
   return false;
 }
 
-/** Reads a literal as MySQL does. `isEscaped`: it is closed, and has escapes that a driver could have written. */
+/** Reads a literal as MySQL does. `isEscaped` means it is closed and has escapes that a driver may write. */
 function readEscaped(
   text: string,
   start: number,

@@ -1,6 +1,7 @@
 /**
- * The native dialect: SQLite's statements reach the engine untranslated, under its statement guard. The statements that SQLite
- * does not have (SET, SHOW, users, administration, the system views) are left to the MySQL dialect.
+ * The native dialect: SQLite's statements reach the engine untranslated, under its statement guard. The
+ * statements that SQLite does not have (SET, SHOW, users, administration, the system views) are left to the
+ * MySQL dialect.
  *
  * When in doubt it requires a privilege, as the MySQL dialect does.
  */
@@ -33,8 +34,9 @@ const lastRowid = ['made'] as const;
 const wordsOf = (text: string): string[] => Array.from(sqliteTokens(text), token => token.text);
 
 /**
- * The first SET of mysqldump, and the one at the top of its output. Both sessions continue in the MySQL dialect: under
- * NO_BACKSLASH_ESCAPES the program would cut values at a zero byte, and leave backslashes for the reload to misread.
+ * The first SET of mysqldump, and the one at the top of its output. Both sessions continue in the MySQL
+ * dialect: under NO_BACKSLASH_ESCAPES the program would cut values at a zero byte, and leave backslashes for
+ * the reload to misread.
  */
 const dumpOpening = /^\s*\/\*!\d{5} SET (@@SQL_MODE='|@OLD_SQL_MODE=@@SQL_MODE,)/;
 
@@ -167,7 +169,7 @@ export const followsTable =
   /^([,;)]|from|where|group|order|limit|union|except|intersect|join|cross|inner|left|natural|on|using)$/;
 
 function dataPlan(sql: string, words: readonly string[]): Plan {
-  // replace(…) is a function.
+  // REPLACE followed by a parenthesis is a function.
   const replaces = words.some((word, at) => word === 'replace' && words[at + 1] !== '(');
   const written = (['insert', 'update', 'delete'] as const).find(verb => words.includes(verb));
   const kind = written ?? (replaces && words.includes('into') ? 'insert' : 'select');

@@ -1,6 +1,7 @@
 /**
- * The PRAGMAs that SQLite keeps for each connection. Sessions share SQLite's connections, so these never reach the engine as
- * statements. They are session variables named `pragma.NAME`, which move and reset with the other variables.
+ * The PRAGMAs that SQLite keeps for each connection. Sessions share SQLite's connections, so these never
+ * reach the engine as statements. They are session variables named `pragma.NAME`, which move and reset with
+ * the other variables.
  */
 import type { Cell, Column } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
@@ -9,10 +10,10 @@ import type { DialectContext, Plan } from '../plan.ts';
 import { isOn } from '../session-settings.ts';
 
 interface SessionPragma {
-  /** parses the lower-case argument; NaN if it is invalid */
+  /** Parses the lower-case argument. Returns NaN if it is invalid. */
   readonly parse: (text: string) => number;
   readonly initial: number;
-  /** accepted and read back, with a warning that it has no effect */
+  /** The value is accepted and can be read back, with a warning that it has no effect. */
   readonly isIgnored?: true;
 }
 
@@ -61,7 +62,7 @@ const echoing = /^(busy_timeout|analysis_limit|threads|journal_size_limit|mmap_s
 /** These are off for every tenant, so turning one off changes nothing. */
 const alwaysOff = /^(case_sensitive_like|count_changes|full_column_names|secure_delete|writable_schema)$/;
 
-/** The session's value, and the name of its result column. Undefined for a PRAGMA that is not the session's. */
+/** Returns the result column's name and the value, or undefined if the PRAGMA is not kept per session. */
 export function readPragma(name: string, context: DialectContext): readonly [string, Cell] | undefined {
   const pragma = sessionPragmas.get(name);
   if (pragma === undefined) return undefined;

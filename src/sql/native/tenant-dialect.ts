@@ -1,4 +1,4 @@
-/** A tenant's default dialect. It is stored in the hidden table `__obs_dialect`, so it is replicated; without the table it is MySQL. */
+/** A tenant's default dialect, replicated in the hidden table `__obs_dialect`. Without that, it is MySQL. */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
@@ -26,7 +26,7 @@ export const storeDialectSql = (dialect: DialectName): readonly string[] => [
   `REPLACE INTO __obs_dialect (rowid, name) VALUES (1, '${dialect}')`,
 ];
 
-/** Also reads the encoding of the database's text and its default collation, which translation depends on too. */
+/** Also reads the database's text encoding and default collation, on which translation depends too. */
 export const readTenantDialect = (
   engine: TenantEngine,
 ): Promise<{ readonly dialect: DialectName; readonly isUtf16: boolean; readonly collation: string | null }> =>

@@ -1,4 +1,4 @@
-/** Views of the log archive: destination, round, piece and progress. A tenant has one destination, whose id is always 1001. */
+/** The archive views: destination, round, piece and progress. A tenant's one destination has the id 1001. */
 import type { Cell } from '../../base/cell.ts';
 import { scnCell, timeCell } from './scn-cells.ts';
 import { streamOf } from './tenant-views.ts';

@@ -1,9 +1,10 @@
 /**
- * Definitions of the oceanbase.* views. Column names and order follow OceanBase; rows are built from data that `Operations`
- * returns. Pure. Unknown values are NULL, never made up.
+ * Definitions of the oceanbase.* views. Column names and order follow OceanBase; rows are built from data
+ * that `Operations` returns. Pure. Unknown values are NULL, never made up.
  *
- * A DBA_ view shows the session's tenant. Its CDB_ counterpart exists only in the sys tenant and shows every tenant with its
- * TENANT_ID. V$ and GV$ views show all tenants to sys, and only the session's tenant otherwise.
+ * A DBA_ view shows the session's tenant. Its CDB_ counterpart exists only in the sys tenant and shows every
+ * tenant with its TENANT_ID. V$ and GV$ views show all tenants to sys, and only the session's tenant
+ * otherwise.
  */
 import { arbitrationViews } from './arbitration-views.ts';
 import { archiveViews } from './archive-views.ts';

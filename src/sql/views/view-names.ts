@@ -3,9 +3,9 @@ import type { StatementText } from '../dialect/lex/statement-text.ts';
 import { viewNames } from './view-definitions.ts';
 
 export interface MentionedViews {
-  /** `oceanbase`: the statement runs on the views; the other is part of the tenant's own schema */
+  /** With `oceanbase` the statement runs on the views. `information_schema` is in the tenant's own schema. */
   readonly kind: 'oceanbase' | 'information_schema' | null;
-  /** the client has chosen that schema, so names without a qualifier may be its tables */
+  /** The client has chosen that schema, so names without a qualifier may be its tables. */
   readonly unqualified: boolean;
 }
 

@@ -1,9 +1,9 @@
 /**
- * Login between sites: mutual SCRAM-SHA-256. The transcript covers every byte of the hello and the challenge, so neither can
- * be altered. Pure: the callers derive and look up the keys.
+ * Login between sites: mutual SCRAM-SHA-256. The transcript covers every byte of the hello and the challenge,
+ * so neither can be altered. Pure: the callers derive and look up the keys.
  *
- * An unknown user and a wrong password get the same response and cost the same work. After login both sides have the frame
- * keys and the client's ClientKey, which lets the server log in to the client's site later.
+ * An unknown user and a wrong password get the same response and cost the same work. After login both sides
+ * have the frame keys and the client's ClientKey, which lets the server log in to the client's site later.
  */
 import { timingSafeEqual } from 'node:crypto';
 import { ObError } from '../../base/errors.ts';
@@ -51,8 +51,8 @@ export function agreeVersion(hello: Pick<Hello, 'versionMin' | 'versionMax'>): n
 }
 
 /**
- * Returns an error if the remote site advertises an address that this machine cannot use. Both ends check this at
- * login, because roles change and a restarted primary queries its former standbys.
+ * Returns an error if the remote site advertises an address that this machine cannot use. Both ends check
+ * this at login, because roles change and a restarted primary queries its former standbys.
  */
 export function addressRefusal(
   peer: { readonly site: string; readonly address: string | null },
@@ -119,7 +119,7 @@ export function acceptProof(
   };
 }
 
-/** Returns a verifier that no password matches. It is stable for each name, so unknown users look like known ones. */
+/** Returns a verifier that no password matches. It is stable per name, so unknown users seem to exist. */
 export function decoyVerifier(
   secret: Uint8Array,
   tenant: string,

@@ -1,8 +1,8 @@
 /**
- * Connects to a tenant's leader at a remote site: tries each address in turn and follows redirects. Makes one attempt within
- * a time limit; a caller that wants to wait for an election retries. Only a dormant tenant, which the attempt itself wakes, is
- * waited for. An error that every node of the site would return
- * (access, version, incarnation) ends the attempt immediately.
+ * Connects to a tenant's leader at a remote site: tries each address in turn and follows redirects. Makes one
+ * attempt within a time limit; a caller that wants to wait for an election retries. Only a dormant tenant,
+ * which the attempt itself wakes, is waited for. An error that every node of the site would return (access,
+ * version, incarnation) ends the attempt immediately.
  */
 import type { NetAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
@@ -23,7 +23,7 @@ export interface LeaderConnectOptions extends Omit<PeerConnectOptions, 'address'
     | undefined;
 }
 
-/** If no node leads, throws the most informative error of `connectPeer`: OBS_PEER_NOT_LEADER during an election. */
+/** If no node leads, throws the most useful error of `connectPeer`: OBS_PEER_NOT_LEADER in an election. */
 export async function connectLeader(options: LeaderConnectOptions): Promise<PeerConnection> {
   const { clock, mayWait, timeoutMs = peerHandshakeTimeoutMs } = options;
   const deadline = clock.now() + timeoutMs;

@@ -1,7 +1,8 @@
 /**
- * Classifies a failed login: is the remote site alive? An expired certificate breaks every connection at once, including the
- * one over which a new primary would fence the old one. A site that completed a TLS handshake or sent any data therefore
- * counts as alive. A proxy that accepts and closes in front of a dead site does neither, nor does a hung process.
+ * Classifies a failed login: is the remote site alive? An expired certificate breaks every connection at
+ * once, including the one over which a new primary would fence the old one. A site that completed a TLS
+ * handshake or sent any data therefore counts as alive. A proxy that accepts and closes in front of a dead
+ * site does neither, nor does a hung process.
  */
 import { X509Certificate } from 'node:crypto';
 import type { NetAddress } from '../../base/address.ts';

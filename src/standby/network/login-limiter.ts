@@ -1,9 +1,11 @@
 /**
- * Limits the logins in progress from this server to each other site. The restart checks of thousands of tenants would otherwise
- * exceed the other side's limit on handshakes, and evict each other for as long as they retry.
+ * Limits the logins in progress from this server to each other site. The restart checks of thousands of
+ * tenants would otherwise exceed the other side's limit on handshakes, and evict each other for as long as
+ * they retry.
  *
- * Every login is really attempted, so no tenant takes another's result for its own. While the site responds to none, each
- * failure starts several more, so a dead site delays the last by a few timeouts, and a slow site is not flooded.
+ * Every login is really attempted, so no tenant takes another's result for its own. While the site responds
+ * to none, each failure starts several more, so a dead site delays the last by a few timeouts, and a slow
+ * site is not flooded.
  */
 import { isObError } from '../../base/errors.ts';
 import { isSilence } from '../../base/silence.ts';

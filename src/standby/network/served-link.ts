@@ -1,8 +1,8 @@
 /**
  * The source's end of a link. It answers each ping with one beat for all quiet subscriptions.
  *
- * A subscription that the beat cannot cover is woken first. Its heartbeat then precedes the beat on the same connection, so
- * the standby never applies a beat to it (D8).
+ * A subscription that the beat cannot cover is woken first. Its heartbeat then precedes the beat on the same
+ * connection, so the standby never applies a beat to it (D8).
  */
 import { areOutliers } from '../../base/outliers.ts';
 import type { WallMicros } from '../../base/scalars.ts';

@@ -1,6 +1,7 @@
 /**
- * Lets a snapshot leave out the pages that the receiver already has. Before it asks for the snapshot, the receiver sends a
- * hash of each page of its file. The result is byte for byte the file of a full snapshot, whatever the receiver started with.
+ * Lets a snapshot leave out the pages that the receiver already has. Before it asks for the snapshot, the
+ * receiver sends a hash of each page of its file. The result is byte for byte the file of a full snapshot,
+ * whatever the receiver started with.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -23,7 +24,7 @@ export const pageHashes = (bytes: Uint8Array, pageBytes: number): Buffer[] =>
     hashOf(bytes.subarray(index * pageBytes, (index + 1) * pageBytes)),
   );
 
-/** Sends the hashes of `file`, and returns their size on the wire. An earlier release refuses them and then sends every page. */
+/** Sends the hashes of `file` and returns their wire size. Older releases refuse them and send every page. */
 export async function offerPages(connection: PeerConnection, file: DiskFile): Promise<number> {
   const { pageBytes } = connection.peer;
   const end = Math.min(await file.size(), deltaPagesMax * pageBytes);
@@ -57,7 +58,7 @@ export class KnownPages {
     this.#hashes = Buffer.concat([this.#hashes, Buffer.from(batch.data.hashes, 'base64')]);
   }
 
-  /** Returns the pages of `piece` that the receiver lacks, then an empty chunk that reports the snapshot's progress. */
+  /** Returns the pages of `piece` that the receiver lacks, then an empty chunk that reports progress. */
   missing(piece: SnapshotPiece, pageBytes: number): SnapshotPiece[] {
     const { position, bytes } = piece;
     if ((position / pageBytes) * hashBytes >= this.#hashes.length) return [piece];

@@ -1,13 +1,14 @@
 /**
- * What all standbys of this server share about each server that they pull from: the link for idle tenants, and the queue of
- * logins. The tunnel for role messages to that server is kept here too.
+ * What all standbys of this server share about each server that they pull from: the link for idle tenants,
+ * and the queue of logins. The tunnel for role messages to that server is kept here too.
  *
- * When a source server dies, thousands of standbys reconnect. Their logins are paced, so that they neither exceed the other
- * side's limit on handshakes nor take the processor from its elections. A server that does not respond is probed by one
- * login at a time, and the others fail at once. Role changes log in directly and never wait here.
+ * When a source server dies, thousands of standbys reconnect. Their logins are paced, so that they neither
+ * exceed the other side's limit on handshakes nor take the processor from its elections. A server that does
+ * not respond is probed by one login at a time, and the others fail at once. Role changes log in directly and
+ * never wait here.
  *
- * Thousands of standbys may wait for minutes for dormant sources, so their logins slow down while they fail. A new leader calls its
- * standbys (`replica/leader/standby-call.ts`), which moves them to the front.
+ * Thousands of standbys may wait for minutes for dormant sources, so their logins slow down while they fail.
+ * A new leader calls its standbys (`replica/leader/standby-call.ts`), which moves them to the front.
  */
 import { addressText, type NetAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -42,7 +43,10 @@ export class SourceServers {
     this.#options = options;
   }
 
-  /** Runs `login` in its turn, and lets its session use that server's links. Urgent logins go first. `pull` identifies the standby. */
+  /**
+   * Runs `login` in its turn, and lets its session use that server's links. Urgent logins go first. `pull`
+   * identifies the standby.
+   */
   login(
     address: NetAddress,
     isUrgent: boolean,
@@ -63,7 +67,7 @@ export class SourceServers {
     return this.#serverAt(address, pins).tunnel.take(tenant);
   }
 
-  /** Logins with different pins share nothing, so a session never moves to a connection that was verified less than its own. */
+  /** Logins with different pins share nothing, so a session never moves to a less verified connection. */
   #serverAt(address: NetAddress, pins: readonly string[] | undefined): SourceServer {
     const name = [addressText(address), ...(pins ?? [])].join(' ');
     const tls = pins === undefined ? this.#options.tls : { ...this.#options.tls, pins };

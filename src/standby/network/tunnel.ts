@@ -1,9 +1,9 @@
 /**
- * A tunnel: one connection between two servers that carries the short connections of many tenants, such as their restart checks
- * and role messages. What they write in one turn of the event loop travels in one frame.
+ * A tunnel: one connection between two servers that carries the short connections of many tenants, such as
+ * their restart checks and role messages. What they write in one turn of the event loop travels in one frame.
  *
- * It replaces only TCP and TLS. Each tenant runs its own login inside, and seals its frames with its own keys, so authorisation,
- * epochs and answers stay per tenant, and the tunnel itself is trusted with nothing.
+ * It replaces only TCP and TLS. Each tenant runs its own login inside, and seals its frames with its own
+ * keys, so authorisation, epochs and answers stay per tenant, and the tunnel itself is trusted with nothing.
  */
 import { ObError } from '../../base/errors.ts';
 import { tunnelPartsMax } from '../../codec/limits.ts';
@@ -74,7 +74,7 @@ export class Tunnel {
     return this.#channel.open;
   }
 
-  /** The other end has just been heard, so a failure inside says as much about it as that of a new connection. */
+  /** The other end responded recently, so a failure in the tunnel counts like that of a new connection. */
   get isFresh(): boolean {
     return this.isOpen && this.#clock.now() - this.#heardAt < tunnelIdleMs;
   }
@@ -172,7 +172,7 @@ export class Tunnel {
   }
 }
 
-/** The client's tunnel to one server. It exists only while several tenants log in there at about the same time. */
+/** The client's tunnel to one server. It exists only while several tenants log in there close together. */
 export class TunnelSlot {
   readonly #options: SourceLinkOptions;
   /** The tenants that have logged in since `#since`. */

@@ -1,6 +1,6 @@
 /**
- * Decides which statements of a connection get interrupt checks, and prepares them. Checks cost time, so only statements that
- * may run long by their plan and the size of the database have them.
+ * Decides which statements of a connection get interrupt checks, and prepares them. Checks cost time, so only
+ * statements that may run long by their plan and the size of the database have them.
  */
 import type Database from 'better-sqlite3';
 import type { Connection } from '../pages/connection.ts';
@@ -105,8 +105,8 @@ export class StatementCost {
   }
 
   /**
-   * Call before each run. Returns a statement with checks if this run must use it instead of the original. Throws
-   * OBS_TENANT_STATEMENT_LONG for a long statement that cannot have checks.
+   * Call before each run. Returns a statement with checks if this run must use it instead of the original.
+   * Throws OBS_TENANT_STATEMENT_LONG for a long statement that cannot have checks.
    */
   beforeRun(bound: readonly unknown[]): Database.Statement | undefined {
     if (this.#isRewritten) return this.#isReadOfOneTable && !isSharing() ? undefined : this.#checked;

@@ -1,6 +1,6 @@
 /**
- * The order in which a worker serves its tenants. Each tenant's requests keep their order. In a round every waiting tenant gets
- * one turn of bounded length; those with requests left over from the last round go last.
+ * The order in which a worker serves its tenants. Each tenant's requests keep their order. In a round every
+ * waiting tenant gets one turn of bounded length; those with requests left over from the last round go last.
  */
 import type { TenantHandle } from '../worker-messages.ts';
 

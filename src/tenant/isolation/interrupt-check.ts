@@ -1,7 +1,8 @@
 /**
- * Interrupts the running statement of a worker thread. The SQLite binding has neither `sqlite3_interrupt` nor a progress
- * handler, but a SQL function that throws aborts its statement, and SQLite undoes what the statement wrote. `loop-checks.ts` puts
- * calls of such a function into a statement's loops; this module decides whether it throws.
+ * Interrupts the running statement of a worker thread. The SQLite binding has neither `sqlite3_interrupt` nor
+ * a progress handler, but a SQL function that throws aborts its statement, and SQLite undoes what the
+ * statement wrote. `loop-checks.ts` puts calls of such a function into a statement's loops; this module
+ * decides whether it throws.
  */
 import { ObError } from '../../base/errors.ts';
 import { withOwnWarnings } from '../../builtins/functions/definition.ts';
@@ -102,7 +103,7 @@ export function beginStatement(id: number | undefined, inTransaction: boolean): 
 export const sharedWorkerMsMax = (inTransaction: boolean): number =>
   inTransaction ? longTransactionStatementMs : longStatementMs;
 
-/** Runs client statements that belong to no request. Those with checks throw OBS_SQL_INTERRUPTED after `ms` in all. */
+/** Runs client statements outside a request. Checked ones throw OBS_SQL_INTERRUPTED after `ms` in total. */
 export function withDeadline<Result>(ms: number, work: () => Result): Result {
   deadlineMs = performance.now() + ms;
   try {

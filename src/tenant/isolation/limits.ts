@@ -1,6 +1,6 @@
 /** Thresholds that decide when a statement counts as long, and when a tenant gets a worker of its own. */
 
-/** A tenant's requests run for this long before the other tenants of its worker get a turn. A request is never split. */
+/** A tenant's requests run this long before its worker serves other tenants. A request is never split. */
 export const turnMs = 2;
 /** Replies that are ready are sent after this long, without waiting for the other tenants of the message. */
 export const replyDelayMsMax = 1;
@@ -11,14 +11,14 @@ export const longStatementMs = 20;
 export const longTransactionStatementMs = 200;
 /** How often a long statement looks for reads of its tenant, to serve them in between. */
 export const readPollMs = 1;
-/** A loop calls the interrupt check for one in this many rows, on average (a prime, so that no common step of ids avoids it). */
+/** The average number of rows per interrupt check. It is prime, so that no common step of ids avoids it. */
 export const rowsPerCheck = 61;
 /** In a plan with up to this many loops those rows are chosen by their id, and in a larger one at random. */
 export const rowIdSampledLoopsMax = 3;
-/** A statement or trigger gets no checks if it uses more views than this, nested ones included, or if their texts are longer. */
+/** A statement or trigger gets no checks if its views, including nested ones, exceed this count or length. */
 export const expandedViewsMax = 256;
 export const expandedViewCharactersMax = 1_048_576;
-/** Estimates for statements that cannot be timed while they run: SQL text that SQLite parses, and pages that it scans. */
+/** Estimated rates of parsing SQL and scanning pages, for statements that cannot be timed while they run. */
 export const textBytesPerMs = 16_384;
 export const scannedBytesPerMs = 1_048_576;
 /** A statement ends after this long, before the server would give up on its worker. */
@@ -35,7 +35,7 @@ export const heavySlowMs = 80;
 export const slowHalfLifeMs = 4_000;
 /** It is also heavy when it takes this share of a worker's time. */
 export const heavyShare = 0.5;
-/** A shared worker that is busy for this share of its time gives a tenant to one with less than half its load. */
+/** A shared worker that is busy for this share of its time gives a tenant to one with under half its load. */
 export const overloadedShare = 0.6;
 /** A worker that has been on one message for this long gets no new tenants. */
 export const blockedMs = 100;

@@ -49,7 +49,7 @@ export class LoadMeter {
     return nowMs - this.#startMs >= loadWindowMs && this.#usage.size > 0;
   }
 
-  /** Ends the window. `cpuMs` is the thread's CPU time, so that waiting for a processor makes no tenant heavy. */
+  /** Ends the window. `cpuMs` is the thread's CPU time, so waiting for a processor does not count as load. */
   take(nowMs: number, cpuMs: number): WorkerLoad {
     const windowMs = nowMs - this.#startMs;
     const usages = [...this.#usage].toSorted(([, one], [, other]) => other.ms - one.ms);

@@ -1,6 +1,7 @@
 /**
- * Ends a session's running statement at its timeout or on request, on the main thread. A statement can be stopped only once its
- * worker has reported that it runs long, so a request that comes earlier is kept until then.
+ * Ends a session's running statement at its timeout or on request, on the main thread. A statement can be
+ * stopped only once its worker has reported that it runs long, so a request that comes earlier is kept until
+ * then.
  */
 import { ObError } from '../../base/errors.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';

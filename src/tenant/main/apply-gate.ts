@@ -1,6 +1,6 @@
 /**
- * Passes log to a follower's worker in order and tracks the highest LSN passed. While the gate is shut, new log waits, so that
- * a checkpoint can declare what it will copy before it copies.
+ * Passes log to a follower's worker in order and tracks the highest LSN passed. While the gate is shut, new
+ * log waits, so that a checkpoint can declare what it will copy before it copies.
  */
 import type { LogChunk } from '../../base/log-access.ts';
 import { type Lsn, lsn } from '../../base/scalars.ts';

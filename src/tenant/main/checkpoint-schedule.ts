@@ -1,11 +1,12 @@
 /**
- * Decides when a tenant's committed pages are copied into its database file, and which log that releases. The WAL can restart
- * only after it has been copied to its end, so a checkpoint briefly holds the writer: until all in-flight commits are
- * committed, and while the worker copies. The file is flushed concurrently with new writes. A WAL that grows large before a
- * checkpoint is due is only copied; the file is then ahead of its checkpoint record, as it is during any flush.
+ * Decides when a tenant's committed pages are copied into its database file, and which log that releases. The
+ * WAL can restart only after it has been copied to its end, so a checkpoint briefly holds the writer: until
+ * all in-flight commits are committed, and while the worker copies. The file is flushed concurrently with new
+ * writes. A WAL that grows large before a checkpoint is due is only copied; the file is then ahead of its
+ * checkpoint record, as it is during any flush.
  *
- * Must never record a position before the file is durable up to it (L7). The worker writes the record; this module only
- * requests it.
+ * Must never record a position before the file is durable up to it (L7). The worker writes the record; this
+ * module only requests it.
  */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
@@ -170,7 +171,7 @@ export class CheckpointSchedule {
       throw new ObError('OBS_TENANT_NOT_OPEN', { tenant: this.#options.tenant, state: 'changing its role' });
     }
     const before = this.#position;
-    // The attempt before may have waited less for the writer than this one may. Its other failures apply to this one too.
+    // The previous attempt may have had a shorter wait for the writer. Its other failures apply here too.
     const previous = this.#running?.catch((error: unknown) => {
       if (!isObError(error, 'OBS_TENANT_LOCK_WAIT')) throw error;
     });
@@ -196,8 +197,8 @@ export class CheckpointSchedule {
         this.#checkpointMs = this.#copiedMs;
         this.#checkpointEnd = quiet.lsn;
       }
-      // The checksums are durable before the log promises that recovery will reach their LSN. A busy tenant's copies
-      // do not verify the WAL: a damaged frame keeps its checksum in the file, and is found there.
+      // The checksums are durable before the log promises that recovery will reach their LSN. A busy tenant's
+      // copies do not verify the WAL: a damaged frame keeps its checksum in the file, and is found there.
       const to = await channel.ask('prepareCopy', { end: quiet.end, verifiesWal: attempt.verifiesWal });
       try {
         await beforeCopy(to);

@@ -1,4 +1,4 @@
-/** Sends a session's requests to its worker so that their responses pass the commit pipeline (`pending-answer.ts`). */
+/** Sends a session's requests to its worker. Responses pass the commit pipeline (`pending-answer.ts`). */
 import type { StatementLimit } from '../isolation/statement-limit.ts';
 import { type AnswerHost, PendingAnswer, UndoneAnswer } from './pending-answer.ts';
 import type { OperationName, WorkerOperations } from '../worker-messages.ts';

@@ -1,7 +1,7 @@
 /**
- * An online copy of a tenant's database for a rebuild, a base backup or a new standby. It consists of raw chunks of the file,
- * which become consistent after redo from `startLsn` to at least `minimumLsn`. While the snapshot is open, the log from its
- * start is retained (L7).
+ * An online copy of a tenant's database for a rebuild, a base backup or a new standby. It consists of raw
+ * chunks of the file, which become consistent after redo from `startLsn` to at least `minimumLsn`. While the
+ * snapshot is open, the log from its start is retained (L7).
  */
 import { assert } from '../../base/assert.ts';
 import type { LogHold, LogPosition, LogReader } from '../../base/log-access.ts';

@@ -13,7 +13,7 @@ export interface RecoveryOptions {
   readonly incarnation: string;
   readonly log: LogReader;
   readonly logger: Logger;
-  /** Stops replay at the group that reaches this LSN, for a follower whose log may be truncated or is delayed. */
+  /** Stops replay at the group that reaches this LSN, if a follower's log may be truncated or is delayed. */
   readonly replayTo?: Lsn;
 }
 
@@ -43,8 +43,8 @@ export async function recoverFile(
 }
 
 /**
- * Passes the committed log from `from` to `take` in chunks, reading one ahead, until a group reaches `to`. No call of
- * `take` is still running when it returns.
+ * Passes the committed log from `from` to `take` in chunks, reading one ahead, until a group reaches `to`. No
+ * call of `take` is still running when it returns.
  */
 export async function feedLog(
   log: LogReader,

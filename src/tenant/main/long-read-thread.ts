@@ -1,4 +1,4 @@
-/** Runs reads on tenants' files, one at a time, in a thread of a process that may be killed during any of them. */
+/** Runs reads on tenants' files, one at a time, in a thread of a process that may be killed at any time. */
 import { parentPort } from 'node:worker_threads';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';

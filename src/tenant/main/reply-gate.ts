@@ -1,6 +1,6 @@
 /**
- * Delays replies: a reply that depends on commit n of this engine waits until the log has committed n (K4: data shown in a
- * reply is never lost). Pure; works only with sequence numbers.
+ * Delays replies: a reply that depends on commit n of this engine waits until the log has committed n (K4:
+ * data shown in a reply is never lost). Pure; works only with sequence numbers.
  */
 import { assert } from '../../base/assert.ts';
 
@@ -49,7 +49,7 @@ export class ReplyGate<Waiting extends Waiter> {
     }
   }
 
-  /** Removes the waiters of commits after `sequence`, and passes each to `undone` with its commit's number. */
+  /** Removes the waiters of commits after `sequence`, and passes each to `undone` with its commit number. */
   undo(sequence: number, undone: (waiter: Waiting, waited: number) => void): void {
     assert(sequence >= this.#committed, 'a committed change is never taken back');
     for (const { sequence: waited, waiters } of this.#waiting.splice(this.#countUpTo(sequence))) {

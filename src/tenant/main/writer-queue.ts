@@ -1,8 +1,8 @@
 /**
- * The FIFO queue for a tenant's single writer. A shared turn is a single write: it is sent to the worker as soon as the writer
- * is not held, and shares a commit with other writes there. An exclusive turn is a write transaction or a checkpoint, and
- * lasts until it is released. The worker runs requests in the order sent, so a turn begins when it is granted, without waiting
- * for earlier shared turns to finish.
+ * The FIFO queue for a tenant's single writer. A shared turn is a single write: it is sent to the worker as
+ * soon as the writer is not held, and shares a commit with other writes there. An exclusive turn is a write
+ * transaction or a checkpoint, and lasts until it is released. The worker runs requests in the order sent, so
+ * a turn begins when it is granted, without waiting for earlier shared turns to finish.
  *
  * Queue length and waiting time are bounded. A request that times out is rejected and has written nothing.
  */

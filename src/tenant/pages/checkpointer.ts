@@ -1,15 +1,16 @@
 /**
  * Copies committed pages, and only those, from the WAL into the database file.
  *
- * A leader's WAL runs ahead of the majority, and an uncommitted page could never be removed from the file. A read transaction
- * that keeps SQLite from copying newer frames is not enough: SQLite then skips every page that has a newer frame, including
- * its older versions, and counts it as copied. The file would lack changes that the checkpoint record claims, and a WAL
- * rewound to that commit would miss them. A checkpoint therefore copies all or nothing. `pin` records the position when
- * everything in the WAL is, or is about to be, in the log. `copy` runs once that position is committed, and only if no commit
- * followed it. The engine holds its writer in between.
+ * A leader's WAL runs ahead of the majority, and an uncommitted page could never be removed from the file. A
+ * read transaction that keeps SQLite from copying newer frames is not enough: SQLite then skips every page
+ * that has a newer frame, including its older versions, and counts it as copied. The file would lack changes
+ * that the checkpoint record claims, and a WAL rewound to that commit would miss them. A checkpoint therefore
+ * copies all or nothing. `pin` records the position when everything in the WAL is, or is about to be, in the
+ * log. `copy` runs once that position is committed, and only if no commit followed it. The engine holds its
+ * writer in between.
  *
- * `makeDurable` then flushes the file and writes the checkpoint record while writes continue. On a leader, SQLite restarts the
- * WAL at the next write; a follower calls `WalInjector.restartLog`.
+ * `makeDurable` then flushes the file and writes the checkpoint record while writes continue. On a leader,
+ * SQLite restarts the WAL at the next write; a follower calls `WalInjector.restartLog`.
  */
 import type Database from 'better-sqlite3';
 import { assert, must } from '../../base/assert.ts';
@@ -61,8 +62,8 @@ export class Checkpointer {
   #safe = { salt1: 0, frames: 0 };
 
   /**
-   * `guard`: a connection that is used for nothing but pins (and for being the one that is always open). `worker`: one
-   * that is in no transaction whenever `copy` is called; it may be the writer.
+   * The `guard` connection is always open and is used only for pins. The `worker` connection must have no
+   * open transaction when `copy` is called; it may be the writer.
    */
   constructor(options: {
     readonly files: DatabaseFiles;
@@ -89,9 +90,9 @@ export class Checkpointer {
   }
 
   /**
-   * Records the database's current position, replacing any older pin. `lsn` is the log's end after the last captured or
-   * applied commit. `position` goes into the checkpoint record, and must be committed and not after `lsn`. Call while
-   * no write transaction is open.
+   * Records the database's current position, replacing any older pin. `lsn` is the log's end after the last
+   * captured or applied commit. `position` goes into the checkpoint record, and must be committed and not
+   * after `lsn`. Call while no write transaction is open.
    */
   pin(position: LogPosition, lsn: Lsn): void {
     assert(position.lsn <= lsn, 'the record starts redo no later than what was copied');
@@ -104,8 +105,8 @@ export class Checkpointer {
   }
 
   /**
-   * Another program has checkpointed this WAL since the last `copy`. It may have left pages out for the sake of frames that are
-   * not committed: the WAL must not be rewound.
+   * True if another program has checkpointed this WAL since the last `copy`. It may have skipped pages that
+   * have uncommitted frames, so the WAL must not be rewound.
    */
   wasCopiedByAnother(): boolean {
     this.#header.read();
@@ -146,8 +147,8 @@ export class Checkpointer {
   }
 
   /**
-   * Copies and empties a WAL that is above its limit, blocking the thread for up to `waitMs` while readers finish. Call
-   * only while the majority has committed every local commit, at `position`.
+   * Copies and empties a WAL that is above its limit, blocking the thread for up to `waitMs` while readers
+   * finish. Call only while the majority has committed every local commit, at `position`.
    */
   copyAll(position: LogPosition, waitMs: number): CopyOutcome {
     this.release();

@@ -1,6 +1,7 @@
 /**
- * Guards a database that is closed while its tenant is idle. Nothing captures a commit that another program makes in that
- * time, so it must not be served: it is discarded if it is still in the WAL, and counts as damage if it reached the file.
+ * Guards a database that is closed while its tenant is idle. Nothing captures a commit that another program
+ * makes in that time, so it must not be served: it is discarded if it is still in the WAL, and counts as
+ * damage if it reached the file.
  */
 import fs from 'node:fs';
 import { reopenCheckBytes } from '../limits.ts';
@@ -16,8 +17,8 @@ export function fileVersion(path: string): string {
 }
 
 /**
- * Checks a database that was closed with an empty WAL, when its file had `version`. Verifies the first and last pages, or all
- * of them if the file has changed. Throws OBS_TENANT_PAGE_DAMAGED, OBS_TENANT_FILE_IN_USE.
+ * Checks a database that was closed with an empty WAL, when its file had `version`. Verifies the first and
+ * last pages, or all of them if the file has changed. Throws OBS_TENANT_PAGE_DAMAGED, OBS_TENANT_FILE_IN_USE.
  */
 export function checkBeforeReopening(
   path: string,

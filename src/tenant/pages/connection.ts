@@ -1,4 +1,4 @@
-/** The SQLite connection type used in this folder. A connection belongs to one thread and is never passed to another. */
+/** The SQLite connection type used in this folder. A connection is never passed to another thread. */
 import type Database from 'better-sqlite3';
 
 export type Connection = Database.Database;

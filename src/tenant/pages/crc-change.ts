@@ -1,7 +1,8 @@
 /**
- * Derives the CRC-32 of a page from that of its previous image and the bytes that changed. A CRC is linear: the two checksums
- * differ by the remainder of `old XOR new`, and a run of n zero bytes multiplies a remainder by x^(8n). zlib's `crc32_combine`
- * uses the same property. Polynomials are reflected, as in zlib: x^0 is the highest bit.
+ * Derives the CRC-32 of a page from that of its previous image and the bytes that changed. A CRC is linear:
+ * the two checksums differ by the remainder of `old XOR new`, and a run of n zero bytes multiplies a
+ * remainder by x^(8n). zlib's `crc32_combine` uses the same property. Polynomials are reflected, as in zlib:
+ * x^0 is the highest bit.
  */
 import type { DeltaRanges } from '../../codec/page-delta.ts';
 

@@ -1,10 +1,10 @@
 /**
- * A cache of recent page images for all tenants of a thread, so that a page that changes again need not be read again. A read
- * costs more than the rest of capturing a page. The cache has a fixed size, is two-way set-associative, and keeps the more
- * recently used entry.
+ * A cache of recent page images for all tenants of a thread, so that a page that changes again need not be
+ * read again. A read costs more than the rest of capturing a page. The cache has a fixed size, is two-way
+ * set-associative, and keeps the more recently used entry.
  *
- * An image is found only under the key it was stored with. A key identifies one database and one term of its log. A caller
- * that forgets what it has logged takes a new key, which makes the old images unreachable.
+ * An image is found only under the key it was stored with. A key identifies one database and one term of its
+ * log. A caller that forgets what it has logged takes a new key, which makes the old images unreachable.
  */
 import { assert } from '../../base/assert.ts';
 import type { DeltaRanges } from '../../codec/page-delta.ts';
@@ -13,7 +13,7 @@ import { imageCacheBytes } from '../limits.ts';
 
 /** Larger pages are not cached. */
 const slotBytes = 4_096;
-/** Slots come in pairs. A page may be in either slot of its pair, and the less recently used one is evicted. */
+/** Slots come in pairs. A page may be in either slot of its pair; the less recently used one is evicted. */
 const pairBits = Math.floor(Math.log2(imageCacheBytes / slotBytes)) - 1;
 const slots = 2 ** (pairBits + 1);
 
@@ -50,7 +50,7 @@ export class ImageCache {
     this.memory.bytes.set(image.subarray(at, at + pageBytes), slot * slotBytes);
   }
 
-  /** Updates the cached image at offset `found` to `image[at, …)`, which differs from it only in `changes`. */
+  /** Updates the cached image at offset `found` to `image[at, …)`, which differs only in `changes`. */
   change(found: number, image: WordBuffer, at: number, changes: DeltaRanges): void {
     const slot = found / slotBytes;
     this.#newest[slot >> 1] = slot & 1;
@@ -71,6 +71,6 @@ export class ImageCache {
   }
 }
 
-/** A database's pages map to consecutive pairs from an offset set by its key, so they do not evict each other early. */
+/** A database's pages map to consecutive pairs, offset by its key, so they do not evict each other early. */
 const pairOf = (key: number, pgno: number): number =>
   (pgno + (Math.imul(key, 0x9e_37_79_b1) >>> (32 - pairBits))) & (slots / 2 - 1);

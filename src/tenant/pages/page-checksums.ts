@@ -1,9 +1,9 @@
 /**
  * The checksum of every page of an open database, in the file and in the WAL, and the checks against them.
  *
- * A checksum is computed when a page is captured or injected, from an image whose predecessor was verified. It moves to the
- * file's table when SQLite copies the frame. Must never compute a checksum from the disk for a page that has one: that would
- * approve damage. A page without one (0) gets it when the file is first read.
+ * A checksum is computed when a page is captured or injected, from an image whose predecessor was verified.
+ * It moves to the file's table when SQLite copies the frame. Must never compute a checksum from the disk for
+ * a page that has one: that would approve damage. A page without one (0) gets it when the file is first read.
  *
  * A failed check throws OBS_TENANT_PAGE_DAMAGED, and `damage` keeps the first such error.
  */
@@ -103,7 +103,7 @@ export class PageChecksums {
     this.#record(frame, pgno, pageChecksum(page));
   }
 
-  /** Like `written`, for a page that differs from its `previous` image in `ranges`. Cheaper for small changes. */
+  /** Like `written`, but cheaper for a page that differs from `previous` only in small `ranges`. */
   changed(frame: number, pgno: number, page: Uint8Array, previous: Uint8Array, ranges: DeltaRanges): void {
     const old = this.#newest(pgno);
     // 0 is no checksum, and 1 may stand for 0.
@@ -142,7 +142,7 @@ export class PageChecksums {
     this.#mark = mark;
   }
 
-  /** Accounts for the frames that SQLite has copied into the file, and for a WAL restart. Call between commits. */
+  /** Accounts for frames that SQLite copied into the file, and for a WAL restart. Call between commits. */
   followCopies(): void {
     const header = this.#header;
     header.read();
@@ -202,7 +202,7 @@ export class PageChecksums {
     throw this.#damaged(pgno, this.#frameOf.get(pgno) === 0 ? 'the file' : 'the WAL', page.length);
   }
 
-  /** Reads the newest image of a page from where SQLite reads it, and verifies it. False if there is no such page. */
+  /** Reads and verifies a page's newest image, from where SQLite reads it. Returns false if there is none. */
   read(pgno: number, into: Uint8Array): boolean {
     const { frameBytes, pageBytes } = this.#files;
     const frame = this.#frameOf.get(pgno);
@@ -224,7 +224,7 @@ export class PageChecksums {
     }
   }
 
-  /** Verifies bytes that were just read from the file at `position`, a page boundary. Empty bytes are the end of the file. */
+  /** Verifies bytes just read from the file at `position`, a page boundary. No bytes means end of file. */
   verifyFile(position: number, bytes: Uint8Array): void {
     this.followCopies();
     const { pageBytes } = this.#files;
@@ -260,7 +260,7 @@ export class PageChecksums {
         if (this.#frameOf.get(pgno) !== 0) this.read(pgno, previous.bytes);
       }
     } catch (error) {
-      // An unreadable sector is damage to repair. As a disk failure it would stop the server again at every start.
+      // An unreadable sector is damage to repair. As a disk failure it would stop the server at every start.
       if (!isObError(error, 'OBS_TENANT_FILE_FAILED')) throw error;
       this.#damage ??= pageDamaged(path, first, `it or a following page is unreadable (${error.message})`);
       throw this.#damage;
@@ -268,7 +268,7 @@ export class PageChecksums {
     return { pages: count, bytes: count * pageBytes, isLast: first + count > pages };
   }
 
-  /** A copy that failed halfway, or another program's, may have put any of the page's frames into the file. */
+  /** A partial copy, or another program's, may have put any of the page's frames into the file. */
   #isInWal(pgno: number, checksum: number): boolean {
     for (let frame = this.#frameOf.get(pgno); frame !== 0; frame = this.#replacedAt.get(frame)) {
       if (this.#checksumAt.get(frame) === checksum) return true;

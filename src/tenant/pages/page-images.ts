@@ -1,9 +1,10 @@
 /**
- * The images of the pages that a group of redo records touches, built by writing each record's ranges over the page's previous
- * image. Memory is bounded: when it is full, the owner writes out the images and continues.
+ * The images of the pages that a group of redo records touches, built by writing each record's ranges over
+ * the page's previous image. Memory is bounded: when it is full, the owner writes out the images and
+ * continues.
  *
- * A page that a record truncates away is dropped; a later record that brings it back contains the whole page. Must never write
- * a range over an image other than the one the leader compared against.
+ * A page that a record truncates away is dropped; a later record that brings it back contains the whole page.
+ * Must never write a range over an image other than the one the leader compared against.
  *
  * All tenants of a thread share one buffer. A group is built and written in one synchronous call.
  */
@@ -90,7 +91,7 @@ export class PageImages implements RedoVisitor {
     this.databasePages = redo.databasePages;
   }
 
-  /** The same as `apply` for each record. Many changes are applied page by page, so that each page is read and written once. */
+  /** Like `apply` for each record, but orders many changes by page, to read and write each page once. */
   applyAll(records: readonly DecodedRedo[]): void {
     const before = this.databasePages;
     if (!isWorthSorting(records, before)) {

@@ -1,6 +1,7 @@
 /**
- * Orders the page changes of many redo records by page. A change reads and writes only its own page, so the result is the same
- * as in log order, provided that the changes of one page keep their order and no record shrinks the database.
+ * Orders the page changes of many redo records by page. A change reads and writes only its own page, so the
+ * result is the same as in log order, provided that the changes of one page keep their order and no record
+ * shrinks the database.
  */
 import { type DecodedRedo, type RedoVisitor, visitRedoPage } from '../../codec/redo.ts';
 
@@ -36,7 +37,7 @@ class PageNumber implements RedoVisitor {
   range(): void {}
 }
 
-/** `visit` gets the index of a change's record, its offset in the body, and whether it is the first change of its page. */
+/** `visit` gets a change's record index, its offset in the body, and whether it is the first of its page. */
 export function forEachByPage(
   records: readonly DecodedRedo[],
   visit: (record: number, at: number, isNextPage: boolean) => void,

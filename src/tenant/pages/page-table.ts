@@ -1,6 +1,6 @@
 /**
- * Maps a page number to an integer (0 if unset), such as the newest WAL frame of the page or the slot of its image. Uses four
- * bytes per page and grows on demand.
+ * Maps a page number to an integer (0 if unset), such as the newest WAL frame of the page or the slot of its
+ * image. Uses four bytes per page and grows on demand.
  */
 import { assert } from '../../base/assert.ts';
 

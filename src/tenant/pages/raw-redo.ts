@@ -1,11 +1,12 @@
 /**
- * Offline recovery: writes redo directly into the database file, without SQLite. Redo is idempotent, so it overwrites any page
- * torn by a crash, provided that it starts at the last durable checkpoint and ends at or after the newest LSN whose pages may
- * have reached the file. The whole committed log satisfies that. Pages that a failed sync left only in the page cache are
- * rewritten too, because redo starts no later than the last successful sync.
+ * Offline recovery: writes redo directly into the database file, without SQLite. Redo is idempotent, so it
+ * overwrites any page torn by a crash, provided that it starts at the last durable checkpoint and ends at or
+ * after the newest LSN whose pages may have reached the file. The whole committed log satisfies that. Pages
+ * that a failed sync left only in the page cache are rewritten too, because redo starts no later than the
+ * last successful sync.
  *
- * Must never run while a connection of any process has the file open, or while a `-wal` has frames: call `dropSideFiles` and
- * `refuseForeignHolders` (recovery-guard.ts) first.
+ * Must never run while a connection of any process has the file open, or while a `-wal` has frames: call
+ * `dropSideFiles` and `refuseForeignHolders` (recovery-guard.ts) first.
  */
 import fs from 'node:fs';
 import { dirname } from 'node:path';
@@ -25,8 +26,8 @@ export class RawRedo implements PageImageOwner {
   #finished = false;
 
   /**
-   * Opens the file, or creates it (mode 0600). `databasePages`: its size at the checkpoint that redo starts from; 0 for
-   * a file made from the log alone. Close with `finish` or `abandon`.
+   * Opens the file, or creates it (mode 0600). `databasePages` is its size at the checkpoint where redo
+   * starts, or 0 for a file built from the log alone. Close with `finish` or `abandon`.
    */
   constructor(path: string, options: { readonly pageBytes: number; readonly databasePages: number }) {
     this.#path = path;

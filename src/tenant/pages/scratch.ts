@@ -1,6 +1,6 @@
 /**
- * Scratch buffers shared by all tenants of a worker thread. All code in this folder is synchronous, so a caller finishes with
- * a buffer before any other can run. No returned value may point into these buffers.
+ * Scratch buffers shared by all tenants of a worker thread. All code in this folder is synchronous, so a
+ * caller finishes with a buffer before any other can run. No returned value may point into these buffers.
  */
 import { RedoEncoder } from '../../codec/redo.ts';
 import { type WordBuffer, wordBuffer } from '../../codec/word-buffer.ts';

@@ -1,23 +1,25 @@
 /**
- * Redo capture on the leader: after each COMMIT, turns the frames that it appended to the WAL into one redo body.
+ * Redo capture on the leader: after each COMMIT, turns the frames that it appended to the WAL into one redo
+ * body.
  *
- * A page that this leader has logged before is logged as a delta against its previous image. Any other page is logged
- * whole. Either way the previous image is read from where SQLite read it, and verified; so are the pages that a commit
- * truncates, whose content it may have moved. If one is damaged, the commit is not captured and must be rewound. That read is
- * skipped while SQLite cannot have read the page either, because it is still in the writer's page cache from an earlier commit.
- * The previous image then comes from the thread's image cache.
+ * A page that this leader has logged before is logged as a delta against its previous image. Any other page
+ * is logged whole. Either way the previous image is read from where SQLite read it, and verified; so are the
+ * pages that a commit truncates, whose content it may have moved. If one is damaged, the commit is not
+ * captured and must be rewound. That read is skipped while SQLite cannot have read the page either, because
+ * it is still in the writer's page cache from an earlier commit. The previous image then comes from the
+ * thread's image cache.
  *
- * Frames of pages beyond the commit's
- * database size (spilled, then truncated by the same transaction) are neither logged nor used as the base of a delta.
+ * Frames of pages beyond the commit's database size (spilled, then truncated by the same transaction) are
+ * neither logged nor used as the base of a delta.
  *
- * Must never miss a commit: a delta against an image that is not in the log would corrupt every standby. SQLite counts its
- * commits in the wal-index, and that count must have grown by exactly the number of commit frames seen. Otherwise capture
- * throws OBS_TENANT_CAPTURE_LOST and this replica must step down.
+ * Must never miss a commit: a delta against an image that is not in the log would corrupt every standby.
+ * SQLite counts its commits in the wal-index, and that count must have grown by exactly the number of commit
+ * frames seen. Otherwise capture throws OBS_TENANT_CAPTURE_LOST and this replica must step down.
  *
- * Reading the wal-index costs as much as reading the frames, so it is skipped when the frames alone prove what was committed:
- * no frame of this WAL generation followed the last commit, and now one commit follows it, again with nothing after it. This
- * is checked, not assumed, because rollbacks, failed commits and rewinds leave such frames. The count is still compared
- * periodically, and whenever anything else is found.
+ * Reading the wal-index costs as much as reading the frames, so it is skipped when the frames alone prove
+ * what was committed: no frame of this WAL generation followed the last commit, and now one commit follows
+ * it, again with nothing after it. This is checked, not assumed, because rollbacks, failed commits and
+ * rewinds leave such frames. The count is still compared periodically, and whenever anything else is found.
  */
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -121,8 +123,9 @@ export class WalCapture {
   }
 
   /**
-   * Returns the commits since the last call as one record of `transactions` client transactions, or undefined if there
-   * were none. Call after every statement that may have committed, while the writer has no open transaction.
+   * Returns the commits since the last call as one record of `transactions` client transactions, or undefined
+   * if there were none. Call after every statement that may have committed, while the writer has no open
+   * transaction.
    */
   capture(transactions: number): CapturedCommit | undefined {
     const isProven = this.#endsClean && this.#uncounted < uncountedCapturesMax;
@@ -147,13 +150,14 @@ export class WalCapture {
   }
 
   /**
-   * Call after a failed commit or another program's. All its frames may be in the WAL without ever becoming visible.
+   * Call after a failed commit or another program's. All its frames may be in the WAL without ever becoming
+   * visible.
    */
   commitFailed(): void {
     this.#endsClean = false;
   }
 
-  /** Captures one commit from its frames alone. Returns undefined, with nothing changed, if they do not prove it. */
+  /** Captures one commit from its frames alone. If they do not prove it, only returns undefined. */
   #captureNext(transactions: number): CapturedCommit | undefined {
     const { frameBytes, pageBytes } = this.#files;
     const { encoder, frames } = threadScratch();

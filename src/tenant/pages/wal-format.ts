@@ -1,9 +1,9 @@
 /**
  * The byte layout of SQLite's `-wal` file and of the page index in its `-shm` file (format 3007000). Pure.
  *
- * WAL: a 32-byte header, then frames of a 24-byte header and a page. Numbers are big-endian; checksums are computed over
- * little-endian words. Index: regions of 32 KiB, each with 4096 page numbers and a hash table of 8192 two-byte slots. In the
- * first region, the header takes up 136 bytes of the page numbers.
+ * WAL: a 32-byte header, then frames of a 24-byte header and a page. Numbers are big-endian; checksums are
+ * computed over little-endian words. Index: regions of 32 KiB, each with 4096 page numbers and a hash table
+ * of 8192 two-byte slots. In the first region, the header takes up 136 bytes of the page numbers.
  */
 
 export const walHeaderBytes = 32;
@@ -21,8 +21,8 @@ const firstRegionFrames = 4_062;
 export const indexHeaderBytes = 136;
 
 /**
- * A place in a WAL: everything up to `frame` (counted from 1; 0 is the start) in the generation that the salts name.
- * The salts are words as they lie in memory. `databasePages` is the size of the database there.
+ * A position in a WAL: everything up to `frame` (counted from 1; 0 is the start) in the generation that the
+ * salts identify. The salts are in native byte order. `databasePages` is the database's size there.
  */
 export interface WalMark {
   readonly salt1: number;

@@ -1,9 +1,10 @@
 /**
  * Reads and writes the wal-index (`-shm`) header of a database while SQLite has it mapped.
  *
- * Every read checks the version, the byte order, the checksum, and that both copies are equal. Writes require SQLite's write
- * lock (an open BEGIN IMMEDIATE), and the lock bytes are never written. Readers read copy 0, then copy 1, and require them to
- * be equal. Copy 1 is therefore written first, and the new state becomes visible when copy 0 is complete.
+ * Every read checks the version, the byte order, the checksum, and that both copies are equal. Writes require
+ * SQLite's write lock (an open BEGIN IMMEDIATE), and the lock bytes are never written. Readers read copy 0,
+ * then copy 1, and require them to be equal. Copy 1 is therefore written first, and the new state becomes
+ * visible when copy 0 is complete.
  */
 import { ObError } from '../../base/errors.ts';
 import { wordBuffer } from '../../codec/word-buffer.ts';

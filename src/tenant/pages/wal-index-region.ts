@@ -1,9 +1,10 @@
 /**
  * One region of the wal-index (`-shm`): the page numbers of up to 4096 frames and their hash table.
  *
- * Written only under SQLite's write lock. Entries after the last committed frame are invisible to readers, but would become
- * visible when the WAL grows past them, so entries left by a dead writer are cleared first. Writes start and end on 8-byte
- * boundaries: unaligned words have been observed torn through a mapping, aligned words never.
+ * Written only under SQLite's write lock. Entries after the last committed frame are invisible to readers,
+ * but would become visible when the WAL grows past them, so entries left by a dead writer are cleared first.
+ * Writes start and end on 8-byte boundaries: unaligned words have been observed torn through a mapping,
+ * aligned words never.
  */
 import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -51,8 +52,8 @@ export class WalIndexRegion {
   }
 
   /**
-   * Loads the first `used` entries of the shared region. Any later entries, left by a dead writer, are cleared here and
-   * in the file before they can become visible. Returns the page number of each entry.
+   * Loads the first `used` entries of the shared region. Any later entries, left by a dead writer, are
+   * cleared here and in the file before they can become visible. Returns the page number of each entry.
    */
   load(files: DatabaseFiles, used: number): Uint32Array {
     assert(used <= framesInRegion(this.#region), 'a region indexes a bounded number of frames');
@@ -97,8 +98,9 @@ export class WalIndexRegion {
   }
 
   /**
-   * Writes what `add` changed: page numbers before the slots that point at them, so that a reader that finds a slot
-   * finds its page. A region that was empty is written whole, which also clears what an older generation left there.
+   * Writes what `add` changed: page numbers before the slots that point at them, so that a reader that finds
+   * a slot finds its page. A region that was empty is written whole, which also clears what an older
+   * generation left there.
    */
   write(files: DatabaseFiles): void {
     if (this.#used === this.#writtenUpTo) return;
@@ -117,7 +119,7 @@ export class WalIndexRegion {
     this.#settled();
   }
 
-  /** Clears everything after the first `used` entries in the shared region: slots first, then page numbers. */
+  /** Clears the shared region after its first `used` entries: slots first, then page numbers. */
   #writeBehind(files: DatabaseFiles, used: number): void {
     const position = this.#region * regionBytes;
     files.writeShm(this.#bytes, regionSlotsAt, regionBytes - regionSlotsAt, position + regionSlotsAt);

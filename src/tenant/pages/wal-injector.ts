@@ -1,11 +1,11 @@
 /**
- * Applies redo on a follower that serves reads. Redo is appended as WAL frames under SQLite's own write lock, and becomes
- * visible to all readers at once when the wal-index header is published. Readers in any process keep their snapshots; they
- * never wait for the injector and never block it.
+ * Applies redo on a follower that serves reads. Redo is appended as WAL frames under SQLite's own write lock,
+ * and becomes visible to all readers at once when the wal-index header is published. Readers in any process
+ * keep their snapshots; they never wait for the injector and never block it.
  *
- * Several records are combined into one commit, and a page that they all touch into one frame. Nothing is visible until the
- * header is written. An exception before that leaves the database unchanged, and the next call rereads the shared state, which
- * also clears what the failed call left in the index.
+ * Several records are combined into one commit, and a page that they all touch into one frame. Nothing is
+ * visible until the header is written. An exception before that leaves the database unchanged, and the next
+ * call rereads the shared state, which also clears what the failed call left in the index.
  *
  * A base image that is read from the disk is verified before ranges are written over it.
  *
@@ -51,7 +51,7 @@ export class WalInjector implements PageImageOwner {
   readonly #header: WalIndexHeader;
   readonly #images: PageImages;
   readonly #pageChecksums: PageChecksums;
-  /** Maps a page to its newest frame, including the running group's, or to 0 if it is in the database file. */
+  /** Maps a page to its newest frame, including the running group's, or to 0 if it is in the file. */
   readonly #frameOf = new PageTable();
   /** The key of this database's images in the thread's cache. */
   #imageKey = threadScratch().images.newKey();
@@ -92,8 +92,9 @@ export class WalInjector implements PageImageOwner {
   }
 
   /**
-   * Makes the records visible as one commit. Throws OBS_TENANT_REDO_CORRUPT if one does not fit this database,
-   * OBS_TENANT_PAGE_DAMAGED, or OBS_TENANT_FILE_FAILED if a file cannot be written; then nothing is visible.
+   * Makes the records visible as one commit. Throws OBS_TENANT_REDO_CORRUPT if one does not fit this
+   * database, OBS_TENANT_PAGE_DAMAGED, or OBS_TENANT_FILE_FAILED if a file cannot be written; then nothing is
+   * visible.
    */
   apply(records: readonly DecodedRedo[]): void {
     const last = records.at(-1);
@@ -110,11 +111,11 @@ export class WalInjector implements PageImageOwner {
   }
 
   /**
-   * Lets SQLite start the WAL again at its first frame, once a checkpoint has copied all of it. Returns false if it did
-   * not, because readers still use it (call again later) or because it is not all copied.
+   * Lets SQLite start the WAL again at its first frame, once a checkpoint has copied all of it. Returns false
+   * if it did not, because readers still use it (call again later) or because it is not all copied.
    *
-   * Only SQLite can take the locks for that, so this makes it write: a page 1 with another change counter. The true
-   * page 1 follows at once as the next frame.
+   * Only SQLite can take the locks for that, so this makes it write: a page 1 with another change counter.
+   * The true page 1 follows at once as the next frame.
    */
   restartLog(): boolean {
     const header = this.#header;
@@ -131,7 +132,7 @@ export class WalInjector implements PageImageOwner {
     return header.salt1 !== salt1 || header.salt2 !== salt2;
   }
 
-  /** Completes a `restartLog` that failed halfway, so that the temporary page 1 is neither copied nor built on. */
+  /** Completes a failed `restartLog`, so that the temporary page 1 is neither copied nor built on. */
   restorePageOne(): void {
     if (this.#truePageOne !== undefined) this.#locked(() => {});
   }
@@ -197,7 +198,7 @@ export class WalInjector implements PageImageOwner {
           this.#known = undefined;
           this.#pageChecksums.rewind();
         }
-        // Never ROLLBACK: it would make this connection take our header for its own and keep its old page cache.
+        // Never ROLLBACK: the connection would mistake our header for its own and keep its old page cache.
         this.#commit.run();
       }
     });

@@ -1,10 +1,11 @@
 /**
- * Undo on a replica that lost leadership: truncates the WAL in place to an earlier commit. Nothing after that commit may have
- * reached the database file. The checkpointer guarantees this by copying only majority-committed pages, and this module
- * asserts it.
+ * Undo on a replica that lost leadership: truncates the WAL in place to an earlier commit. Nothing after that
+ * commit may have reached the database file. The checkpointer guarantees this by copying only
+ * majority-committed pages, and this module asserts it.
  *
- * The header is rewound first, so that no reader maps a frame that is about to be removed. Then the later index entries are
- * cleared, and finally the frames, whose checksums are still valid and which a later recovery would otherwise restore.
+ * The header is rewound first, so that no reader maps a frame that is about to be removed. Then the later
+ * index entries are cleared, and finally the frames, whose checksums are still valid and which a later
+ * recovery would otherwise restore.
  */
 import { assert } from '../../base/assert.ts';
 import { wordBuffer } from '../../codec/word-buffer.ts';
@@ -23,9 +24,9 @@ import { WalIndexRegion } from './wal-index-region.ts';
 import { takeWriteLock } from './write-lock.ts';
 
 /**
- * Makes `mark` the last commit again. `connection` is read-write and in no transaction, and no read transaction of
- * this process is open on a later commit. Returns false, with nothing changed, if the WAL was restarted since the mark
- * or never got there; then close the database and recover it from the log.
+ * Makes `mark` the last commit again. `connection` is read-write and in no transaction, and no read
+ * transaction of this process is open on a later commit. Returns false, with nothing changed, if the WAL was
+ * restarted since the mark or never got there; then close the database and recover it from the log.
  */
 export function rewindWal(files: DatabaseFiles, connection: Connection, mark: WalMark): boolean {
   takeWriteLock(connection.prepare('BEGIN IMMEDIATE'), files.path);

@@ -1,6 +1,6 @@
 /**
- * Converts values to and from SQLite. Integers are bound as INTEGER (the binding would make them REAL). They are returned as a
- * number if that is exact, and otherwise as a bigint. No value is ever rounded silently.
+ * Converts values to and from SQLite. Integers are bound as INTEGER (the binding would make them REAL). They
+ * are returned as a number if that is exact, and otherwise as a bigint. No value is ever rounded silently.
  */
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * What a table declares about the columns of a result: their MySQL types, keys and constraints. SQLite reports its own type, which
- * differs for row ids, ENUM, SET and binary strings.
+ * What a table declares about the columns of a result: their MySQL types, keys and constraints. SQLite
+ * reports its own type, which differs for row ids, ENUM, SET and binary strings.
  */
 import { type Column, columnAttribute } from '../../base/cell.ts';
 import { storedTable } from '../../base/stored-schema.ts';

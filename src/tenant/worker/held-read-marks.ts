@@ -1,14 +1,16 @@
 /**
- * Avoids most of SQLite's locking on a busy leader: four of the six `fcntl` calls of a commit, and both calls of a read.
+ * Avoids most of SQLite's locking on a busy leader: four of the six `fcntl` calls of a commit, and both calls
+ * of a read.
  *
- * A transaction in WAL mode begins by moving one of the four read marks to the end of the WAL and locking it. If all four are
- * locked, it shares the newest one unchanged. That is equally safe: a mark only limits how far a checkpoint may copy, and the
- * transaction still sees the last commit (sqlite.org/walformat.html, "WAL Locks"; `walTryBeginRead` in wal.c). SQLite also
- * makes no system call for a lock that another connection of the process holds. So four idle connections each keep a
- * transaction open on a separate mark.
+ * A transaction in WAL mode begins by moving one of the four read marks to the end of the WAL and locking it.
+ * If all four are locked, it shares the newest one unchanged. That is equally safe: a mark only limits how
+ * far a checkpoint may copy, and the transaction still sees the last commit (sqlite.org/walformat.html, "WAL
+ * Locks"; `walTryBeginRead` in wal.c). SQLite also makes no system call for a lock that another connection of
+ * the process holds. So four idle connections each keep a transaction open on a separate mark.
  *
- * They block checkpoints like any reader, and so does a reader that shares their mark, for as long as it reads. The marks must
- * be released before the WAL is copied or rewound. Only performance may depend on their being held.
+ * They block checkpoints like any reader, and so does a reader that shares their mark, for as long as it
+ * reads. The marks must be released before the WAL is copied or rewound. Only performance may depend on their
+ * being held.
  */
 import { busyTenantsMax, busyWindowCommits } from '../limits.ts';
 import type { SqlConnection } from './sql-connection.ts';
@@ -17,7 +19,7 @@ import { isSqliteError } from '../sqlite-errors.ts';
 /** SQLite's WAL_NREADER, less the mark for readers that use only the database file. */
 const readMarks = 4;
 
-/** Finds the tenants of a thread that justify four more connections: those with a large share of recent commits. */
+/** Finds a thread's tenants that justify four more connections by their large share of recent commits. */
 class CommitShares {
   /** Commit counts in this window, for the tenants that committed in it or were busy in the previous one. */
   readonly #commits = new Map<HeldReadMarks, number>();
@@ -54,7 +56,7 @@ export class HeldReadMarks {
     this.#openReader = openReader;
   }
 
-  /** After each commit of a leader. One mark is taken at a time: readers of the same commit would share theirs. */
+  /** Call after each commit of a leader. Takes one mark, because readers of one commit would share theirs. */
   onCommit(): void {
     threadShares.count(this);
     if (!this.#isBusy || this.#held === readMarks) return;
@@ -63,7 +65,7 @@ export class HeldReadMarks {
       this.#held++;
     } catch (error) {
       if (!isSqliteError(error)) throw error;
-      // The process is out of descriptors or memory. The commit is unaffected, and the next window tries again.
+      // The process is out of descriptors or memory. The commit is unaffected, and the next window retries.
       this.close();
     }
   }
@@ -78,13 +80,13 @@ export class HeldReadMarks {
     while (this.#held > 0) this.#holders[--this.#held]?.commit();
   }
 
-  /** A long reader needs its own mark, or no checkpoint could reach its snapshot. No mark is held for this window. */
+  /** Holds no mark in this window: a long reader needs its own, or no checkpoint could reach its snapshot. */
   beforeLongReader(): void {
     this.#isBusy = false;
     this.release();
   }
 
-  /** Closes the holders until the tenant is busy again. SQLite keeps their descriptors for later connections. */
+  /** Closes the holders until the tenant is busy again. SQLite keeps their descriptors for reuse. */
   close(): void {
     threadShares.forget(this);
     this.#isBusy = false;

@@ -1,5 +1,6 @@
 /**
- * The hot snapshots that are being read from one database, in its worker. Every chunk is verified before it is sent.
+ * The hot snapshots that are being read from one database, in its worker. Every chunk is verified before it
+ * is sent.
  */
 import { ObError } from '../../base/errors.ts';
 import { type Lsn, lsn } from '../../base/scalars.ts';
@@ -37,7 +38,7 @@ export class OpenSnapshots {
     return { snapshot, start, startPages, pageBytes: files.pageBytes };
   }
 
-  /** Returns the next chunk or, at the end, the minimum redo LSN. `openedLsn`: the file's LSN when it was opened. */
+  /** Returns the next chunk or, at the end, the minimum redo LSN. The file was at `openedLsn` when opened. */
   read(snapshot: number, checksums: PageChecksums, openedLsn: Lsn): SnapshotPiece | SnapshotEnd {
     const source = this.#sources.get(snapshot);
     if (source === undefined) {

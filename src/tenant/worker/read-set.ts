@@ -1,7 +1,7 @@
 /**
- * The reads of a REPEATABLE READ transaction, in the worker. SQLite cannot write on an old snapshot, and knows only that
- * something has changed since. If every read gives the same rows now, the transaction could as well have begun now, so it may
- * move to the current state. CockroachDB calls this a read refresh.
+ * The reads of a REPEATABLE READ transaction, in the worker. SQLite cannot write on an old snapshot, and
+ * knows only that something has changed since. If every read gives the same rows now, the transaction could
+ * as well have begun now, so it may move to the current state. CockroachDB calls this a read refresh.
  *
  * Must never report a match that it has not seen: any doubt or limit counts as a change.
  */
@@ -34,7 +34,7 @@ export class ReadSet {
   #bytes = 0;
   #ms = 0;
 
-  /** `keepsResults`: reads are compared with what the client was shown, and one that failed cannot be compared. */
+  /** With `keepsResults`, reads are compared with what the client saw. A failed read cannot be compared. */
   constructor(keepsResults: boolean) {
     this.#keepsResults = keepsResults;
   }
@@ -62,7 +62,7 @@ export class ReadSet {
     this.#reads = undefined;
   }
 
-  /** Without kept results both sides run now, so that a condition on the current time does not count as a change. */
+  /** Without kept results both sides run now, so a condition on the current time is not seen as a change. */
   isSameOn(snapshot: SqlConnection, current: SqlConnection): boolean {
     try {
       // The tables may have grown since the reads were timed.

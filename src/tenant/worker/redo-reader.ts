@@ -1,8 +1,9 @@
 /**
- * Extracts redo from the log: verifies chunks of committed groups and yields the redo records they complete, in order. Other
- * entry kinds change no page and are skipped. Bytes that fail verification are rejected with OBS_TENANT_REDO_CORRUPT. A chunk
- * is consumed only after its records have been used. If that fails, the same position must be read again and later chunks are
- * rejected, because skipped redo would be missing permanently (D2).
+ * Extracts redo from the log: verifies chunks of committed groups and yields the redo records they complete,
+ * in order. Other entry kinds change no page and are skipped. Bytes that fail verification are rejected with
+ * OBS_TENANT_REDO_CORRUPT. A chunk is consumed only after its records have been used. If that fails, the same
+ * position must be read again and later chunks are rejected, because skipped redo would be missing
+ * permanently (D2).
  */
 import { ObError } from '../../base/errors.ts';
 import type { LogChunk, LogPosition } from '../../base/log-access.ts';
@@ -30,7 +31,10 @@ export class RedoReader {
     return this.#assembler.resume;
   }
 
-  /** `use` gets the records that the chunk completes, and their ends. The chunk must start at `position`, which moves when `use` returns. */
+  /**
+   * `use` gets the records that the chunk completes, and their ends. The chunk must start at `position`,
+   * which moves when `use` returns.
+   */
   take(chunk: LogChunk, use: (records: readonly DecodedRedo[], endLsns: readonly Lsn[]) => void): void {
     const applied = this.#assembler.position.lsn;
     if (chunk.start.lsn !== applied) {

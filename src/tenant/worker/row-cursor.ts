@@ -1,4 +1,4 @@
-/** A query that is read in batches, in the worker. It keeps its connection busy until its last batch or `close`. */
+/** A query that the worker reads in batches. It occupies its connection until the last batch or `close`. */
 import type Database from 'better-sqlite3';
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
@@ -49,8 +49,9 @@ export class RowCursor {
 }
 
 /**
- * SQLite lets a column mix types, and a client is sent one type before any row. Returns three rows with the least, the
- * greatest and a floating-point value of each column that may be numeric. Text and blobs sort above numbers, so they show too.
+ * SQLite lets a column mix types, and a client is sent one type before any row. Returns three rows with the
+ * least, the greatest and a floating-point value of each column that may be numeric. Text and blobs sort
+ * above numbers, so they show too.
  */
 export function sampleValues(
   connection: Connection,

@@ -1,6 +1,6 @@
 /**
- * Entry point of a worker thread. Takes one message of requests at a time, gives each tenant a turn at its request handler, and
- * sends the replies. The last reply message asks for the next requests.
+ * Entry point of a worker thread. Takes one message of requests at a time, gives each tenant a turn at its
+ * request handler, and sends the replies. The last reply message asks for the next requests.
  */
 import { receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { type FlatMessage, flattenReplies, unflattenRequests } from '../flat-messages.ts';
@@ -118,7 +118,7 @@ function serveNestedReads(tenant: TenantHandle): void {
   if (replies.length > 0) send(false);
 }
 
-/** The long statement has ended, so they run as ordinary reads. Without checks, because ordinary messages may be arriving again. */
+/** Runs the reads left after a long statement. Checks are off, as ordinary messages may be arriving again. */
 function serveLateReads(reads: readonly ReadRequest[]): void {
   for (const read of reads) withoutChecks(() => handlerOf(read.tenant).handle(read));
 }

@@ -1,7 +1,8 @@
 /**
- * Records where each captured commit began in the WAL, so that it can be undone. Keeps a bounded number of the newest commits
- * that have not been undone; older ones were committed long ago or are left to recovery. Sequence numbers increase by one and
- * are never reused, so those of the remaining commits may have gaps of any length.
+ * Records where each captured commit began in the WAL, so that it can be undone. Keeps a bounded number of
+ * the newest commits that have not been undone; older ones were committed long ago or are left to recovery.
+ * Sequence numbers increase by one and are never reused, so those of the remaining commits may have gaps of
+ * any length.
  */
 import { assert, must } from '../../base/assert.ts';
 import { undoMarksMax } from '../limits.ts';
@@ -18,7 +19,7 @@ export class UndoMarks {
   /** The newest commit whose mark was evicted. */
   #dropped = 0;
 
-  /** @param last the number of the commit before the first that is added */
+  /** @param last The number of the commit before the first one that is added. */
   constructor(last = 0) {
     this.#last = last;
   }
@@ -36,7 +37,7 @@ export class UndoMarks {
     this.#last = sequence;
   }
 
-  /** Returns where the first remaining commit after `sequence` began, or undefined if its mark was evicted. */
+  /** Returns where the first remaining commit after `sequence` began, or undefined if that was evicted. */
   firstAfter(sequence: number): WalMark | undefined {
     if (this.#dropped > sequence) return undefined;
     const entry = this.#entryAfter(sequence);

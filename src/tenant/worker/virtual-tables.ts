@@ -1,6 +1,7 @@
 /**
- * Detects statements that may write to a virtual table. SQLite keeps no statement journal for a single-row write, but in FTS5
- * one row takes many steps, and a failed 'rebuild' leaves the index empty. A false positive costs a savepoint.
+ * Detects statements that may write to a virtual table. SQLite keeps no statement journal for a single-row
+ * write, but in FTS5 one row takes many steps, and a failed 'rebuild' leaves the index empty. A false
+ * positive costs a savepoint.
  */
 import type { Connection } from '../pages/connection.ts';
 

@@ -40,7 +40,7 @@ export interface BindOptions {
   readonly views?: MentionedViews | undefined;
   /** The collation of literals and parameters. */
   readonly collation?: Collation | undefined;
-  /** sql_mode is not strict, so INSERT may omit a column that has no default. */
+  /** True if sql_mode is not strict, so that INSERT may omit a column that has no default. */
   readonly isLenient?: boolean;
   /** Returns the kind of the value that is bound, if there is one. */
   readonly kindOf?: ((placeholder: syntax.Placeholder) => ParameterKind | undefined) | undefined;

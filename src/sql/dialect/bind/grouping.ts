@@ -1,6 +1,6 @@
 /**
- * Finds a selected column that MySQL's ONLY_FULL_GROUP_BY would refuse: one that is neither grouped nor aggregated, and that no unique
- * key or equality ties to the grouped ones. When in doubt it finds none.
+ * Finds a selected column that MySQL's ONLY_FULL_GROUP_BY would refuse: one that is neither grouped nor
+ * aggregated, and that no unique key or equality ties to the grouped ones. When in doubt it finds none.
  */
 import type { Scope } from './scope.ts';
 import {

@@ -1,4 +1,4 @@
-/** What the names in one clause can mean: the columns of its query's tables, its select items, and those of the queries around it. */
+/** Resolves the names in a clause: to its query's columns or select items, or those of enclosing queries. */
 import type { TableShape } from '../../plan.ts';
 import type { Name } from '../parse/tree.ts';
 import { typedColumns } from '../print/column-values.ts';
@@ -9,13 +9,13 @@ import { columnType, orNull } from './types.ts';
 export interface Scope {
   readonly outer: Scope | null;
   readonly sources: readonly Source[];
-  /** the columns that USING or NATURAL has merged into another table's */
+  /** The columns that USING or NATURAL has merged into another table's. */
   readonly merged?: readonly Field[];
-  /** by lower-case name, as are the next two */
+  /** This map and the next two are keyed by lower-case name. */
   readonly commonTables?: ReadonlyMap<string, Outputs>;
-  /** select items, which a name means if no column has it */
+  /** A name resolves to these select items only if no column has it. */
   readonly items?: ReadonlyMap<string, Value> | undefined;
-  /** select items, which a name means even if a column has it */
+  /** A name resolves to these select items even if a column has it. */
   readonly hidingItems?: ReadonlyMap<string, Value> | undefined;
   /** In the SET of a write: the value that an earlier assignment has given a column. */
   readonly assigned?: (field: Field, isInSubquery: boolean) => Value | undefined;

@@ -1,7 +1,7 @@
-/** How a translation asks for tables. One that is not loaded ends the translation; the session loads it and translates again. */
+/** Table lookup for translation. If a table is not loaded, the session loads it and translates again. */
 import type { TableShape } from '../../plan.ts';
 
-/** Thrown to say that the statement cannot be understood without these tables. None: without the database's stored name. */
+/** Thrown when translation needs these tables. An empty list requests the database's stored name. */
 export class TableNeeded extends Error {
   readonly tables: readonly string[];
   constructor(...tables: readonly string[]) {
@@ -13,7 +13,7 @@ export class TableNeeded extends Error {
 /** Undefined: not loaded; null: there is no such table. Records who was asked for. */
 export interface ShapeLookup {
   (name: string): TableShape | null | undefined;
-  /** the statement will be stored in the schema, so it should use only SQLite's own functions */
+  /** The statement will be stored in the schema, so it should use only SQLite's own functions. */
   readonly portable?: true;
 }
 

@@ -1,4 +1,4 @@
-/** Finds the semicolons that end statements, as opposed to those in the body of a trigger or stored routine. */
+/** Finds the semicolons that end statements, as opposed to those inside a trigger or stored routine. */
 import type { Token } from './lexer.ts';
 
 const programs = /^(trigger|procedure|function|event)$/;

@@ -1,47 +1,48 @@
 /**
- * Tokenizes SQL text as MySQL does: backslash escapes, three kinds of quotes, three kinds of comments, executable versioned
- * comments, character set introducers, hexadecimal and bit literals. Reading a literal differently from what the client's
- * escaping assumed would allow SQL injection, so the lexer never guesses: unreadable input is a syntax error.
+ * Tokenizes SQL text as MySQL does: backslash escapes, three kinds of quotes, three kinds of comments,
+ * executable versioned comments, character set introducers, hexadecimal and bit literals. Reading a literal
+ * differently from what the client's escaping assumed would allow SQL injection, so the lexer never guesses:
+ * unreadable input is a syntax error.
  *
- * With `textIsBytes`, each character is one byte, and literals are decoded as UTF-8 or kept as blobs. Must never throw for
- * any text, and never loop without consuming a character.
+ * With `textIsBytes`, each character is one byte, and literals are decoded as UTF-8 or kept as blobs. Must
+ * never throw for any text, and never loop without consuming a character.
  */
 import { dialectTokensMax } from '../../limits.ts';
 import type { LexicalMode } from '../../plan.ts';
 import { statementEnds } from './compound.ts';
 
 type TokenKind =
-  /** keyword or bare identifier; `lower` is the lower-case text */
+  /** A keyword or bare identifier. `lower` is its lower-case text. */
   | 'word'
-  /** `quoted` (or "quoted" with ANSI_QUOTES) identifier */
+  /** An identifier in backticks, or in double quotes with ANSI_QUOTES. */
   | 'quoted'
   | 'string'
   | 'number'
-  /** x'..', 0x.. and _binary '..' : bytes */
+  /** Bytes, written as x'..', 0x.. or _binary '..'. */
   | 'blob'
   | 'symbol'
   /** ? */
   | 'parameter'
-  /** @name, or @'name' */
+  /** Written as `@name` or `@'name'`. */
   | 'user-variable'
-  /** @@name, @@session.name */
+  /** Written as `@@name` or `@@session.name`. */
   | 'system-variable';
 
 export interface Token {
   readonly kind: TokenKind;
   readonly start: number;
   readonly end: number;
-  /** a word as written; the decoded name, string or number; a symbol's characters; a variable's name without @ */
+  /** A word or symbol as written, a decoded name, string or number, or a variable's name without `@`. */
   readonly text: string;
-  /** lower case of a word; '' for every other kind, so that keywords are never mistaken for quoted names */
+  /** A word in lower case. It is '' for other kinds, so that quoted names and keywords are never confused. */
   readonly lower: string;
   readonly bytes: Uint8Array | null;
-  /** whitespace or a comment precedes it */
+  /** True if whitespace or a comment precedes the token. */
   readonly spaced: boolean;
 }
 
 interface LexError {
-  /** offset of the character that cannot be read */
+  /** The offset of the character that cannot be read. */
   readonly position: number;
   readonly what: string;
 }
@@ -50,13 +51,13 @@ export interface LexResult {
   readonly tokens: readonly Token[];
   readonly semicolons: readonly number[];
   readonly error: LexError | null;
-  /** a hint asks for READ_CONSISTENCY(WEAK) */
+  /** A hint asks for READ_CONSISTENCY(WEAK). */
   readonly weak: boolean;
 }
 
 const weakHint = /\bread_consistency\s*\(\s*weak\s*\)/i;
 const versionHere = 80_000;
-/** No MySQL or MariaDB executes a comment of this version, so a dump can carry what only this server knows. */
+/** MySQL and MariaDB skip comments of this version, so a dump can carry what only this server knows. */
 export const ownVersion = 99_917;
 
 const isWordStart = (code: number): boolean =>
@@ -94,7 +95,7 @@ class Lexer {
   #at = 0;
   #spaced = false;
   #depthOfVersioned = 0;
-  /** the cached position of the next backslash */
+  /** The cached position of the next backslash. */
   #backslashAt = -1;
   readonly tokens: Token[] = [];
   readonly semicolons: number[] = [];
@@ -432,7 +433,7 @@ class Lexer {
   }
 }
 
-/** All tokens of a text, comments dropped. Never throws; an unreadable text has `error` and the tokens before it. */
+/** Returns the tokens without comments. Never throws: invalid text gives `error` and the tokens before it. */
 export function lex(text: string, mode: LexicalMode): LexResult {
   const lexer = new Lexer(text, mode);
   lexer.run();

@@ -1,4 +1,4 @@
-/** Writes names, strings and parts of statements as MySQL text that means the same under the default sql_mode, as dumps need. */
+/** Prints names, strings and clauses for dumps, as MySQL text that means the same in the default sql_mode. */
 import { quoteBytes } from '../print/fragment.ts';
 import type { Token } from './lexer.ts';
 import type { StatementText } from './statement-text.ts';

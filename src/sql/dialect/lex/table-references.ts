@@ -1,8 +1,8 @@
-/** Finds the tables and databases that a statement names, from its tokens alone. Syntax errors are left to the parsers. */
+/** Finds the tables and databases named in a statement's tokens. Syntax errors are left to the parsers. */
 import type { StatementText } from './statement-text.ts';
 
 export interface TableReference {
-  /** null: the current database */
+  /** Null means the current database. */
   readonly database: string | null;
   readonly table: string;
   /** `create`: the name of a new table or view. `column`: the qualifier of a three-part column name. */
@@ -15,11 +15,11 @@ type Use = TableReference['use'];
 
 /** The state of the scan inside one pair of parentheses. */
 interface Level {
-  /** set after SELECT, UPDATE or DELETE; before that a FROM belongs to a function such as EXTRACT */
+  /** Set after SELECT, UPDATE or DELETE; before that a FROM belongs to a function such as EXTRACT. */
   from: Use | null;
-  /** set while a comma introduces another table */
+  /** Set while a comma introduces another table. */
   list: Use | null;
-  /** set when the next name is a table */
+  /** Set when the next name is a table. */
   next: Use | null;
 }
 
@@ -68,7 +68,7 @@ export function tableReferences(statement: StatementText): readonly TableReferen
   return [...subjects(statement), ...inClauses(statement)];
 }
 
-/** The database whose objects a SHOW statement lists: null for the current one, undefined for any other statement. */
+/** Returns the database whose objects a SHOW lists (null if current), or undefined for other statements. */
 export function shownDatabase(statement: StatementText): string | null | undefined {
   if (statement.word(0) !== 'show') return undefined;
   const subject = showSubject(statement);
@@ -130,7 +130,7 @@ function shownTable(statement: StatementText): TableReference[] {
   );
 }
 
-/** The tables in queries and data changes at any depth, those after REFERENCES, and three-part column names. */
+/** Finds the tables in queries and writes at any depth, after REFERENCES, and in three-part column names. */
 function inClauses(statement: StatementText): TableReference[] {
   const found: TableReference[] = [];
   const commonTables = new Set<string>();
@@ -169,14 +169,14 @@ function definesCommonTable(statement: StatementText, after: number): boolean {
   return statement.word(at) === 'as' && statement.symbol(at + 1) === '(';
 }
 
-/** Updates `level` for the keyword at `at` and returns the index after it. Returns `at` if the token is no such keyword. */
+/** Updates `level` for the keyword at `at` and returns the index after it, or `at` for any other token. */
 function readKeyword(statement: StatementText, at: number, level: Level): number {
   const word = statement.word(at);
   const before = statement.word(at - 1);
   const expect = (next: Use | null, list: Use | null): number => {
     level.next = next;
     level.list = list;
-    // SQLite's INSERT OR IGNORE, UPDATE OR REPLACE and the like
+    // Skip the conflict clause of SQLite's INSERT OR IGNORE, UPDATE OR REPLACE and the like.
     return next === 'change' && statement.word(at + 1) === 'or' ? at + 3 : at + 1;
   };
   switch (word) {
@@ -195,7 +195,7 @@ function readKeyword(statement: StatementText, at: number, level: Level): number
     case 'join':
       return expect('read', 'read');
     case 'using':
-      // DELETE FROM t USING tables
+      // Tables follow USING in DELETE FROM t USING ….
       return level.from === 'change' && statement.symbol(at + 1) !== '(' ? expect('read', 'read') : at;
     case 'straight_join':
       return level.list === null ? at + 1 : expect('read', 'read');

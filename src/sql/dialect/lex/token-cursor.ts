@@ -1,6 +1,6 @@
 /**
- * A left-to-right token cursor for the statements that are parsed rather than rewritten: DDL, SET, SHOW, user management and
- * ALTER SYSTEM. An unexpected token is error 1064 with its position.
+ * A left-to-right token cursor for the statements that are parsed rather than rewritten: DDL, SET, SHOW, user
+ * management and ALTER SYSTEM. An unexpected token is error 1064 with its position.
  */
 import type { ObError } from '../../../base/errors.ts';
 import type { Token } from './lexer.ts';

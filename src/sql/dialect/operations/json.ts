@@ -22,7 +22,10 @@ const unquotedType: SqlType = {
   name: 'longtext',
 };
 
-/** SQLite's paths have no wildcards and no `last`, and do not take a scalar for an array of itself. A path that is no literal may have any. */
+/**
+ * SQLite's paths have no wildcards and no `last`, and do not treat a scalar as a one-element array. A path
+ * that is not a literal may need any of these.
+ */
 const isSqlitePath = (path: Value): boolean =>
   path.kind === 'string' && !/\*|\[\s*(last|0\s*\])|\sto\s/.test(path.text);
 
@@ -53,7 +56,10 @@ function unquote({ args: [value] }: Call, printer: Printer): Fragment {
 const quoted = (printer: Printer, value: Value): Fragment =>
   called('json_quote', asJsonValue(printer, value));
 
-/** `(document, path, value, …)`. SQLite's functions would create the missing parents of a path, but only they know its `[#]`. */
+/**
+ * Defines a function of `(document, path, value, …)`. SQLite's functions would create the missing parents of
+ * a path, but only they support `[#]`.
+ */
 const editing = (isInSqlite: boolean): Operation =>
   custom(
     3,

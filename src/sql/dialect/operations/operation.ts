@@ -1,6 +1,6 @@
 /**
- * The form of an entry in the table of functions and operators: how many arguments it takes, the type of its result, and its SQLite
- * text. Most entries are one line, written with `define`.
+ * The form of an entry in the table of functions and operators: how many arguments it takes, the type of its
+ * result, and its SQLite text. Most entries are one line, written with `define`.
  */
 import { functionPrefix } from '../../../builtins/functions/definition.ts';
 import type { Call, Value } from '../bind/typed-tree.ts';
@@ -10,7 +10,7 @@ import { type Conversion, conversions } from '../print/conversions.ts';
 import { bare, called, type Fragment, listed, sql } from '../print/fragment.ts';
 import type { Printer } from '../print/printer.ts';
 
-/** The binder has checked their number, so a required one may be destructured. Read an optional one with `at`. */
+/** The binder has checked the count, so required arguments may be destructured. Use `at` for the others. */
 export type Arguments<Item> = readonly [Item, Item, Item, Item, ...Item[]];
 
 export type TypeRule = (args: Arguments<Value>, clauses: CallClauses<Value> | undefined) => SqlType;
@@ -27,7 +27,7 @@ export type Operations = Readonly<Record<string, Operation>>;
 
 export const many = Number.POSITIVE_INFINITY;
 
-/** SQLite text, in which `{0}` is the first argument and `{*}` is all of them; or a function of the converted arguments. */
+/** SQLite text (`{0}` is the first argument, `{*}` all of them), or a function of the converted arguments. */
 export type Form = string | ((args: Arguments<Fragment>, call: Call, printer: Printer) => Fragment);
 
 /** A call of the server's JavaScript function of that name. */
@@ -63,9 +63,10 @@ export const maybe =
     orNull(typeof rule === 'function' ? rule(args, clauses) : rule);
 
 /**
- * `signature` names the conversion of each argument, as in `text integer integer?`. `?` marks an optional argument, and `...` repeats the
- * last one. `form` should use only SQLite's own functions, so that other programs can evaluate a stored definition. Where that is not
- * exact, `exactForm` takes its place in all other statements.
+ * `signature` names the conversion of each argument, as in `text integer integer?`. `?` marks an optional
+ * argument, and `...` repeats the last one. `form` should use only SQLite's own functions, so that other
+ * programs can evaluate a stored definition. Where that is not exact, `exactForm` takes its place in all
+ * other statements.
  */
 export function define(
   signature: string,

@@ -1,4 +1,4 @@
-/** Parses expressions by precedence climbing, with MySQL's precedence. It also reads the operators that only SQLite has. */
+/** Parses expressions by precedence climbing, with MySQL's precedence. Accepts SQLite's operators too. */
 import type { Token } from '../lex/lexer.ts';
 import { parseCall, parseInterval } from './calls.ts';
 import { type Parser, wordSet } from './parser.ts';
@@ -44,7 +44,7 @@ const binary = (name: string, at: number): Infix => ({
 const comparison = (name: string): Infix => ({
   level: level.comparison,
   parse(parser, left) {
-    // SQLite's `==`
+    // Accept SQLite's `==`.
     if (name === '=' && parser.peek()?.spaced === false) parser.takeSymbol('=');
     const isQuantified = /^(any|some|all)$/.test(parser.word()) && parser.symbol(1) === '(';
     if (!isQuantified) return call(name, left, parseExpression(parser, level.comparison));

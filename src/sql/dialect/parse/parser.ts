@@ -1,4 +1,4 @@
-/** The cursor that the grammar's functions share. It bounds their recursion, and notes what later stages need before they start. */
+/** The cursor shared by the grammar's functions. It bounds recursion and records what later stages need. */
 import type { ObError } from '../../../base/errors.ts';
 import { dialectNestingMax } from '../../limits.ts';
 import { TokenCursor } from '../lex/token-cursor.ts';
@@ -20,10 +20,10 @@ const clauseWords = wordSet(
 export const reservedWords: readonly string[] = [...reserved, ...clauseWords];
 
 export class Parser extends TokenCursor {
-  /** every table that the statement names, and the names of its common table expressions in lower case */
+  /** Every table that the statement names, and the names of its common table expressions in lower case. */
   readonly tables: TableName[] = [];
   readonly commonTables = new Set<string>();
-  /** the statement has FOR UPDATE, FOR SHARE or LOCK IN SHARE MODE */
+  /** The statement has FOR UPDATE, FOR SHARE or LOCK IN SHARE MODE. */
   locks = false;
   #depth = 0;
 
@@ -46,7 +46,7 @@ export class Parser extends TokenCursor {
     return result;
   }
 
-  /** `(a, b)` or `()` */
+  /** Parses `(a, b)` or `()`. */
   parenthesisedList<Item>(parse: (parser: Parser) => Item): Item[] {
     return this.inParentheses(() => (this.symbol() === ')' ? [] : this.list(parse)));
   }
@@ -67,7 +67,7 @@ export class Parser extends TokenCursor {
   anyName(): Name {
     const token = this.peek();
     if (token !== undefined && this.takeSymbol('[')) {
-      // SQLite's quotes
+      // SQLite also quotes names with brackets.
       while (!this.done && this.symbol() !== ']') this.at++;
       const text = this.statement.text.slice(token.end, this.peek()?.start);
       this.expectSymbol(']');
@@ -105,7 +105,7 @@ export class Parser extends TokenCursor {
     return word === 'select' || (word === 'with' && this.symbol(1) === '');
   }
 
-  /** Whether the parenthesis here encloses a query, as in `((SELECT 1) UNION SELECT 2)`, and not `((SELECT 1) + 2)`. */
+  /** True if this parenthesis holds a query, as in `((SELECT 1) UNION SELECT 2)`, not `((SELECT 1) + 2)`. */
   get isAtSubquery(): boolean {
     const { at, statement } = this;
     while (this.symbol() === '(' && this.symbol(1) === '(') {

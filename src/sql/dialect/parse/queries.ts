@@ -1,4 +1,4 @@
-/** Parses queries: WITH, SELECT, VALUES, their compounds, and table references. Index hints and optimiser options are dropped. */
+/** Parses WITH, SELECT, VALUES, compounds and table references. Drops index hints and optimiser options. */
 import { quoteName } from '../print/fragment.ts';
 import { parseOrder, parseWindow } from './calls.ts';
 import { parseExpression } from './expressions.ts';
@@ -135,7 +135,7 @@ function refuseInto(parser: Parser): void {
     throw notSupported(`INTO ${(parser.takeOne('outfile', 'dumpfile') ?? 'a variable').toUpperCase()}`);
 }
 
-/** As in SQLite, a comma binds like any other join. That accepts every name that MySQL's precedence allows. */
+/** As in SQLite, a comma binds like any other join. This accepts every name that MySQL's rule allows. */
 export function parseFrom(parser: Parser): From {
   let left = parseTableFactor(parser);
   for (;;) {

@@ -1,6 +1,7 @@
 /**
- * The syntax tree of queries, writes and expressions. Operators and constructs with keywords, such as CASE and CAST, are calls like
- * any function: `operations/table.ts` says what each name means. Clauses that the typed tree keeps are generic in their expressions.
+ * The syntax tree of queries, writes and expressions. Operators and constructs with keywords, such as CASE
+ * and CAST, are calls like any function: `operations/table.ts` says what each name means. Clauses that the
+ * typed tree keeps are generic in their expressions.
  */
 import type { Token } from '../lex/lexer.ts';
 import type { SessionValue } from '../print/fragment.ts';
@@ -9,10 +10,10 @@ export type Name = Pick<Token, 'kind' | 'text'>;
 
 export type Literal =
   | { readonly kind: 'number' | 'string'; readonly text: string }
-  /** `isHexadecimal`: it is a number where one is expected */
+  /** With `isHexadecimal`, the literal is a number where one is expected. */
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array; readonly isHexadecimal: boolean }
   | { readonly kind: 'null' | 'true' | 'false' }
-  /** a keyword that is an argument, in lower case: a unit, a type or a collation */
+  /** A keyword that is an argument, in lower case: a unit, a type or a collation. */
   | { readonly kind: 'word'; readonly text: string };
 
 export type Placeholder =
@@ -29,9 +30,9 @@ export type Expression =
 
 export interface Call {
   readonly kind: 'call';
-  /** in lower case; empty for a name in quotes, which means SQLite's own function */
+  /** The lower-case name. It is empty for a quoted name, which means SQLite's own function. */
   readonly name: string;
-  /** the name of a function as it was written */
+  /** The name of a function as it was written. */
   readonly written?: Name;
   readonly args: readonly Expression[];
   readonly clauses?: CallClauses<Expression>;
@@ -41,7 +42,7 @@ export interface Call {
 export interface CallClauses<Node> {
   readonly distinct: boolean;
   readonly order: readonly SortKey<Node>[];
-  /** of GROUP_CONCAT */
+  /** The SEPARATOR of GROUP_CONCAT. */
   readonly separator: string | null;
   readonly filter: Node | null;
   readonly over: Window<Node> | Name | null;
@@ -49,7 +50,7 @@ export interface CallClauses<Node> {
 
 export interface SortKey<Node> {
   readonly value: Node;
-  /** such as ` DESC` or ` NULLS LAST`; may be empty */
+  /** A suffix such as ` DESC` or ` NULLS LAST`. It may be empty. */
   readonly direction: string;
 }
 
@@ -57,7 +58,7 @@ export interface Window<Node> {
   readonly base: Name | null;
   readonly partition: readonly Node[];
   readonly order: readonly SortKey<Node>[];
-  /** keywords and bounds, in order */
+  /** The frame's keywords and bounds, in order. */
   readonly frame: readonly (string | Node)[];
 }
 
@@ -78,7 +79,7 @@ export interface With {
   readonly tables: readonly {
     readonly name: Name;
     readonly columns: readonly Name[];
-    /** `MATERIALIZED `, `NOT MATERIALIZED ` or empty */
+    /** This is `MATERIALIZED `, `NOT MATERIALIZED ` or empty. */
     readonly hint: string;
     readonly query: Query;
   }[];
@@ -88,7 +89,7 @@ export type QueryBody =
   | Select
   | { readonly kind: 'values'; readonly rows: readonly (readonly Expression[])[] }
   | { readonly kind: 'nested'; readonly query: Query }
-  /** `operators[n]` stands after `members[n]` */
+  /** `operators[n]` follows `members[n]`. */
   | {
       readonly kind: 'compound';
       readonly members: readonly QueryBody[];
@@ -108,7 +109,7 @@ export interface Select {
 
 export type SelectItem =
   | { readonly kind: 'star'; readonly table: Name | null }
-  /** `source`: its text, which names the column unless it has an alias */
+  /** `source` is the item's text, which names the column unless it has an alias. */
   | {
       readonly kind: 'value';
       readonly value: Expression;
@@ -121,11 +122,11 @@ export interface TableName {
   readonly database: Name | null;
   readonly name: Name;
   readonly alias: Name | null;
-  /** of a table-valued function */
+  /** The arguments of a table-valued function. */
   readonly args: readonly Expression[] | null;
-  /** SQLite's ` INDEXED BY …` or ` NOT INDEXED`; may be empty */
+  /** This is SQLite's ` INDEXED BY …`, ` NOT INDEXED` or empty. */
   readonly hint: string;
-  /** its first token */
+  /** The index of its first token. */
   readonly at: number;
 }
 
@@ -151,7 +152,7 @@ export type JoinOperator = ',' | 'JOIN' | 'CROSS JOIN' | 'LEFT JOIN' | 'RIGHT JO
 export type WrittenValue = Expression | { readonly kind: 'default' };
 
 export interface Assignment {
-  /** several: SQLite's `(a, b) = …` */
+  /** There are several in SQLite's `(a, b) = …`. */
   readonly columns: readonly (readonly Name[])[];
   readonly value: WrittenValue;
 }
@@ -170,13 +171,13 @@ export interface Insert extends WriteClauses {
   /** SQLite's INSERT OR REPLACE counts a replaced row once, and MySQL's REPLACE twice. */
   readonly verb: 'insert' | 'replace';
   readonly table: TableName;
-  /** null: all columns, in the table's order */
+  /** Null means all columns, in the table's order. */
   readonly columns: readonly Name[] | null;
   /** An empty row has every column's default. */
   readonly source:
     | { readonly kind: 'rows'; readonly rows: readonly (readonly WrittenValue[])[] }
     | { readonly kind: 'query'; readonly query: Query };
-  /** of `VALUES … AS new (a, b)` */
+  /** The row alias in `VALUES … AS new (a, b)`. */
   readonly newRow: { readonly name: Name; readonly columns: readonly Name[] } | null;
   readonly onDuplicate: readonly Assignment[];
   readonly onConflict: readonly ConflictClause[];
@@ -200,13 +201,13 @@ interface RowSelection extends WriteClauses {
 export interface Update extends RowSelection {
   readonly kind: 'update';
   readonly assignments: readonly Assignment[];
-  /** SQLite's UPDATE … FROM */
+  /** The tables of SQLite's UPDATE … FROM. */
   readonly from: From | null;
 }
 
 export interface Delete extends RowSelection {
   readonly kind: 'delete';
-  /** of the multi-table form; empty otherwise */
+  /** The targets of the multi-table form. The list is empty otherwise. */
   readonly targets: readonly Name[];
 }
 

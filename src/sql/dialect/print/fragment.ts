@@ -1,6 +1,6 @@
 /**
- * Fragments of SQLite text with embedded parameters. A translation may reorder, repeat or drop operands. Each `?` moves with its
- * fragment, so the parameter list always matches the order of the final text.
+ * Fragments of SQLite text with embedded parameters. A translation may reorder, repeat or drop operands. Each
+ * `?` moves with its fragment, so the parameter list always matches the order of the final text.
  */
 import type { Cell } from '../../../base/cell.ts';
 import { ObError } from '../../../base/errors.ts';
@@ -11,14 +11,14 @@ import type { Name } from '../parse/tree.ts';
 /** What a session function stands for; resolved each time the statement runs. */
 export type SessionValue =
   | { readonly kind: 'last-insert-id' | 'row-count' | 'found-rows' | 'connection-id' }
-  /** `schema-name` is the tenant's name if the client selected no database */
+  /** `schema-name` is the tenant's name if the client selected no database. */
   | { readonly kind: 'schema' | 'schema-name' | 'user' }
   | { readonly kind: 'user-variable' | 'system-variable'; readonly name: string };
 
 type Parameter =
   | { readonly kind: 'client'; readonly index: number }
   | { readonly kind: 'session'; readonly value: SessionValue }
-  /** the value that the first statement of several has returned */
+  /** The value returned by the first of several statements. */
   | { readonly kind: 'first-result' };
 
 /** An operator with its operands. It is written in parentheses, unless `bare` has removed them. */
@@ -51,7 +51,7 @@ export const rank = {
   sign: 11,
 } as const;
 
-/** Composes fragments: sql`substr(${text}, 1, ${length})`. Plain strings and numbers are SQL text, not values. */
+/** Composes fragments: sql`substr(${text}, 1, ${length})`. Plain strings and numbers are SQL, not values. */
 export function sql(
   parts: TemplateStringsArray,
   ...values: readonly (string | number | Fragment)[]
@@ -106,8 +106,9 @@ export const nestedTooDeeply = (): ObError => new ObError('OBS_SQL_NOT_SUPPORTED
 export const isNestedTooDeeply = (error: ObError): boolean => error.details['what'] === deepNesting;
 
 /**
- * Returns the final text, with `?` for each parameter, and the source of each parameter. Throws OBS_SQL_NOT_SUPPORTED if
- * repeated operands have multiplied it beyond what a statement of so many tokens may become.
+ * Returns the final text, with `?` for each parameter, and the source of each parameter. Throws
+ * OBS_SQL_NOT_SUPPORTED if repeated operands have multiplied it beyond what a statement of so many tokens may
+ * become.
  */
 export function finish(fragment: Fragment, tokens = 0): Template {
   const parameters: Parameter[] = [];

@@ -1,6 +1,7 @@
 /**
- * Keeps the indexes of expressions in use. Such an index is defined with SQLite's own functions and without the types of its columns,
- * and SQLite uses it only for the same expression. So a comparison or a sort key is printed as the index has it.
+ * Keeps the indexes of expressions in use. Such an index is defined with SQLite's own functions and without
+ * the types of its columns, and SQLite uses it only for the same expression. So a comparison or a sort key is
+ * printed as the index has it.
  */
 import { ObError } from '../../../base/errors.ts';
 import { partsOf } from '../../../base/stored-schema.ts';
@@ -62,7 +63,7 @@ export class ExpressionIndexes {
     try {
       return new Printer(binder, true).value(binder.value(call.syntax, emptyScope));
     } catch (error) {
-      if (error instanceof ObError) return null; // No index contains an expression that a definition may not have.
+      if (error instanceof ObError) return null; // Indexes have only storable expressions.
       throw error;
     }
   }

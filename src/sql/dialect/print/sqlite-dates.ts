@@ -1,4 +1,7 @@
-/** MySQL's date arithmetic and formats with SQLite's own functions, for stored definitions. Null where SQLite cannot express one. */
+/**
+ * MySQL's date arithmetic and formats in SQLite's own functions, for stored definitions. The result is null
+ * where SQLite cannot express one.
+ */
 import { type Fragment, quoteText, sql } from './fragment.ts';
 
 /** By unit: SQLite's unit, how many of it, and whether a date stays a date. */
@@ -17,16 +20,16 @@ const intervalUnits: Readonly<Record<string, readonly [string, number, boolean]>
 export const microsOf = ([time = []]: readonly Fragment[]): Fragment =>
   sql`(unixepoch(${time}) * 1000000 + CASE WHEN instr(${time}, '.') > 0 THEN CAST(substr(substr(${time}, instr(${time}, '.') + 1) || '000000', 1, 6) AS INTEGER) ELSE 0 END)`;
 
-/** from the year 0 to 1970 */
+/** The seconds from the year 0 to 1970. */
 const secondsBefore1970 = '62167219200';
 
-/** SQLite's own arithmetic ends at milliseconds. Counted from the year 0, so that no remainder is negative. */
+/** SQLite's own arithmetic stops at milliseconds. This counts from year 0, so no remainder is negative. */
 function addMicros(time: Fragment, sign: '+' | '-', count: Fragment): Fragment {
   const micros = sql`(${microsOf([time])} ${sign} CAST(${count} AS INTEGER) + ${secondsBefore1970}000000)`;
   return sql`(datetime(${micros} / 1000000 - ${secondsBefore1970}, 'unixepoch') || printf('.%06d', ${micros} % 1000000))`;
 }
 
-/** `time + INTERVAL count unit`. Month ends stay month ends (31 January + 1 month is the last of February). */
+/** Prints `time + INTERVAL count unit`. Days are clamped: 31 January + 1 month is the last of February. */
 export function addInterval(time: Fragment, sign: '+' | '-', count: Fragment, unit: string): Fragment | null {
   if (unit === 'microsecond') return addMicros(time, sign, count);
   const row = intervalUnits[unit];

@@ -1,6 +1,7 @@
 /**
- * Strict mode in SQLite's own functions, for the values that no statement supplies: those of triggers, generated columns and
- * generated ids. These checks are stored in the schema, so other programs enforce them too.
+ * Strict mode in SQLite's own functions, for the values that no statement supplies: those of triggers,
+ * generated columns and generated ids. These checks are stored in the schema, so other programs enforce them
+ * too.
  */
 import { type TypeViolation, typeViolationText } from '../../../base/stored-schema.ts';
 import { type ValueType, valueType } from '../../../builtins/values/value-type.ts';
@@ -8,7 +9,10 @@ import { type Fragment, quoteName, quoteText, sql } from './fragment.ts';
 
 const integerMax = 2n ** 63n - 1n;
 
-/** A time with colons, or that of a date, with any fraction; otherwise NULL. SQLite's own functions know only the times of a day. */
+/**
+ * Extracts the time, with any fraction, from a date or a time with colons, and gives NULL otherwise. SQLite's
+ * own functions accept only times of day.
+ */
 const timeOf = (v: string): string =>
   `CASE WHEN ${v} GLOB '????-??-?? *' THEN iif(time(${v}) NOT NULL, substr(${v}, 12), NULL) WHEN ${v} GLOB '*[^0-9:.-]*' OR abs(CAST(${v} AS INTEGER)) > 838 THEN NULL ` +
   `WHEN ${v} GLOB '[0-9]:[0-5][0-9]:[0-5][0-9]*' THEN '0' || ${v} WHEN ${v} GLOB '*[0-9]:[0-5][0-9]:[0-5][0-9]*' THEN ${v} WHEN ${v} GLOB '*:*' THEN time(${v}) END`;
@@ -46,7 +50,7 @@ function violations(v: string, type: ValueType): (readonly [string, TypeViolatio
       return Number.isFinite(type.length) ? [[`length(rtrim(${v})) > ${type.length}`, 'Data too long']] : [];
     case 'text':
     case 'blob':
-      // octet_length() needs SQLite 3.43.
+      // This avoids octet_length(), which needs SQLite 3.43.
       return [[`length(CAST(${v} AS BLOB)) > ${type.length}`, 'Data too long']];
     case 'bit':
       return [[`typeof(${v}) = 'integer' AND ${v} NOT BETWEEN 0 AND ${type.max}`, 'Data too long']];
@@ -104,7 +108,7 @@ export function checkedInTrigger(
   return sql`(SELECT CASE ${checks.join('')}ELSE ${canonical('v', type) ?? convert(['v'])} END FROM (SELECT ${value} AS v))`;
 }
 
-/** The constraints of a generated column, or of one that generates ids. `storedTable` hides them by their names. */
+/** Returns the constraints of a generated or id-generating column. `storedTable` hides them by name. */
 export function typeConstraints(column: string, typeText: string, isId: boolean): readonly string[] {
   const [name, type] = [quoteName(column), valueType(typeText)];
   const idChecks =

@@ -1,6 +1,7 @@
 /**
- * FULLTEXT keys and MATCH … AGAINST. A key is an empty index, which records its columns and keeps VACUUM from changing row ids, and a hidden
- * FTS5 table that triggers fill. All of it is plain SQLite, so other programs and older servers keep the search index current.
+ * FULLTEXT keys and MATCH … AGAINST. A key is an empty index, which records its columns and keeps VACUUM from
+ * changing row ids, and a hidden FTS5 table that triggers fill. All of it is plain SQLite, so other programs
+ * and older servers keep the search index current.
  */
 import { ObError } from '../../../base/errors.ts';
 import { declarationComment } from '../../../base/stored-schema.ts';
@@ -32,7 +33,8 @@ function triggers(
     ['rowid', ...names].map(name => `${version}.${name}${after}`).join(', ');
   const remove = (version: string): string => `DELETE FROM ${search} WHERE rowid = ${version}.rowid;`;
   const add = `${remove('NEW')} INSERT INTO ${search} (rowid, ${columns.map((_, at) => `c${at}`).join(', ')}) VALUES (${values('NEW')});`;
-  // REPLACE deletes rows without firing a trigger. Their entries match no row, and each insert removes those of a random sample.
+  // REPLACE deletes rows without firing a trigger. Their entries match no row, and each insert removes those
+  // of a random sample.
   const start = `(SELECT (random() & 0x7fffffffffffffff) % max(1, (SELECT max(rowid) FROM ${rows})))`;
   const sample = `SELECT rowid AS id FROM ${search} WHERE rowid >= ${start} ORDER BY rowid LIMIT 8`;
   const sweep = `DELETE FROM ${search} WHERE rowid IN (SELECT sample.id FROM (${sample}) AS sample WHERE NOT EXISTS (SELECT 1 FROM ${rows} AS kept WHERE kept.rowid = sample.id));`;
@@ -85,7 +87,10 @@ export const renameSearchSql = (
   ...triggers(newTable, newKey, namesOf(key)),
 ];
 
-/** The relevance of the row of `alias`, which is 0 without a match; `asCondition`: only whether it matches. Throws OBS_SQL_NO_FULL_TEXT_KEY. */
+/**
+ * Returns the relevance of the row of `alias` (0 without a match), or with `asCondition` only whether it
+ * matches. Throws OBS_SQL_NO_FULL_TEXT_KEY.
+ */
 export function matchSql(
   shape: TableShape,
   alias: string,

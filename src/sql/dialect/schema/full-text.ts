@@ -1,6 +1,6 @@
 /**
- * Virtual tables in the MySQL dialect. A client may declare an FTS5 table that a dump keeps whole. Any other kind comes from the
- * SQLite dialect or an adopted file, and passes through a dump as its SQLITE_DEFINITION.
+ * Virtual tables in the MySQL dialect. A client may declare an FTS5 table that a dump keeps whole. Any other
+ * kind comes from the SQLite dialect or an adopted file, and passes through a dump as its SQLITE_DEFINITION.
  */
 import { definitionClause } from '../../../base/stored-schema.ts';
 import { virtualTableOf } from '../../../base/virtual-table.ts';
@@ -12,9 +12,9 @@ import type { TokenCursor } from '../lex/token-cursor.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
 /**
- * `content` is excluded: a dump would lose a contentless table, and a chain of external-content tables overflows the
- * stack. `columnsize` is excluded: SQLite recognizes shadow tables by name, and detects a clash with a client's table
- * only if it creates all of them.
+ * `content` is excluded: a dump would lose a contentless table, and a chain of external-content tables
+ * overflows the stack. `columnsize` is excluded: SQLite recognizes shadow tables by name, and detects a clash
+ * with a client's table only if it creates all of them.
  */
 const options: ReadonlySet<string> = new Set(['tokenize', 'prefix', 'detail']);
 
@@ -36,7 +36,7 @@ export function rewriteCreateFullText(cursor: TokenCursor): string {
   return `CREATE VIRTUAL TABLE ${ifNotExists ? 'IF NOT EXISTS ' : ''}${quoteName(name)} USING fts5(${parts.join(', ')})`;
 }
 
-/** What SHOW CREATE TABLE returns for a virtual table that this dialect cannot declare; null for one that it can. */
+/** Returns the SHOW CREATE TABLE text of a virtual table that this dialect cannot declare, otherwise null. */
 export function nativeVirtualTable({ name, sql, columns }: TableShape): string | null {
   const table = virtualTableOf(sql);
   if (table === null) return null;

@@ -1,8 +1,9 @@
 /**
- * Translates ANALYZE TABLE, OPTIMIZE TABLE and VACUUM. The first two return the status table that MySQL's tools expect.
+ * Translates ANALYZE TABLE, OPTIMIZE TABLE and VACUUM. The first two return the status table that MySQL's
+ * tools expect.
  *
- * A tenant is one file, so space can only be reclaimed for all tables at once: OPTIMIZE of any table is a VACUUM. A VACUUM
- * must run alone, never as one of several engine statements.
+ * A tenant is one file, so space can only be reclaimed for all tables at once: OPTIMIZE of any table is a
+ * VACUUM. A VACUUM must run alone, never as one of several engine statements.
  */
 import type { DialectContext, Plan } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';

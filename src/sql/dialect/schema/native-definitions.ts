@@ -1,6 +1,6 @@
 /**
- * Carries through a dump what was written for SQLite, and MySQL's syntax would lose or change. SHOW CREATE adds the SQLite text
- * after the word SQLITE_DEFINITION, and CREATE runs that text.
+ * Preserves SQLite definitions that MySQL's syntax would lose or change in a dump. SHOW CREATE adds the
+ * SQLite text after the word SQLITE_DEFINITION, and CREATE runs that text.
  */
 import { sqliteTokens } from '../../../base/sqlite-script.ts';
 import { definitionClause, isNativeTrigger, partsOf, unquoted } from '../../../base/stored-schema.ts';
@@ -18,7 +18,10 @@ export function isNativeTable({ sql }: TableShape): boolean {
   );
 }
 
-/** The MySQL dialect declares each column in a comment. Before 0.2.0 it wrote one line, with quoted names and upper-case types. */
+/**
+ * The MySQL dialect declares each column in a comment. Before 0.2.0 it wrote one line, with quoted names and
+ * upper-case types.
+ */
 const isFromMysql = (sql: string): boolean =>
   sql.includes('/*mysql ') ||
   (!sql.includes('\n') &&
@@ -53,7 +56,7 @@ export const isNativeView = ({ sql }: TableShape): boolean =>
   !sql.includes(functionPrefix) &&
   sqliteSyntax.test(sql.replaceAll(/'[^']*'|"[^"]*"/g, ' '));
 
-/** What SHOW CREATE VIEW adds. A dump creates a view last, which would drop the triggers that it has loaded before. */
+/** The clause that SHOW CREATE VIEW adds. A dump creates views last, which would drop their triggers. */
 export function nativeViewClause(shape: TableShape): string {
   const triggers = shape.attached.filter(({ name, sql }) => isNativeTrigger(name, sql)).map(({ sql }) => sql);
   const statements = isNativeView(shape) ? [shape.sql, ...triggers] : triggers;

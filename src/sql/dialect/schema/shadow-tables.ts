@@ -1,18 +1,18 @@
 /**
- * Identifies the shadow tables in which SQLite stores a virtual table. Only SQLite writes them, and they are hidden
- * everywhere: a dump contains the rows, and restoring it rebuilds the index.
+ * Identifies the shadow tables in which SQLite stores a virtual table. Only SQLite writes them, and they are
+ * hidden everywhere: a dump contains the rows, and restoring it rebuilds the index.
  */
 
 /** Also hidden: the table by which triggers recognise their own updates (`triggers.ts`). */
 export const assigningTable = 'obstandby$assigning';
 
-/** Also hidden: the index that makes a key's prefix unique (`indexes.ts`) has the key's name and this suffix. */
+/** The hidden index that makes a key's prefix unique (`indexes.ts`) has the key's name and this suffix. */
 export const prefixIndexSuffix = '$unique prefix';
 
 /** Also hidden: the index on the sort keys of a key's `_ci` columns. */
 export const collatedIndexSuffix = '$collated';
 
-/** Also hidden: the FTS5 table of a FULLTEXT key (`full-text-keys.ts`). Its triggers add their event to its name. */
+/** Marks the hidden FTS5 table of a FULLTEXT key (`full-text-keys.ts`). Its triggers append their event. */
 export const fullTextSuffix = '$fulltext';
 
 export const isFullTextTrigger = (name: string): boolean => /\$fulltext \w+$/.test(name);
@@ -24,7 +24,7 @@ const shadowSuffixes =
 /** Of a row of `sqlite_schema`: it is a virtual table. */
 export const isFullTextSql = "sql GLOB 'CREATE VIRTUAL TABLE *'";
 
-/** Of a row of `sqlite_schema`: it is no shadow table. The names are compared first, because `table_list` compiles every view. */
+/** Excludes shadow tables from `sqlite_schema`. Names are tested first: `table_list` compiles every view. */
 export const isNoShadowSql = `(type <> 'table' OR lower(name) NOT IN (SELECT lower(name) || column1 FROM sqlite_schema, (VALUES ${shadowSuffixes
   .map(suffix => `('${suffix}')`)
   .join(

@@ -1,6 +1,7 @@
 /**
- * Flattens the body of a MySQL trigger into steps: SQLite statements, each with the conditions of the IFs around it. Supports INSERT,
- * REPLACE, UPDATE, DELETE, SET NEW.column, SIGNAL, BEGIN and IF. Anything else is refused by name.
+ * Flattens the body of a MySQL trigger into steps: SQLite statements, each with the conditions of the IFs
+ * around it. Supports INSERT, REPLACE, UPDATE, DELETE, SET NEW.column, SIGNAL, BEGIN and IF. Anything else is
+ * refused by name.
  */
 import type { ObError } from '../../../base/errors.ts';
 import { type Fragment, finish, quoteText } from '../print/fragment.ts';
@@ -13,9 +14,9 @@ import { TokenCursor } from '../lex/token-cursor.ts';
 
 export interface TriggerStep {
   readonly conditions: readonly string[];
-  /** a statement, or with `assigns` a value */
+  /** A statement, or a value if `assigns` is set. */
   readonly sql: string;
-  /** the column of SET NEW.column */
+  /** The column of SET NEW.column. */
   readonly assigns?: string;
 }
 
@@ -44,7 +45,7 @@ export class TriggerBody {
   readonly steps: TriggerStep[] = [];
   readonly #cursor: TokenCursor;
   readonly #options: TranslationOptions;
-  /** columns that may have been assigned on the way here: SQLite's NEW still has their old values */
+  /** The columns that earlier steps may have assigned. SQLite's NEW still has their old values. */
   #assigned: readonly string[] = [];
 
   /** Reads one statement at the cursor, for a trigger on `table`. */

@@ -1,6 +1,6 @@
 /**
- * Runs CREATE VIEW. A view is translated for the column types of its tables, and records those of its own columns. So it is translated
- * again when ALTER TABLE changes them, or when a view that it reads is replaced.
+ * Runs CREATE VIEW. A view is translated for the column types of its tables, and records those of its own
+ * columns. So it is translated again when ALTER TABLE changes them, or when a view that it reads is replaced.
  */
 import { allWeights } from '../../../base/collations.ts';
 import { splitSource, withSource } from '../../../base/stored-schema.ts';

@@ -1,6 +1,6 @@
 /**
- * Plans the statements that the session completes: SET, a call of a lock function, and SQL_CALC_FOUND_ROWS. Each is made
- * of ordinary queries, which `translate` plans.
+ * Plans the statements that the session completes: SET, a call of a lock function, and SQL_CALC_FOUND_ROWS.
+ * Each is made of ordinary queries, which `translate` plans.
  */
 import { ObError } from '../../../base/errors.ts';
 import { type DialectContext, type EnginePlan, lockFunctions, type LockPlan, type Plan } from '../../plan.ts';
@@ -63,8 +63,9 @@ function planCounted(statement: StatementText, option: number, translate: Transl
 const clauseWords = ['from', 'where', 'having', 'union', 'limit'];
 
 /**
- * A SELECT or DO without tables, whose items begin with a lock call, as `IF(GET_LOCK(name, 0), 1, NULL)` does. Such a call is always evaluated,
- * so the session can make it first. Anywhere else the function is refused: the engine cannot wait for it.
+ * A SELECT or DO without tables, whose items begin with a lock call, as `IF(GET_LOCK(name, 0), 1, NULL)`
+ * does. Such a call is always evaluated, so the session can make it first. Anywhere else the function is
+ * refused: the engine cannot wait for it.
  */
 function planLock(statement: StatementText, translate: Translate): readonly Plan[] | null {
   const { tokens } = statement;

@@ -28,7 +28,7 @@ function switchOr(text: string): Cell {
   return lower === 'off' || lower === 'false' ? 0 : text;
 }
 
-/** The name the tenant's tables have as their database for this session: the one the client chose, else the tenant's. */
+/** The database name of the tenant's tables in this session: the client's choice, or the tenant's name. */
 export const schemaName = (context: DialectContext): string =>
   context.schema === null || context.schema === 'oceanbase' || context.schema === 'information_schema'
     ? context.tenant

@@ -1,4 +1,4 @@
-/** SHOW CREATE TABLE: generates MySQL DDL, with the declared types, that recreates the table here or in MySQL. */
+/** SHOW CREATE TABLE: generates DDL, with the declared types, that recreates the table here or in MySQL. */
 import {
   partsOf,
   splitSource,
@@ -20,7 +20,7 @@ const defaultCollation = 'utf8mb4_bin';
 const mysqlTypes =
   /^((tiny|small|medium|big)?int(\(\d+\))?( unsigned)?|(tiny|medium|long)(text|blob)|(var)?char\(\d+\)|char|date|(datetime|timestamp|time|year|bit|decimal|numeric|float|double|real)(\([\d, ]+\))?|bool(ean)?)$/;
 
-/** For a column without a declaration: its type if MySQL has that, else one that holds the values of its affinity. */
+/** Returns an undeclared column's type if MySQL has it, or else one that holds the values of its affinity. */
 function columnType({ autoIncrement, declaredType }: TableColumn): string {
   const type = declaredType.toLowerCase();
   if (autoIncrement) return 'bigint';
@@ -60,7 +60,7 @@ function columnLine(
   return parts.join(' ');
 }
 
-/** A column for CREATE TABLE … AS, which copies its type, collation and default, and none of its other properties. */
+/** Prints a column for CREATE TABLE … AS, which copies only its type, collation and default. */
 export function copiedColumnLine(
   shape: TableShape,
   column: TableColumn,
@@ -88,8 +88,8 @@ export function copiedColumnLine(
 const homonyms = /^(concat|format|hex|json_type|length|log|mod|round|timediff)$/i;
 
 /**
- * An expression or query of SQLite's as this dialect reads it. What means something else in MySQL is written so that the translation
- * leaves it alone: two operators as OPERATOR(…), and function names in quotes.
+ * Rewrites an SQLite expression or query for this dialect. Constructs that mean something else in MySQL are
+ * protected from translation: two operators become OPERATOR(…), and function names are quoted.
  */
 const mysqlText = (text: string): string =>
   text.replaceAll(
@@ -110,7 +110,7 @@ function declaredText(stored: string): string {
 
 const inParentheses = (stored: string): string => `(${declaredText(stored.slice(1, -1))})`;
 
-/** An SQLite default in MySQL's spelling: literals and CURRENT_TIMESTAMP stay, expressions stand in brackets. */
+/** Converts an SQLite default for MySQL. Literals and CURRENT_TIMESTAMP stay; expressions get parentheses. */
 function mysqlDefault(text: string): string {
   if (/^'(?:[^']|'')*'$/.test(text)) return text.replaceAll('\\', '\\\\');
   return /^(-?[\d.]+|null|true|false|current_timestamp)$/i.test(text)
@@ -146,7 +146,7 @@ export function showCreateView(shape: TableShape): string {
   return text + nativeViewClause(shape);
 }
 
-/** A query for the text of CREATE TABLE: the next id changes with every INSERT, so it is read when it is asked for. */
+/** Returns a query for the CREATE TABLE text, because the next id in it changes with every INSERT. */
 export function showCreateTable(shape: TableShape): string {
   const text =
     shape.fullText === true ? quoteText(nativeVirtualTable(shape) ?? mysqlText(shape.sql)) : tableText(shape);

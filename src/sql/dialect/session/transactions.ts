@@ -1,4 +1,4 @@
-/** Parses BEGIN, COMMIT, ROLLBACK, savepoints, table locks, USE, KILL, and the statements that are accepted as no-ops. */
+/** Parses BEGIN, COMMIT, ROLLBACK, savepoints, table locks, USE, KILL, and statements accepted as no-ops. */
 import { isSystemDatabase } from '../../database-names.ts';
 import type { Plan } from '../../plan.ts';
 import { quoteName } from '../print/fragment.ts';
@@ -58,10 +58,10 @@ export function planTransaction(statement: StatementText): readonly Plan[] | nul
   }
 }
 
-/** Nobody is kept from writing; but whoever asks for that, as dumps do, sees one state of all tables. */
+/** A read lock blocks no writer, but its holder, such as a dump, sees one snapshot of all tables. */
 const lockedRead: Plan = { kind: 'begin', readOnly: true, locksTables: true };
 
-/** Restored dumps lock for WRITE, and may count on what that commits. There is one writer at a time anyhow, for each transaction. */
+/** Dumps lock for WRITE and may rely on the implicit commit. Write transactions are serialised anyway. */
 const lockTables = (cursor: TokenCursor): Plan =>
   cursor.has('write') ? { kind: 'unlock', locksAgain: true } : lockedRead;
 

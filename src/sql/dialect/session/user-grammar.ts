@@ -1,6 +1,6 @@
 /**
- * Parser for CREATE USER, ALTER USER, DROP USER, GRANT and REVOKE. Passwords are extracted here and never appear in an
- * error.
+ * Parser for CREATE USER, ALTER USER, DROP USER, GRANT and REVOKE. Passwords are extracted here and never
+ * appear in an error.
  */
 import type { Privilege, UserStatement } from '../../plan.ts';
 import { notSupported, type StatementText } from '../lex/statement-text.ts';

@@ -1,6 +1,6 @@
 /**
- * Memory budget for the values that a statement builds from session variables: at most what the session could store. A short
- * statement can reference a large variable many times, and each reference is a separate value.
+ * Memory budget for the values that a statement builds from session variables: at most what the session could
+ * store. A short statement can reference a large variable many times, and each reference is a separate value.
  */
 import { ObError } from '../../../base/errors.ts';
 import { sessionVariableBytesMax } from '../../limits.ts';

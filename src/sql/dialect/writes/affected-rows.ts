@@ -1,4 +1,7 @@
-/** MySQL counts a row twice that REPLACE replaces or that ON DUPLICATE KEY UPDATE changes. SQLite counts it once, so these conditions add the rest. */
+/**
+ * MySQL counts a row twice if REPLACE replaces it or ON DUPLICATE KEY UPDATE changes it. SQLite counts it
+ * once, so these conditions add the rest.
+ */
 import { countFunction } from '../../../builtins/values/value-functions.ts';
 import type { TableShape } from '../../plan.ts';
 import { outputsOfTable } from '../bind/scope.ts';

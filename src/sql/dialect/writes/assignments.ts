@@ -1,6 +1,7 @@
 /**
- * Translates the SET list of UPDATE and of an upsert. MySQL assigns from left to right: in `SET a = a + 1, b = a`, `b` gets the new
- * value of `a`. SQLite evaluates all assignments on the old row, so a column that was assigned before is replaced by its expression.
+ * Translates the SET list of UPDATE and of an upsert. MySQL assigns from left to right: in
+ * `SET a = a + 1, b = a`, `b` gets the new value of `a`. SQLite evaluates all assignments on the old row, so
+ * a column that was assigned before is replaced by its expression.
  */
 import { rememberingFunction } from '../../../tenant/remembered-id.ts';
 import { assignedTextMax } from '../../limits.ts';
@@ -14,10 +15,10 @@ import { destinationOf, orZero, writtenValue } from './stored-values.ts';
 import { notSupported } from '../lex/statement-text.ts';
 
 export interface StoredAssignment {
-  /** several: SQLite's `(a, b) = (SELECT …)` */
+  /** There are several in SQLite's `(a, b) = (SELECT …)`. */
   readonly columns: readonly string[];
   readonly value: Fragment;
-  /** it reads the column that it assigns */
+  /** True if the value reads the column that it is assigned to. */
   readonly readsItself: boolean;
 }
 
@@ -47,9 +48,9 @@ const changing = new RegExp(`\\b(?:random|randomblob|${rememberingFunction})\\(`
 export interface AssignmentOptions {
   readonly target: Source;
   readonly scope: Scope;
-  /** UPDATE IGNORE */
+  /** True for UPDATE IGNORE. */
   readonly ignores: boolean;
-  /** as in SQLite's own upsert, and in a join */
+  /** All assignments read the old row, as in SQLite's own upsert and in a join. */
   readonly readsOldRow?: true;
 }
 

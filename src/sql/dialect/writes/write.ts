@@ -10,9 +10,9 @@ import type { Printer } from '../print/printer.ts';
 import { clause, printItems } from '../print/queries.ts';
 
 export interface Write {
-  /** One statement, or several that run together. Each later one may take the result of the first as a parameter. */
+  /** The statements, which run together. Later ones may take the result of the first as a parameter. */
   readonly steps: readonly Fragment[];
-  /** besides the privilege of its verb, and SELECT if the binder has seen it read */
+  /** The privileges needed besides the statement's own, and besides SELECT if the binder has seen a read. */
   readonly needs: readonly Privilege[];
   readonly ids?: readonly IdSource[] | undefined;
 }
