@@ -1,6 +1,7 @@
 /**
- * Every public name of every release still exists; new names need no change here. At each release, run `write-fixtures.ts` and
- * commit the new folder. Never remove a line from a `surface.txt`: restore the name, or keep it as an alias.
+ * Every public name of every release still exists; new names need no change here. At each release, run
+ * `write-fixtures.ts` and commit the new folder. Never remove a line from a `surface.txt`: restore the name,
+ * or keep it as an alias.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -46,7 +46,9 @@ async function runAndKill(directory: string, seed: number, workMs: number): Prom
   expect(child.signalCode).toBe('SIGKILL');
 }
 
-/** Every sector that changed since the last durable checkpoint is old or new; so is the length of the file. */
+/**
+ * Every sector that changed since the last durable checkpoint is old or new; so is the length of the file.
+ */
 function losePower(file: string, image: Buffer, random: (below: number) => number): void {
   const current = fs.readFileSync(file);
   const length = random(2) === 0 ? current.length : Math.max(current.length, image.length);

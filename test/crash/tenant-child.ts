@@ -1,6 +1,6 @@
 /**
- * A tenant under load, to be killed. Each line on standard output is written after the engine has acknowledged what it
- * says: `t <client> <n>` for the n-th transaction of a client.
+ * A tenant under load, to be killed. Each line on standard output is written after the engine has
+ * acknowledged what it says: `t <client> <n>` for the n-th transaction of a client.
  */
 import { writeSync } from 'node:fs';
 import { run, TenantSite } from '../support/tenant-site.ts';

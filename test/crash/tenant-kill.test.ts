@@ -1,4 +1,6 @@
-/** kill -9 of a process with a tenant under load: afterwards the database has exactly what was acknowledged. */
+/**
+ * kill -9 of a process with a tenant under load: afterwards the database has exactly what was acknowledged.
+ */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +10,9 @@ import { rows, TenantSite } from '../support/tenant-site.ts';
 
 const rounds = Number(process.env['OBS_KILL_ROUNDS'] ?? 6);
 
-/** Runs the child until it has acknowledged `count` transactions, kills it, and returns all it acknowledged. */
+/**
+ * Runs the child until it has acknowledged `count` transactions, kills it, and returns all it acknowledged.
+ */
 const killAfter = (directory: string, first: number, count: number): Promise<string[]> =>
   new Promise((resolve, reject) => {
     const child = spawn(

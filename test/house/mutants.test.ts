@@ -1,4 +1,7 @@
-/** Mutants and variants name members and limits of the sources. Tests are not type-checked, so this finds those that are gone. */
+/**
+ * Mutants and variants name members and limits of the sources. Tests are not type-checked, so this finds
+ * those that are gone.
+ */
 import { expect, test } from 'vitest';
 import { explorerMutants } from '../sim/explore/mutants.ts';
 import { allMutants } from '../sim/mutants.ts';

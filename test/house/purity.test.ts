@@ -1,6 +1,6 @@
 /**
- * Pure code gets time, chance and the world from its caller: the linter holds the files that `.oxlintrc.json` lists to it. Here it is
- * proven that it does, with each way around it in a file of each kind.
+ * Pure code gets time, chance and the world from its caller: the linter holds the files that `.oxlintrc.json`
+ * lists to it. Here it is proven that it does, with each way around it in a file of each kind.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * mysqldump of a tenant, primary or standby, restored by the mysql command line into the same tenant: the dump's own dialect
- * comes back whole, and nobody waits for it.
+ * mysqldump of a tenant, primary or standby, restored by the mysql command line into the same tenant: the
+ * dump's own dialect comes back whole, and nobody waits for it.
  */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

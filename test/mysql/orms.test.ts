@@ -1,4 +1,7 @@
-/** Four ORMs each create a schema with relations, alter it, and then find nothing to change. They share one server. */
+/**
+ * Four ORMs each create a schema with relations, alter it, and then find nothing to change. They share one
+ * server.
+ */
 import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
-/** Debian's mariadb client, sysbench and mysql2 against the whole front-end: dialect, sessions, engine, log. */
+/**
+ * Debian's mariadb client, sysbench and mysql2 against the whole front-end: dialect, sessions, engine, log.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';

@@ -1,4 +1,7 @@
-/** Debian's builds of four applications run unmodified through the proxy, each in a tenant of its own, and across a switchover. */
+/**
+ * Debian's builds of four applications run unmodified through the proxy, each in a tenant of its own, and
+ * across a switchover.
+ */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';

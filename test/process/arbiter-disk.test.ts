@@ -1,6 +1,6 @@
 /**
- * The journal of an arbiter grows with promises of many clusters. On a disk that is full for a while it waits, as the log of a replica
- * does: none of them loses its arbiter for it.
+ * The journal of an arbiter grows with promises of many clusters. On a disk that is full for a while it
+ * waits, as the log of a replica does: none of them loses its arbiter for it.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

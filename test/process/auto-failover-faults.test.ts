@@ -1,4 +1,7 @@
-/** Automatic failover under every partition of its three parties, and with a primary site that is paused or killed. */
+/**
+ * Automatic failover under every partition of its three parties, and with a primary site that is paused or
+ * killed.
+ */
 // @module-tag sharded
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * What the kernel tells of a flush that failed. It says so once to each descriptor: whoever shares one with another writer may never hear
- * of its own.
+ * What the kernel tells of a flush that failed. It says so once to each descriptor: whoever shares one with
+ * another writer may never hear of its own.
  */
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';

@@ -1,4 +1,7 @@
-/** What a session keeps when the proxy moves it between two real sites, and where its reads go. The route table is never updated. */
+/**
+ * What a session keeps when the proxy moves it between two real sites, and where its reads go. The route
+ * table is never updated.
+ */
 import type { Connection, ResultSetHeader, RowDataPacket } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';

@@ -1,4 +1,6 @@
-/** Follows the README's example word for word, in a network namespace of its own, where its ports are free. */
+/**
+ * Follows the README's example word for word, in a network namespace of its own, where its ports are free.
+ */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {

@@ -1,6 +1,6 @@
 /**
- * The simulated tenant's database: a hash over all entries in order. It stores its position with its data, in one
- * durable file, and replays the log from there after a start.
+ * The simulated tenant's database: a hash over all entries in order. It stores its position with its data, in
+ * one durable file, and replays the log from there after a start.
  */
 import type { LogPosition, ProposalEra } from '../../src/base/log-access.ts';
 import { type Lsn, lsn, type Scn, scn } from '../../src/base/scalars.ts';

@@ -10,7 +10,10 @@ export interface Mutant {
   readonly caughtBy: RegExp;
   /** a seed that catches it */
   readonly seed: number;
-  /** how many seeds are tried from there on, since a change of the simulator or the code changes what a seed does */
+  /**
+   * how many seeds are tried from there on, since a change of the simulator or the code changes what a seed
+   * does
+   */
   readonly seedsMax?: number;
   /** for the swarms of one log stream: the conditions that it needs */
   readonly alter?: Alteration;

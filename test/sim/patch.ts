@@ -1,6 +1,7 @@
 /**
- * Changes the behaviour of production classes from outside, by wrapping their public methods and getters. A member is named by a
- * selector, as in `it => it.onPrepare`, so that rename tools follow it. A patch throws when it is applied if its member is gone.
+ * Changes the behaviour of production classes from outside, by wrapping their public methods and getters. A
+ * member is named by a selector, as in `it => it.onPrepare`, so that rename tools follow it. A patch throws
+ * when it is applied if its member is gone.
  */
 
 /** Installs a change that acts while `isOn()`. Returns the function that removes it. */
@@ -26,7 +27,10 @@ export const together =
   isOn =>
     applyPatches(patches, isOn);
 
-/** Replaces a method of a prototype, or a static one of a class. `real` is the original, bound to the same object. */
+/**
+ * Replaces a method of a prototype, or a static one of a class. `real` is the original, bound to the same
+ * object.
+ */
 export const wrap = <Owner extends object, Wrapped extends Method>(
   owner: Owner,
   select: (it: Owner) => Wrapped,

@@ -1,4 +1,7 @@
-/** The seeds that the tests run. `npm test` runs the quick seeds, `npm run test:long` the kept and long ones; none is in both. */
+/**
+ * The seeds that the tests run. `npm test` runs the quick seeds, `npm run test:long` the kept and long ones;
+ * none is in both.
+ */
 import keptSeeds from './kept-seeds.json' with { type: 'json' };
 
 export const seedCounts = {

@@ -1,4 +1,6 @@
-/** The right program with other limits. Small ones make rare paths common. Nothing may fail under any of them. */
+/**
+ * The right program with other limits. Small ones make rare paths common. Nothing may fail under any of them.
+ */
 import { registerHooks } from 'node:module';
 import type * as base from '../../src/base/limits.ts';
 import type * as logstream from '../../src/logstream/limits.ts';

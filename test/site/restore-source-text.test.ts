@@ -1,4 +1,7 @@
-/** What a standby is told to follow: what is wrong with its archive is said when it is told, and a delay outlives the source. */
+/**
+ * What a standby is told to follow: what is wrong with its archive is said when it is told, and a delay
+ * outlives the source.
+ */
 import { expect, test } from 'vitest';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { storedSource } from '../../src/replica/leader/restore-source-text.ts';

@@ -1,7 +1,7 @@
 /**
- * Micro-benchmark of capture and apply, for profiling (`node --cpu-prof test/support/bench-pages.ts`). Prints medians of
- * interleaved rounds, in operations per millisecond of this thread's processor time: other work on the machine disturbs
- * that less than a clock. Ratios hold, absolute numbers do not.
+ * Micro-benchmark of capture and apply, for profiling (`node --cpu-prof test/support/bench-pages.ts`). Prints
+ * medians of interleaved rounds, in operations per millisecond of this thread's processor time: other work on
+ * the machine disturbs that less than a clock. Ratios hold, absolute numbers do not.
  *
  *   node test/support/bench-pages.ts [capture|apply|raw] [rounds] [readers]
  */

@@ -1,6 +1,7 @@
 /**
- * Global setup: bundles the program for one test run. Most of a server's start goes to loading its modules, and the long tests
- * start hundreds of servers. `use-bundle.ts` makes a test's child processes load the bundle in place of the entry modules.
+ * Global setup: bundles the program for one test run. Most of a server's start goes to loading its modules,
+ * and the long tests start hundreds of servers. `use-bundle.ts` makes a test's child processes load the
+ * bundle in place of the entry modules.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -36,7 +37,8 @@ async function writeBundle(directory: string): Promise<Record<string, string>> {
     splitting: true,
     format: 'esm',
     platform: 'node',
-    // These have files of their own, or are loaded only on demand. A bundled CommonJS package has no named exports for `import()`.
+    // These have files of their own, or are loaded only on demand. A bundled CommonJS package has no named
+    // exports for `import()`.
     external: ['better-sqlite3', 'esbuild', 'bullmq', 'ioredis', 'mysql2', 'playwright-core', '@aws-sdk/*'],
     banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
     plugins: [keepUrls],

@@ -1,4 +1,7 @@
-/** A self-signed X.509 certificate for 127.0.0.1 or a host name (RFC 5280), encoded here because Node can sign one but not build one. */
+/**
+ * A self-signed X.509 certificate for 127.0.0.1 or a host name (RFC 5280), encoded here because Node can sign
+ * one but not build one.
+ */
 import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
 
 const dayMs = 86_400_000;
@@ -37,7 +40,10 @@ const altName = (host: string) =>
     ),
   );
 
-/** All these certificates have the same name, so a verifier that trusts several tells them apart by key identifier. */
+/**
+ * All these certificates have the same name, so a verifier that trusts several tells them apart by key
+ * identifier.
+ */
 const keyIdentifiers = (id: Buffer) => [
   sequence(objectId('551d0e'), octets(octets(id))),
   sequence(objectId('551d23'), octets(sequence(element(0x80, id)))),

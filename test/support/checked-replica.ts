@@ -1,4 +1,7 @@
-/** A tenant's core on this thread with its log in memory, driven step by step as the engine does, so that a test can stop it anywhere. */
+/**
+ * A tenant's core on this thread with its log in memory, driven step by step as the engine does, so that a
+ * test can stop it anywhere.
+ */
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { must } from '../../src/base/assert.ts';

@@ -1,4 +1,7 @@
-/** For tests of the client library: front ends behind relays that a test can break, and a config server that lists them. */
+/**
+ * For tests of the client library: front ends behind relays that a test can break, and a config server that
+ * lists them.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -14,7 +14,10 @@ export async function prepared(
   return session;
 }
 
-/** The same tables as a release before strict mode stored them, so that translations contain no checks of values. */
+/**
+ * The same tables as a release before strict mode stored them, so that translations contain no checks of
+ * values.
+ */
 export function preparedLenient(): DialectSession {
   const session = new DialectSession();
   session.database.exec(`

@@ -1,6 +1,6 @@
 /**
- * Loaded into a real server with `--import`, to make its disk fail. The test writes a plan to the file that OBS_DISK_FAULTS
- * names, and may replace it while the server runs.
+ * Loaded into a real server with `--import`, to make its disk fail. The test writes a plan to the file that
+ * OBS_DISK_FAULTS names, and may replace it while the server runs.
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isMainThread } from 'node:worker_threads';

@@ -1,4 +1,7 @@
-/** The real core of a site that is enrolled for automatic failover, in a chosen state, with the reports that follow from it. */
+/**
+ * The real core of a site that is enrolled for automatic failover, in a chosen state, with the reports that
+ * follow from it.
+ */
 import { ObError } from '../../src/base/errors.ts';
 import { infoOf } from '../../src/ops/failover/report.ts';
 import { newSiteState, SiteCore } from '../../src/role/observer/site-core.ts';

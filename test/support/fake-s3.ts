@@ -1,6 +1,7 @@
 /**
- * A small S3 server in this process, with faults on demand: the eight calls the archive uses, path-style, signatures
- * not checked beyond the key id. The same conformance suite runs over it and over a real store, so that it cannot drift.
+ * A small S3 server in this process, with faults on demand: the eight calls the archive uses, path-style,
+ * signatures not checked beyond the key id. The same conformance suite runs over it and over a real store, so
+ * that it cannot drift.
  */
 import { hash } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,4 +1,6 @@
-/** A process whose files may not grow beyond a size, as on a disk that fails where nothing was written before. */
+/**
+ * A process whose files may not grow beyond a size, as on a disk that fails where nothing was written before.
+ */
 import { execFileSync } from 'node:child_process';
 
 /** Writes behind `bytes` of any file fail from now on; the result lifts that. */

@@ -1,6 +1,6 @@
 /**
- * One address for clients that know no other: connections go to the server that leads the tenant at that moment, and are cut when
- * another one leads.
+ * One address for clients that know no other: connections go to the server that leads the tenant at that
+ * moment, and are cut when another one leads.
  */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';

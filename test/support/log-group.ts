@@ -1,6 +1,7 @@
 /**
- * A few nodes with a replica each of one log stream: real log streams on the real disk, in a directory of their own, with a simulated network and
- * simulated time that goes on only while no disk operation is under way. Nothing waits for real time, and a slow disk changes nothing.
+ * A few nodes with a replica each of one log stream: real log streams on the real disk, in a directory of
+ * their own, with a simulated network and simulated time that goes on only while no disk operation is under
+ * way. Nothing waits for real time, and a slow disk changes nothing.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,7 @@
-/** Log streams in a directory of their own, on the real disk with faults to order and a clock that is moved by hand. */
+/**
+ * Log streams in a directory of their own, on the real disk with faults to order and a clock that is moved by
+ * hand.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

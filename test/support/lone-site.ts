@@ -1,6 +1,6 @@
 /**
- * One real server process for tests of what it refuses: its tenants made over the API, its clients over MySQL's
- * protocol. Everything is in a temporary directory and ends with the test.
+ * One real server process for tests of what it refuses: its tenants made over the API, its clients over
+ * MySQL's protocol. Everything is in a temporary directory and ends with the test.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,6 @@
 /**
- * A log in memory with real groups, as a primary would write them: what archive tests read from. Not replicated, no
- * blocks; commits when told.
+ * A log in memory with real groups, as a primary would write them: what archive tests read from. Not
+ * replicated, no blocks; commits when told.
  */
 import { assert, must } from '../../src/base/assert.ts';
 import { ObError } from '../../src/base/errors.ts';

@@ -1,4 +1,7 @@
-/** The client's half of MySQL's packets, as far as tests need it: raw sockets, results read back, commands built. */
+/**
+ * The client's half of MySQL's packets, as far as tests need it: raw sockets, results read back, commands
+ * built.
+ */
 import { connect, type Socket } from 'node:net';
 import { must } from '../../src/base/assert.ts';
 import { ByteReader } from '../../src/mysql/byte-reader.ts';

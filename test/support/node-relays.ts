@@ -1,7 +1,8 @@
 /**
- * The network between the servers of a cluster: a relay before the cluster port of each, which knows by the greeting of a connection
- * whose it is, so that what one server says to another can be held back, one way or both. Held back is what a network that
- * lost its way does: nobody is told, and what was said comes late if it comes at all.
+ * The network between the servers of a cluster: a relay before the cluster port of each, which knows by the
+ * greeting of a connection whose it is, so that what one server says to another can be held back, one way or
+ * both. Held back is what a network that lost its way does: nobody is told, and what was said comes late if
+ * it comes at all.
  */
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';

@@ -1,8 +1,10 @@
 /**
- * A follower to be killed: applies a file of records in random groups, copies and records checkpoints, until it dies.
+ * A follower to be killed: applies a file of records in random groups, copies and records checkpoints, until
+ * it dies.
  *   node page-applier.ts <directory> <seed>
- * Files: `records` (length u32, body), `follower.db`, `checkpoint`, `handed` (records that may be in the file, f64),
- * `image-<lsn>` (the database file as each durable checkpoint left it). In here the LSN is the number of records.
+ * Files: `records` (length u32, body), `follower.db`, `checkpoint`, `handed` (records that may be in the
+ * file, f64), `image-<lsn>` (the database file as each durable checkpoint left it). In here the LSN is the
+ * number of records.
  */
 import fs from 'node:fs';
 import { lsn, scn } from '../../src/base/scalars.ts';

@@ -1,6 +1,7 @@
 /**
- * A bank on a leader, for tests of what readers of a follower see: in every state between two transactions the balances
- * add up, the ledger has as many rows and as much money as the counters say, and the table agrees with its index.
+ * A bank on a leader, for tests of what readers of a follower see: in every state between two transactions
+ * the balances add up, the ledger has as many rows and as much money as the counters say, and the table
+ * agrees with its index.
  */
 import type { DecodedRedo } from '../../src/codec/redo.ts';
 import { seeded } from './page-fuzz.ts';

@@ -1,6 +1,6 @@
 /**
- * Random work on a leader, applied to a raw file and to an injected one; all three must end byte for byte equal. One
- * seed decides everything, the page size and the faults included.
+ * Random work on a leader, applied to a raw file and to an injected one; all three must end byte for byte
+ * equal. One seed decides everything, the page size and the faults included.
  */
 import fs from 'node:fs';
 import path from 'node:path';

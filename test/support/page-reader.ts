@@ -8,7 +8,10 @@ import { isMainThread, parentPort, workerData } from 'node:worker_threads';
 import { BankAudit } from './page-bank.ts';
 import { connect } from './page-replicas.ts';
 
-/** `look`: one audit after another; `hold`: audits again and again in one snapshot; `churn`: opens anew each time. */
+/**
+ * `look`: one audit after another; `hold`: audits again and again in one snapshot; `churn`: opens anew each
+ * time.
+ */
 export type ReaderKind = 'look' | 'hold' | 'churn';
 
 export interface ReaderReport {

@@ -1,6 +1,6 @@
 /**
- * One leader with capture, and the two kinds of followers, over files in a scratch directory: what the page tests
- * compare.
+ * One leader with capture, and the two kinds of followers, over files in a scratch directory: what the page
+ * tests compare.
  */
 import fs from 'node:fs';
 import os from 'node:os';

@@ -1,6 +1,7 @@
 /**
- * Several palf cores in one process, without the driver: virtual time, a network and disks that obey the test. Knows every
- * committed position there ever was, and fails when a core contradicts it, when two lead one proposal, or when two hold a lease.
+ * Several palf cores in one process, without the driver: virtual time, a network and disks that obey the
+ * test. Knows every committed position there ever was, and fails when a core contradicts it, when two lead
+ * one proposal, or when two hold a lease.
  */
 import { assert, must } from '../../src/base/assert.ts';
 import type { ConfigVersion, LogPosition, ProposalEra } from '../../src/base/log-access.ts';

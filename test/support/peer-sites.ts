@@ -1,6 +1,6 @@
 /**
- * Two sites for tests of the peer transport: a log stream each on a temporary directory, a log server before the first,
- * pullers at the second. Everything is the real part but the database engine.
+ * Two sites for tests of the peer transport: a log stream each on a temporary directory, a log server before
+ * the first, pullers at the second. Everything is the real part but the database engine.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -276,7 +276,9 @@ export function pullerInto(
   return puller;
 }
 
-/** What a log says, from its start: payloads, SCNs and proposal ids; a site's own header fields are left out. */
+/**
+ * What a log says, from its start: payloads, SCNs and proposal ids; a site's own header fields are left out.
+ */
 export async function logContent(log: LogStream): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   let at = lsn(0);

@@ -1,4 +1,7 @@
-/** Just enough of a dialect to test the front-end by itself: SQLite text passes, a few session statements are known. */
+/**
+ * Just enough of a dialect to test the front-end by itself: SQLite text passes, a few session statements are
+ * known.
+ */
 import { ObError } from '../../src/base/errors.ts';
 import type { Dialect, Plan, StatementClass, StatementServices } from '../../src/sql/plan.ts';
 

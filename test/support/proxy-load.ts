@@ -1,6 +1,6 @@
 /**
- * Sixteen mysql2 connections with sysbench beside them, and a record of what each was told. They never reconnect, and repeat a
- * write only if they do not find it after error 4012.
+ * Sixteen mysql2 connections with sysbench beside them, and a record of what each was told. They never
+ * reconnect, and repeat a write only if they do not find it after error 4012.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
@@ -66,7 +66,9 @@ export class ProxyLoad {
       );
   }
 
-  /** Resolves when every client has had another write acknowledged. Rejects if one has lost its connection. */
+  /**
+   * Resolves when every client has had another write acknowledged. Rejects if one has lost its connection.
+   */
   async progress(): Promise<void> {
     const before = [...this.#acknowledged];
     while (this.#acknowledged.some((count, client) => count === before[client])) {
@@ -81,7 +83,10 @@ export class ProxyLoad {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** The writes whose rows are not what their client was told. `isExcused`: a write that may be missing as a whole. */
+  /**
+   * The writes whose rows are not what their client was told. `isExcused`: a write that may be missing as a
+   * whole.
+   */
   async wrongWrites(isExcused: (index: number) => boolean = () => false): Promise<Write[]> {
     const connection = await connect(this.#port);
     const [rows] = await connection.query<RowDataPacket[]>(

@@ -1,6 +1,6 @@
 /**
- * Tests that need a real part (a client, a store) run where it is installed and skip with a loud line elsewhere; with
- * OBSTANDBY_REQUIRE_ALL=1, as in CI, an absent part is a failure and not a skip.
+ * Tests that need a real part (a client, a store) run where it is installed and skip with a loud line
+ * elsewhere; with OBSTANDBY_REQUIRE_ALL=1, as in CI, an absent part is a failure and not a skip.
  */
 import { execFileSync } from 'node:child_process';
 

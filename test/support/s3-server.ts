@@ -1,11 +1,14 @@
 /**
- * A real S3 server for tests: a private Ceph (monitor, one object store in memory, RADOS gateway) on loopback, with all
- * its files in one directory, run by the user who asks.
+ * A real S3 server for tests: a private Ceph (monitor, one object store in memory, RADOS gateway) on
+ * loopback, with all its files in one directory, run by the user who asks.
  *
- *     node test/support/s3-server.ts up DIR [--port 9000] [--install]   prints `export` lines; again: the same lines
- *     node test/support/s3-server.ts down DIR [--purge]                 ends it by its process ids
+ *     node test/support/s3-server.ts up DIR [--port 9000] [--install]
+ *         prints `export` lines; again: the same lines
+ *     node test/support/s3-server.ts down DIR [--purge]
+ *         ends it by its process ids
  *
- * `--install` lets it install the Debian packages it needs (as root or by sudo), without starting their services.
+ * `--install` lets it install the Debian packages it needs (as root or by sudo), without starting their
+ * services.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
@@ -90,7 +93,10 @@ async function startS3Server(directory: string, port: number): Promise<S3ServerS
   return deployment;
 }
 
-/** Ends the processes that were started in `directory`, by their ids, after checking that they still are those. */
+/**
+ * Ends the processes that were started in `directory`, by their ids, after checking that they still are
+ * those.
+ */
 export async function stopS3Server(directory: string, purge: boolean): Promise<void> {
   const home = resolve(directory);
   for (const daemon of daemons) {

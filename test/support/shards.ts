@@ -1,4 +1,7 @@
-/** Splits expensive test cases into shards. `OBSTANDBY_SHARDS=2` or `=2,3,4` selects some; unset, all are selected. */
+/**
+ * Splits expensive test cases into shards. `OBSTANDBY_SHARDS=2` or `=2,3,4` selects some; unset, all are
+ * selected.
+ */
 import { crc32 } from 'node:zlib';
 
 const allShards: readonly number[] = [1, 2, 3, 4];
@@ -14,9 +17,9 @@ export function selectedShards(text = process.env.OBSTANDBY_SHARDS): readonly nu
 }
 
 /**
- * Returns the cases that belong to the selected shards. Cases are dealt out in turn, so shards differ by one case at most.
- * The list's name decides which shard gets the first, so that short lists do not all start in shard 1.
- * A list of fewer than four cases can come back empty, and vitest fails a suite that has no test.
+ * Returns the cases that belong to the selected shards. Cases are dealt out in turn, so shards differ by one
+ * case at most. The list's name decides which shard gets the first, so that short lists do not all start in
+ * shard 1. A list of fewer than four cases can come back empty, and vitest fails a suite that has no test.
  */
 export function inShards<Case>(name: string, cases: readonly Case[], shards = selectedShards()): Case[] {
   const first = crc32(name);
@@ -27,8 +30,9 @@ export function inShards<Case>(name: string, cases: readonly Case[], shards = se
 export const shareOf = (count: number): number => inShards('', Array.from({ length: count })).length;
 
 /**
- * Options for vitest. A test tagged `shard2` runs only if shard 2 is selected; one tagged `sharded` takes its cases from the
- * functions above. A filter does the selection, because `test.runIf` would override a tag's `skip`.
+ * Options for vitest. A test tagged `shard2` runs only if shard 2 is selected; one tagged `sharded` takes its
+ * cases from the functions above. A filter does the selection, because `test.runIf` would override a tag's
+ * `skip`.
  */
 export const shardOptions = {
   tags: ['sharded', ...allShards.map(shard => `shard${shard}`)].map(name => ({ name })),

@@ -1,6 +1,7 @@
 /**
- * Disks of their own for data directories: one that can be filled, and one whose device can be made to fail, so that writes are taken
- * and what was written cannot be brought to stable storage. Both need the right to mount.
+ * Disks of their own for data directories: one that can be filled, and one whose device can be made to fail,
+ * so that writes are taken and what was written cannot be brought to stable storage. Both need the right to
+ * mount.
  */
 import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, rmSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
@@ -71,9 +72,10 @@ export interface FailingDisk {
 }
 
 /**
- * A file system at `path` on a device that promises more room than there is behind it: when that is taken away, the file system takes
- * writes as before and the device fails them later. Only of what goes where nothing was written before is that certain: the device calls a
- * write whole of which the beginning found room.
+ * A file system at `path` on a device that promises more room than there is behind it: when that is taken
+ * away, the file system takes writes as before and the device fails them later. Only of what goes where
+ * nothing was written before is that certain: the device calls a write whole of which the beginning found
+ * room.
  * @param options further ones of mkfs.ext4
  */
 export function mountFailingDisk(path: string, bytes: number, ...options: readonly string[]): FailingDisk {

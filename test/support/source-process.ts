@@ -1,6 +1,6 @@
 /**
- * A primary's log and log server in a process of its own, to be killed: commits entries one after the other and prints the
- * end LSN of each the moment a client would have its reply. Arguments: data directory.
+ * A primary's log and log server in a process of its own, to be killed: commits entries one after the other
+ * and prints the end LSN of each the moment a client would have its reply. Arguments: data directory.
  */
 import { writeSync } from 'node:fs';
 import { join } from 'node:path';

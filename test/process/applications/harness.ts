@@ -36,7 +36,10 @@ export async function php(args: readonly string[], env: NodeJS.ProcessEnv = {}, 
   return stdout;
 }
 
-/** PHP's built-in server until the test ends, and a browser that keeps its cookies. A request fails on a status from 400 on. */
+/**
+ * PHP's built-in server until the test ends, and a browser that keeps its cookies. A request fails on a
+ * status from 400 on.
+ */
 export async function servePhp(root: string, env: NodeJS.ProcessEnv = {}) {
   const args = [...offline, '-d', 'opcache.enable_cli=1', '-S', '127.0.0.1:0', '-t', root];
   const server = spawn('php', args, { env: { ...process.env, ...env }, stdio: ['ignore', 'ignore', 'pipe'] });
@@ -76,7 +79,10 @@ export async function duringSwitchover(
   return rounds;
 }
 
-/** Runs a script that keeps its connection through a switchover: it prints `switch over`, and waits for a line. Returns its other output. */
+/**
+ * Runs a script that keeps its connection through a switchover: it prints `switch over`, and waits for a
+ * line. Returns its other output.
+ */
 export async function runAcrossSwitchover(
   program: string,
   script: string,

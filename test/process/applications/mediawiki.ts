@@ -16,7 +16,10 @@ const specialPages =
     ' ',
   );
 
-/** MediaWiki writes its cache and its jobs on a second connection while its first is in a transaction, so they need a tenant of their own. */
+/**
+ * MediaWiki writes its cache and its jobs on a second connection while its first is in a transaction, so they
+ * need a tenant of their own.
+ */
 export async function useMediaWiki(deployment: Deployment, cache: Deployment): Promise<void> {
   const { port, user, password, database, directory } = deployment;
   const [settings, log] = [join(directory, 'LocalSettings.php'), join(directory, 'errors.log')];

@@ -1,4 +1,7 @@
-/** Installs Debian's WordPress through its web installer, and uses the site, the administration pages and the REST API. */
+/**
+ * Installs Debian's WordPress through its web installer, and uses the site, the administration pages and the
+ * REST API.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

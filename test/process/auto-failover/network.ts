@@ -1,6 +1,6 @@
 /**
- * Parties in network namespaces of their own, with this process's namespace as the router between them. That must be a private
- * one. Nothing leads out of it, and all addresses are from the loopback range.
+ * Parties in network namespaces of their own, with this process's namespace as the router between them. That
+ * must be a private one. Nothing leads out of it, and all addresses are from the loopback range.
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /**
- * Runs the real command line against a simulated server. Only the HTTP exchange is replaced. The command line uses the console
- * and the exit code of the process, so commands must run one at a time.
+ * Runs the real command line against a simulated server. Only the HTTP exchange is replaced. The command line
+ * uses the console and the exit code of the process, so commands must run one at a time.
  */
 import { type OperationName, operations, runOperation } from '../../../src/api/operations.ts';
 import type { Progress } from '../../../src/api/tenant-types.ts';

@@ -1,4 +1,7 @@
-/** A writer and a strong reader at every server. They reach the engine the way a MySQL session does: lookup, admission, statement. */
+/**
+ * A writer and a strong reader at every server. They reach the engine the way a MySQL session does: lookup,
+ * admission, statement.
+ */
 import type { Cell } from '../../../src/base/cell.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';

@@ -1,4 +1,7 @@
-/** A cluster of three and a standby server with many tenants, under virtual time and with their config servers. */
+/**
+ * A cluster of three and a standby server with many tenants, under virtual time and with their config
+ * servers.
+ */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

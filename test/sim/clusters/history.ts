@@ -1,6 +1,6 @@
 /**
- * What the clients saw, and the checks on it. The tenant holds one append-only list. A write learns its position and a read
- * returns the whole list, so linearizability can be checked directly, without a search.
+ * What the clients saw, and the checks on it. The tenant holds one append-only list. A write learns its
+ * position and a read returns the whole list, so linearizability can be checked directly, without a search.
  */
 import type { LossCertificate } from '../../../src/role/row.ts';
 
@@ -22,7 +22,10 @@ interface Copy {
   readonly ids: number[];
 }
 
-/** Taken when an operation is called: the operation must take effect after everything that had returned by then. */
+/**
+ * Taken when an operation is called: the operation must take effect after everything that had returned by
+ * then.
+ */
 export interface Call {
   readonly copy: Copy;
   readonly length: number;
@@ -92,7 +95,10 @@ export class History {
     this.#certificates.set(`${site} ${certificate.newEpoch}`, { site, certificate });
   }
 
-  /** Every one of `commits` is in `ids`, or a loss certificate accounts for it. Returns the number that are not in `ids`. */
+  /**
+   * Every one of `commits` is in `ids`, or a loss certificate accounts for it. Returns the number that are
+   * not in `ids`.
+   */
   checkLoss(commits: readonly Commit[], ids: readonly number[], server: string): number {
     const lost = commits.filter(({ id, position }) => ids[position - 1] !== id);
     const certificates = [...this.#certificates.values()];

@@ -1,6 +1,7 @@
 /**
- * An operator who runs only the commands that `status` and refusals print. The operator knows what a person on call would know:
- * the address of each site, which site is gone for good, and whether the other site has been promoted.
+ * An operator who runs only the commands that `status` and refusals print. The operator knows what a person
+ * on call would know: the address of each site, which site is gone for good, and whether the other site has
+ * been promoted.
  */
 import type { CommandResult } from './cli.ts';
 import { Violation } from './history.ts';
@@ -28,7 +29,10 @@ const commandPattern = new RegExp(
 const namesOtherSite =
   /\b(there|(that|other|standby|primary|listed|restarted) site|both sites|site with the most)\b/;
 
-/** The commands in a text that `site` printed, in their order. `refused`: the command that the text is a response to. */
+/**
+ * The commands in a text that `site` printed, in their order. `refused`: the command that the text is a
+ * response to.
+ */
 function adviceIn(text: string, site: Site, other: Site, refused?: readonly string[]): Advice[] {
   const advice: Advice[] = [];
   for (const sentence of text.split(/(?<=\.) (?=[A-Z])/)) {
@@ -54,7 +58,10 @@ export class Operator {
     this.#world = world;
   }
 
-  /** Runs what `status` suggests at one site, up to the first command that succeeds. Re-creating a standby takes two. */
+  /**
+   * Runs what `status` suggests at one site, up to the first command that succeeds. Re-creating a standby
+   * takes two.
+   */
   async followStatus(site: Site): Promise<void> {
     for (const advice of await this.#status(site)) {
       const result = await this.#run(advice);
@@ -161,7 +168,10 @@ export class Operator {
   }
 }
 
-/** `reinstate` works on real database files, which a simulated server lacks. Recreating the standby ends in the same state. */
+/**
+ * `reinstate` works on real database files, which a simulated server lacks. Recreating the standby ends in
+ * the same state.
+ */
 function withoutReinstate(advice: Advice): Advice[] {
   if (advice.words[0] !== 'reinstate') return [advice];
   const source = ['--from', 'HOST:PORT', '--user', 'root@TENANT', '--password-file', 'FILE'];

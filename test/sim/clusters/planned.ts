@@ -1,6 +1,7 @@
 /**
- * Planned operations on two whole sites without faults: clean stops and restarts of servers, and `switchover --all`, while every
- * tenant is written to. Tenants have different protection modes, and I/O takes a random time.
+ * Planned operations on two whole sites without faults: clean stops and restarts of servers, and
+ * `switchover --all`, while every tenant is written to. Tenants have different protection modes, and I/O
+ * takes a random time.
  *
  * Checks G10 (no long pause in writes), and that every acknowledged write is kept.
  */

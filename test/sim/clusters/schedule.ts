@@ -1,6 +1,7 @@
 /**
- * Draws what happens in one seed. Steps name sites by role and servers by whether they lead; both are resolved when the step
- * runs. Any step can follow any other, but the weights favour what an operator would do next, such as a failover after an outage.
+ * Draws what happens in one seed. Steps name sites by role and servers by whether they lead; both are
+ * resolved when the step runs. Any step can follow any other, but the weights favour what an operator would
+ * do next, such as a failover after an outage.
  */
 import { operationSteps, type StepId } from '../../../src/role/steps.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
@@ -32,7 +33,10 @@ export type Step =
 export interface Schedule {
   /** servers at sites a and b */
   readonly sizes: readonly [number, number];
-  /** `primary`: site a archives. `source`: the standby also has the archive as a source. `both`: it also archives there once it is primary. */
+  /**
+   * `primary`: site a archives. `source`: the standby also has the archive as a source. `both`: it also
+   * archives there once it is primary.
+   */
   readonly archive: 'none' | 'primary' | 'source' | 'both';
   readonly steps: readonly (Step & { readonly pauseMs: number })[];
   /** a failed archive is not repaired before the operator takes over */

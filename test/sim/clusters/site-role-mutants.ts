@@ -1,4 +1,6 @@
-/** Mistakes in the role changes of a whole site. Each seed is the script of `site-role-runs.ts` that finds it. */
+/**
+ * Mistakes in the role changes of a whole site. Each seed is the script of `site-role-runs.ts` that finds it.
+ */
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';

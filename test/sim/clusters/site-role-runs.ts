@@ -1,4 +1,7 @@
-/** Role changes of a whole site. A seed chooses one script, the sizes of the sites, and the moments of its faults. */
+/**
+ * Role changes of a whole site. A seed chooses one script, the sizes of the sites, and the moments of its
+ * faults.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
@@ -130,7 +133,10 @@ const earlyReturn: Script = async (world, random) => {
   await mustFollowAll(world, a);
 };
 
-/** The primary wakes behind a partition, and only its archive gets the commits. The new site crashes as it promotes. */
+/**
+ * The primary wakes behind a partition, and only its archive gets the commits. The new site crashes as it
+ * promotes.
+ */
 const archiveAhead: Script = async (world, random) => {
   const { a, b, scheduler } = world;
   await world.untilCold();
@@ -149,7 +155,10 @@ const archiveAhead: Script = async (world, random) => {
   await mustServeAll(world, b, 'Z4');
 };
 
-/** The giver takes the tenants back behind a partition. The taker has opened one of them, and must not open another. */
+/**
+ * The giver takes the tenants back behind a partition. The taker has opened one of them, and must not open
+ * another.
+ */
 const takenBack: Script = async world => {
   const { a, b, network } = world;
   await world.untilCold();
@@ -227,7 +236,10 @@ const interruptedOrder: Script = async (world, random) => {
   await mustServeAll(world, b, 'Z2');
 };
 
-/** The old site gives its tenants for the orders, and takes them back because the new site dies before it hears that. */
+/**
+ * The old site gives its tenants for the orders, and takes them back because the new site dies before it
+ * hears that.
+ */
 const staleOrder: Script = async world => {
   const { a, b, network } = world;
   await world.untilCold();
@@ -268,7 +280,9 @@ const cutOffTaker: Script = async world => {
   await mustServeAll(world, a, 'Z2');
 };
 
-/** A third site takes tenants from a site that is down. That returns without its archive, and loses it again. */
+/**
+ * A third site takes tenants from a site that is down. That returns without its archive, and loses it again.
+ */
 const archiveOutage =
   (isHandedOver: boolean): Script =>
   async world => {

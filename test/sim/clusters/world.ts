@@ -1,11 +1,11 @@
 /**
- * Two sites with real replicas, root services, role managers and an archive, in one process and under virtual time. A seed draws
- * a schedule of faults and commands. When it is over the faults are repaired, except for a lost site and perhaps the archive, and
- * an operator follows the printed next steps.
+ * Two sites with real replicas, root services, role managers and an archive, in one process and under virtual
+ * time. A seed draws a schedule of faults and commands. When it is over the faults are repaired, except for a
+ * lost site and perhaps the archive, and an operator follows the printed next steps.
  *
- * Checked throughout: strong reads and writes (`history.ts`), and that there are never two writable primaries unless the
- * guarantees allow it. Checked at the end: the operator gets one writable primary, and it has every acknowledged commit that no
- * loss certificate accounts for.
+ * Checked throughout: strong reads and writes (`history.ts`), and that there are never two writable primaries
+ * unless the guarantees allow it. Checked at the end: the operator gets one writable primary, and it has
+ * every acknowledged commit that no loss certificate accounts for.
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -34,8 +34,8 @@ export class ClusterWorld extends SimSites {
   readonly #counts: Record<string, number> = {};
   readonly #lastStatus = new Map<Server, string>();
   /**
-   * Sites that a failover went past, by force or during a partition, and that have been running ever since. Only these may be
-   * writable beside another primary.
+   * Sites that a failover went past, by force or during a partition, and that have been running ever since.
+   * Only these may be writable beside another primary.
    */
   readonly #overtaken = new Set<Site>();
   #primary: Site;
@@ -69,7 +69,10 @@ export class ClusterWorld extends SimSites {
       : /^(SWITCHING TO PRIMARY|FLASHBACK)$/.test(row.switchoverStatus);
   }
 
-  /** An interrupted failover must finish by `failover` or `resume` alone (guarantee 5), without overriding the restart check. */
+  /**
+   * An interrupted failover must finish by `failover` or `resume` alone (guarantee 5), without overriding the
+   * restart check.
+   */
   isFailingOver(site: Site): boolean {
     return site.leader?.leadership?.role.view().row.operation?.kind === 'activate';
   }

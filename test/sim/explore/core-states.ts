@@ -1,7 +1,8 @@
 /**
- * The states of one node's core, numbered, and what each input makes of each. A state is what its text says (`portrait`), whatever
- * came before; it is made again from the inputs that first led to it when another input is tried. That time passes is a step as
- * any other, so that a state does not say how long ago the last input was.
+ * The states of one node's core, numbered, and what each input makes of each. A state is what its text says
+ * (`portrait`), whatever came before; it is made again from the inputs that first led to it when another
+ * input is tried. That time passes is a step as any other, so that a state does not say how long ago the last
+ * input was.
  *
  * Texts are told apart by 128 bits of their hash.
  */

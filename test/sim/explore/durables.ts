@@ -1,6 +1,6 @@
 /**
- * What nodes have made durable, numbered: a replica's image and log, an arbiter's image. Says what a write makes of it, and what a
- * process that starts finds.
+ * What nodes have made durable, numbered: a replica's image and log, an arbiter's image. Says what a write
+ * makes of it, and what a process that starts finds.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { ConfigVersion, LogPosition, ProposalEra } from '../../../src/base/log-access.ts';

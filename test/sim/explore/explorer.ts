@@ -1,24 +1,26 @@
 /**
- * Two replicas and an arbiter, with everything within its bounds that can happen to them, in every order: the real cores, breadth
- * first.
+ * Two replicas and an arbiter, with everything within its bounds that can happen to them, in every order: the
+ * real cores, breadth first.
  *
- * At each moment: a message at the head of a link arrives or is lost, a write becomes durable, a process that is due is woken,
- * a process dies (with its writes under way done or not), one comes back, a client writes, the replicas are parted or reach each other
- * again.
+ * At each moment: a message at the head of a link arrives or is lost, a write becomes durable, a process that
+ * is due is woken, a process dies (with its writes under way done or not), one comes back, a client writes,
+ * the replicas are parted or reach each other again.
  *
- * What is counted is bounded in `Bounds`, and told with the verdict. Besides, this world is a simple one; what it leaves out is left to the
- * simulator:
+ * What is counted is bounded in `Bounds`, and told with the verdict. Besides, this world is a simple one;
+ * what it leaves out is left to the simulator:
  *
- * - Time goes on when nothing else is under way. Messages and writes are faster than timers, who is due is woken before time goes on,
- *   and there is one clock: no late answers, no drift, no pauses.
- * - What replicas are told of each other is the truth at the moment they are woken: dead or alive, and dead when they are
- *   parted. Losses of messages and partings are counted, and there are none by default.
+ * - Time goes on when nothing else is under way. Messages and writes are faster than timers, who is due is
+ *   woken before time goes on, and there is one clock: no late answers, no drift, no pauses.
+ * - What replicas are told of each other is the truth at the moment they are woken: dead or alive, and dead
+ *   when they are parted. Losses of messages and partings are counted, and there are none by default.
  * - Links keep order, and nothing comes twice. What a process sent before it died arrives.
- * - No change of members, mode or leader is asked for, nothing is cut, copied, closed, torn or rots, and the policy is LS_POLICY.
+ * - No change of members, mode or leader is asked for, nothing is cut, copied, closed, torn or rots, and the
+ *   policy is LS_POLICY.
  *
- * That there are fewer states than moments is owed to four things, each sound by the reasons given where it is done: what cannot be told
- * apart is one state (`portrait`, `site`); what one node makes of one thing is tried once (`node-states`); what commutes is tried in
- * one order (`reduction`); and worlds are kept as whole numbers and found by all of them (`world-table`).
+ * That there are fewer states than moments is owed to four things, each sound by the reasons given where it
+ * is done: what cannot be told apart is one state (`portrait`, `site`); what one node makes of one thing is
+ * tried once (`node-states`); what commutes is tried in one order (`reduction`); and worlds are kept as whole
+ * numbers and found by all of them (`world-table`).
  *
  * Must never: call what was capped complete.
  */
@@ -46,19 +48,30 @@ export interface Bounds {
   /** deaths of processes, of whichever */
   readonly crashes: number;
   readonly writes: number;
-  /** messages under way that get lost, besides those to a process that is down; what a process sent before it died arrives */
+  /**
+   * messages under way that get lost, besides those to a process that is down; what a process sent before it
+   * died arrives
+   */
   readonly losses: number;
-  /** times that the replicas stop to reach each other, until they do again when nothing is under way; the arbiter reaches both */
+  /**
+   * times that the replicas stop to reach each other, until they do again when nothing is under way; the
+   * arbiter reaches both
+   */
   readonly partings: number;
   /** degrades, and upgrades, after which a state has no next one */
   readonly changes: number;
-  /** elections, lost ones with them: a state in which somebody has promised a higher proposal has no next one */
+  /**
+   * elections, lost ones with them: a state in which somebody has promised a higher proposal has no next one
+   */
   readonly proposals: number;
   /** a write is durable before anything else happens, unless its process dies in it: far fewer states */
   readonly isCoarse: boolean;
   /** from a leader that all know and nothing under way; else from the start of all processes */
   readonly isSettled: boolean;
-  /** a process that died comes back when no message is under way any more: starting takes longer than a message */
+  /**
+   * a process that died comes back when no message is under way any more: starting takes longer than a
+   * message
+   */
   readonly startsAtRest: boolean;
   /** what commutes is tried in one order; needs `startsAtRest` */
   readonly isReduced: boolean;
@@ -81,7 +94,10 @@ export interface Verdict {
   readonly coreStates: number;
   readonly nodeStates: number;
   readonly isComplete: boolean;
-  /** states in which a replica is degraded, in which one that was has been taken back, and in which something is committed */
+  /**
+   * states in which a replica is degraded, in which one that was has been taken back, and in which something
+   * is committed
+   */
   readonly degraded: number;
   readonly upgraded: number;
   readonly written: number;
@@ -151,7 +167,8 @@ export class Explorer {
   constructor(bounds: Bounds) {
     assert(bounds.startsAtRest || !bounds.isReduced, 'processes that start at any time do not commute');
     assert(bounds.partings === 0 || !bounds.isReduced, 'nothing commutes with a parting');
-    // A replica counts how often another was taken back of late (`portrait`): of that, numbers alone are told apart.
+    // A replica counts how often another was taken back of late (`portrait`): of that, numbers alone are told
+    // apart.
     assert(bounds.changes < 3, 'few are taken back');
     this.#bounds = bounds;
     const messages = new Messages(bounds.isExact);

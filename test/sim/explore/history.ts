@@ -1,13 +1,15 @@
 /**
- * What happened so far as far as it is held against what happens next, numbered; and the rules that nodes can break only together.
+ * What happened so far as far as it is held against what happens next, numbered; and the rules that nodes can
+ * break only together.
  *
- * - L1: what is committed anywhere is one log. L3: who leads has all of it. L4: when a leader commits, a majority of its members
- *   has it durably, of those agreed on and of those of a newer record, and a quorum has a record of its term.
+ * - L1: what is committed anywhere is one log. L3: who leads has all of it. L4: when a leader commits, a
+ *   majority of its members has it durably, of those agreed on and of those of a newer record, and a quorum
+ *   has a record of its term.
  * - E1: a proposal has one leader.
- * - A2: who is degraded is down, or parted from who degrades it. A3: who was degraded in the newest record agreed on leads nothing before it has a newer one that
- *   takes it back.
- * - A4: records agreed on are one line. A5: who is taken back takes the record that says so with everything that was committed
- *   when it was made.
+ * - A2: who is degraded is down, or parted from who degrades it. A3: who was degraded in the newest record
+ *   agreed on leads nothing before it has a newer one that takes it back.
+ * - A4: records agreed on are one line. A5: who is taken back takes the record that says so with everything
+ *   that was committed when it was made.
  */
 import { assert } from '../../../src/base/assert.ts';
 import { hold } from './broken.ts';

@@ -1,12 +1,14 @@
 /**
- * `npm run sim -- --explore`: all states, of the kind that `explorer` knows, of two replicas and an arbiter that can come of a leader that
- * all know, with one write, a degrade, an upgrade and two deaths. `--boot` begins with the start of all processes instead; `--crashes`, `--writes`,
- * `--losses`, `--partings`, `--changes`, `--proposals` and `--states` set other bounds, `--fine` lets messages arrive while a write is under way, `--early`
- * lets a process come back while messages are under way. To compare with: `--unreduced` tries everything in every order, `--exact` tells
- * apart what behaves alike. `--mutant` names one of `mutants.ts`.
+ * `npm run sim -- --explore`: all states, of the kind that `explorer` knows, of two replicas and an arbiter
+ * that can come of a leader that all know, with one write, a degrade, an upgrade and two deaths. `--boot`
+ * begins with the start of all processes instead; `--crashes`, `--writes`, `--losses`, `--partings`,
+ * `--changes`, `--proposals` and `--states` set other bounds, `--fine` lets messages arrive while a write is
+ * under way, `--early` lets a process come back while messages are under way. To compare with: `--unreduced`
+ * tries everything in every order, `--exact` tells apart what behaves alike. `--mutant` names one of
+ * `mutants.ts`.
  *
- * The last line is the verdict in JSON, with the bounds it holds for; before it is the way to what is broken. The process
- * fails if an invariant broke, or if the states were not all.
+ * The last line is the verdict in JSON, with the bounds it holds for; before it is the way to what is broken.
+ * The process fails if an invariant broke, or if the states were not all.
  */
 import './open-fields.ts';
 import { parseArgs } from 'node:util';

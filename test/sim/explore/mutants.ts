@@ -1,4 +1,7 @@
-/** Mistakes that the explorer must find. Each names the invariants that may notice it first, and bounds within which one must. */
+/**
+ * Mistakes that the explorer must find. Each names the invariants that may notice it first, and bounds within
+ * which one must.
+ */
 import { must } from '../../../src/base/assert.ts';
 import { alsoDegrades, arbitrationMutants } from '../group/mutants/arbitration.ts';
 import { trackParts } from '../group/mutants/parts.ts';

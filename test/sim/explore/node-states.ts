@@ -1,13 +1,15 @@
 /**
- * One node of the explored world by itself: the states it can be in, numbered, and everything that can become of each with one
- * thing that happens to it. What it does depends on nothing else, so each is tried once, whatever the rest of the world is like.
+ * One node of the explored world by itself: the states it can be in, numbered, and everything that can become
+ * of each with one thing that happens to it. What it does depends on nothing else, so each is tried once,
+ * whatever the rest of the world is like.
  *
- * A state is the core's (`core-states`), when it wants to be woken, what is durable, and what is being written. Held against
- * every step, because the node alone can break it:
+ * A state is the core's (`core-states`), when it wants to be woken, what is durable, and what is being
+ * written. Held against every step, because the node alone can break it:
  *
  * - E5, L8: nothing is said that is not durable: no promise or proposal, no record taken, no log.
  * - E10: nothing is taken without a lease.
- * - A1: an arbiter never acknowledges log. A6: a record forgets nobody: members and degraded are the replicas.
+ * - A1: an arbiter never acknowledges log. A6: a record forgets nobody: members and degraded are the
+ *   replicas.
  */
 import { assert, must } from '../../../src/base/assert.ts';
 import { type MonoMs, scn } from '../../../src/base/scalars.ts';
@@ -50,7 +52,10 @@ export interface Outcome {
   readonly isDeath: boolean;
   /** it held a lease before, in between or afterwards */
   readonly heldLease: boolean;
-  /** whether it holds a lease is not what it was; of a death: that it held one in between, for afterwards it does not matter */
+  /**
+   * whether it holds a lease is not what it was; of a death: that it held one in between, for afterwards it
+   * does not matter
+   */
   readonly isVisible: boolean;
 }
 

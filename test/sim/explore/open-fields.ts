@@ -1,6 +1,7 @@
 /**
- * Loads the cores with their private fields open, so that the explorer can see all of their state: `#field` becomes `_field` in
- * the sources of `src/palf` as they are read. To be imported before them, in a process of its own.
+ * Loads the cores with their private fields open, so that the explorer can see all of their state: `#field`
+ * becomes `_field` in the sources of `src/palf` as they are read. To be imported before them, in a process of
+ * its own.
  */
 import { registerHooks } from 'node:module';
 

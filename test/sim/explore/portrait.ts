@@ -1,15 +1,18 @@
 /**
- * All of a core's state as a text: two cores with the same text behave alike from here on. That is what makes it sound to go on
- * from one of them alone. Decided here is what may be left out of the text, each with its reason:
+ * All of a core's state as a text: two cores with the same text behave alike from here on. That is what makes
+ * it sound to go on from one of them alone. Decided here is what may be left out of the text, each with its
+ * reason:
  *
- * - Times are counted from now, and one that is compared with a bound only says "old" once it is past every bound: `oldFrom`.
- * - A word that has run out (`LeasePromise`), an answer and a verdict that count no more are as if they were not.
+ * - Times are counted from now, and one that is compared with a bound only says "old" once it is past every
+ *   bound: `oldFrom`.
+ * - A word that has run out (`LeasePromise`), an answer and a verdict that count no more are as if they were
+ *   not.
  * - Rounds of a candidate count up to the last one that anybody asks about.
  * - Numbers of writes and reads name what is in flight and nothing else.
  * - What is only shown, and what can have no consequence among equal replicas with disks that answer at once.
  *
- * Never left out: anything that a core asks about later on. Plain values are told by what they hold, wherever they are
- * held; parts of the core (classes) by where they were met first.
+ * Never left out: anything that a core asks about later on. Plain values are told by what they hold, wherever
+ * they are held; parts of the core (classes) by where they were met first.
  */
 import type { MonoMs } from '../../../src/base/scalars.ts';
 import { awaitedRounds, type PalfSettings, verdictMs } from '../../../src/palf/settings.ts';
@@ -42,7 +45,8 @@ const left = new Set([
 const inconsequential = new Set([
   // Whom a replica takes for the leader: told to those who ask it, and asked by no rule.
   '_leader',
-  // When a leader may hand over to a fitter one. Nobody is fitter: priorities are equal, and disks answer (asserted below).
+  // When a leader may hand over to a fitter one. Nobody is fitter: priorities are equal, and disks answer
+  // (asserted below).
   '_notBefore',
   '_seekUntil',
   '_seenEnd',
@@ -65,7 +69,9 @@ export class Ages {
   readonly verdictMs: number;
   readonly mismatchMs: number;
 
-  /** @param isExact nothing is taken for old before everything is, and nothing is left out for what it means */
+  /**
+   * @param isExact nothing is taken for old before everything is, and nothing is left out for what it means
+   */
   constructor(settings: PalfSettings, isExact = false) {
     this.isExact = isExact;
     const { leaseMs, renewMs, arbitrationTimeoutMs } = settings;
@@ -103,7 +109,9 @@ export class Ages {
     ]);
   }
 
-  /** Whether every rule that looks at a time of this name says of this age what it says of all greater ones. */
+  /**
+   * Whether every rule that looks at a time of this name says of this age what it says of all greater ones.
+   */
   isOld(name: string, age: number): boolean {
     const from = (this.isExact ? undefined : this.#oldFrom.get(name)) ?? this.#otherwise;
     // What comes now has not been done yet, what should have been done before is not waited for.

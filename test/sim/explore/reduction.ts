@@ -1,27 +1,32 @@
 /**
  * Which of the things that can happen in a world are tried first, when the others may as well come later.
  *
- * What happens to one node touches that node, takes from the links to it, and adds behind what is on the links from it; what
- * happens to two nodes commutes. So it is enough to try what can happen to one node X (its messages, that one is lost, its
- * writes, its death, a write to it), and the rest afterwards, if nothing that happens to others first could change what can
- * happen to X. In the words of the theory: the moves of X are a stubborn set, with something other than a death or a loss as
- * its key. Asked for is all of this:
+ * What happens to one node touches that node, takes from the links to it, and adds behind what is on the
+ * links from it; what happens to two nodes commutes. So it is enough to try what can happen to one node X
+ * (its messages, that one is lost, its writes, its death, a write to it), and the rest afterwards, if nothing
+ * that happens to others first could change what can happen to X. In the words of the theory: the moves of X
+ * are a stubborn set, with something other than a death or a loss as its key. Asked for is all of this:
  *
- * - Something is under way for X, so that X's turn comes before time goes on and before any process starts. Where nothing is
- *   under way everything is tried, so nothing is put off for ever; nor is it where all that X makes was there before.
- * - A link to X that is empty stays empty until X acts: its sender has nothing under way and can get nothing without X. An
- *   arbiter sends to those alone who asked it (asserted in `node-states`). Order within a link does not change by waiting.
+ * - Something is under way for X, so that X's turn comes before time goes on and before any process starts.
+ *   Where nothing is under way everything is tried, so nothing is put off for ever; nor is it where all that
+ *   X makes was there before.
+ * - A link to X that is empty stays empty until X acts: its sender has nothing under way and can get nothing
+ *   without X. An arbiter sends to those alone who asked it (asserted in `node-states`). Order within a link
+ *   does not change by waiting.
  * - Neither replica is to be woken while one may die: who is woken is told whether the other is alive.
- * - What others agree on does not move: no commit, election, degrade, upgrade or record of a new kind comes of it (`history`).
- * - Nobody else can tell: X neither gets nor loses a lease (E2); by its death it may, for a run in which others act while
- *   X still has it is also a run in which X acts otherwise, first.
+ * - What others agree on does not move: no commit, election, degrade, upgrade or record of a new kind comes
+ *   of it (`history`).
+ * - Nobody else can tell: X neither gets nor loses a lease (E2); by its death it may, for a run in which
+ *   others act while X still has it is also a run in which X acts otherwise, first.
  * - Nothing that X does is beyond the bounds: what is put off would never be tried.
  *
- * A death of Y commutes with what X sends to Y: it is lost either way. That X dies instead is part of X's moves; that deaths,
- * writes and losses are bounded together takes nothing away, for what is used up first is used up in both orders. A process
- * that starts would not commute with what is sent to it, so this is used only where processes start at rest.
+ * A death of Y commutes with what X sends to Y: it is lost either way. That X dies instead is part of X's
+ * moves; that deaths, writes and losses are bounded together takes nothing away, for what is used up first is
+ * used up in both orders. A process that starts would not commute with what is sent to it, so this is used
+ * only where processes start at rest.
  *
- * It keeps every world at rest, and every world that breaks an invariant is reached with what broke it in another order.
+ * It keeps every world at rest, and every world that breaks an invariant is reached with what broke it in
+ * another order.
  */
 import { arbiterAt, nodes } from './trio.ts';
 import type { Move, World, Worlds } from './world.ts';

@@ -44,9 +44,10 @@ interface Message {
 }
 
 /**
- * Messages under way, numbered: what they say, and how long ago the question that they belong to was sent. Left out is what no
- * receiver looks at: the round of an answer to a candidate, and that of a candidate beyond the last that anybody asks about.
- * The number of a question for log is the one that its candidate has for it where the answer arrives.
+ * Messages under way, numbered: what they say, and how long ago the question that they belong to was sent.
+ * Left out is what no receiver looks at: the round of an answer to a candidate, and that of a candidate
+ * beyond the last that anybody asks about. The number of a question for log is the one that its candidate has
+ * for it where the answer arrives.
  */
 export class Messages {
   readonly #known = new Interned<Message>();

@@ -1,4 +1,6 @@
-/** Who the explorer looks at: two replicas and an arbiter, how patient they are, and the links between them. */
+/**
+ * Who the explorer looks at: two replicas and an arbiter, how patient they are, and the links between them.
+ */
 import { lsn, type NodeId, nodeId, scn } from '../../../src/base/scalars.ts';
 import { palfSettingsDefault, type PalfSettings } from '../../../src/palf/settings.ts';
 

@@ -1,6 +1,7 @@
 /**
- * The worlds that were found, in the order in which they were found: whole numbers, side by side in flat memory, so that many
- * millions fit. A world is found again by all of its numbers, never by a hash of them alone.
+ * The worlds that were found, in the order in which they were found: whole numbers, side by side in flat
+ * memory, so that many millions fit. A world is found again by all of its numbers, never by a hash of them
+ * alone.
  */
 import { assert, must } from '../../../src/base/assert.ts';
 

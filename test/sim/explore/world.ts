@@ -1,6 +1,7 @@
 /**
- * One moment of the explored world as whole numbers: a node's state for each node, a link's for each pair, what happened so far,
- * how many deaths, writes, losses of messages and partings are left, and whether the replicas are parted. What can happen in it, and what becomes of it.
+ * One moment of the explored world as whole numbers: a node's state for each node, a link's for each pair,
+ * what happened so far, how many deaths, writes, losses of messages and partings are left, and whether the
+ * replicas are parted. What can happen in it, and what becomes of it.
  */
 import { Broken, hold } from './broken.ts';
 import type { Histories, Now } from './history.ts';

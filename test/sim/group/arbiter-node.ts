@@ -1,6 +1,7 @@
 /**
- * A simulated arbiter: a machine with a clock, a disk for its image and a port of the network, and while it is up a process with
- * a real arbiter core. It may die at any moment; an image that was being written is then there or not.
+ * A simulated arbiter: a machine with a clock, a disk for its image and a port of the network, and while it
+ * is up a process with a real arbiter core. It may die at any moment; an image that was being written is then
+ * there or not.
  */
 import { assert } from '../../../src/base/assert.ts';
 import type { MonoMs, NodeId } from '../../../src/base/scalars.ts';

@@ -1,7 +1,7 @@
 /**
- * The part of a run that has to do with an arbiter: arbiters and their faults, what servers find out about each other (from the
- * simulated network, with some that cannot tell and a few that are wrong), operators who stop servers, a root service that
- * cannot always be reached.
+ * The part of a run that has to do with an arbiter: arbiters and their faults, what servers find out about
+ * each other (from the simulated network, with some that cannot tell and a few that are wrong), operators who
+ * stop servers, a root service that cannot always be reached.
  */
 import { type NodeId, nodeId } from '../../../src/base/scalars.ts';
 import { compareVersions, type ConfigRecord, fullReplicasOf } from '../../../src/codec/config-record.ts';
@@ -56,9 +56,10 @@ export class Arbitration implements ArbiterWatcher {
   }
 
   /**
-   * Nobody can go on, and an operator must decide. Either a leader began to degrade a replica as the arbiter lost its volume: its record,
-   * which nobody else has, needs the one arbiter that can never take it, and keeps the others from leading without it. Or
-   * all who are not degraded have rotten log: what is committed is nowhere else.
+   * Nobody can go on, and an operator must decide. Either a leader began to degrade a replica as the arbiter
+   * lost its volume: its record, which nobody else has, needs the one arbiter that can never take it, and
+   * keeps the others from leading without it. Or all who are not degraded have rotten log: what is committed
+   * is nowhere else.
    */
   get isStranded(): boolean {
     return this.#world.nodes.some(({ id, isGone }) => {

@@ -1,6 +1,7 @@
 /**
- * Sees every step of every palf core of a simulation: what went in, what came out, the picture after it. It stands in
- * front of the class itself, so that the real driver runs the real core and nothing in between can leave it out.
+ * Sees every step of every palf core of a simulation: what went in, what came out, the picture after it. It
+ * stands in front of the class itself, so that the real driver runs the real core and nothing in between can
+ * leave it out.
  */
 import type { MonoMs, NodeId } from '../../../src/base/scalars.ts';
 import { PalfCore } from '../../../src/palf/core.ts';

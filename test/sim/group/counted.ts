@@ -1,6 +1,6 @@
 /**
- * For which log each replica ever counted when its leader committed it: that log it must have, or know that it does not,
- * for ever; unless a flashback cut it off.
+ * For which log each replica ever counted when its leader committed it: that log it must have, or know that
+ * it does not, for ever; unless a flashback cut it off.
  */
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import type { NodeId } from '../../../src/base/scalars.ts';

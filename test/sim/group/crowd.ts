@@ -1,7 +1,7 @@
 /**
- * The other log streams of a crowded server, as stand-ins without a log. They hold tickets in the leases between servers and
- * take turns in the election queue, so the real stream is withdrawn late from an expired lease, and waits for its elections.
- * It has random numbers of its own.
+ * The other log streams of a crowded server, as stand-ins without a log. They hold tickets in the leases
+ * between servers and take turns in the election queue, so the real stream is withdrawn late from an expired
+ * lease, and waits for its elections. It has random numbers of its own.
  */
 import { logStreamId, lsn, type NodeId, proposalId, tenantId } from '../../../src/base/scalars.ts';
 import { noVersion } from '../../../src/codec/config-record.ts';
@@ -131,7 +131,10 @@ export class Crowd {
     clock.after(0, act);
   }
 
-  /** The network for the leases of a process. Their messages step no core, so it reports them to the invariants. */
+  /**
+   * The network for the leases of a process. Their messages step no core, so it reports them to the
+   * invariants.
+   */
   watch(node: GroupNode, net: MemberNet): MemberNet {
     return {
       send: (...message) => net.send(...message),

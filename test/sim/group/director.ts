@@ -1,4 +1,7 @@
-/** The steps of a script: a fixed sequence of faults that takes the place of the random ones (`SwarmOptions.script`). */
+/**
+ * The steps of a script: a fixed sequence of faults that takes the place of the random ones
+ * (`SwarmOptions.script`).
+ */
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
 import type { AccessMode } from '../../../src/base/log-access.ts';
@@ -10,7 +13,10 @@ import { describe } from './ending.ts';
 import type { GroupNode } from './node.ts';
 import type { GroupWorld } from './world.ts';
 
-/** Messages to lose. An omitted field matches all. The kind `problem` is any message that is not the core's, such as a range repair. */
+/**
+ * Messages to lose. An omitted field matches all. The kind `problem` is any message that is not the core's,
+ * such as a range repair.
+ */
 interface Loss {
   readonly kinds?: readonly ReturnType<typeof decodePalfMessage>['kind'][];
   readonly from?: { readonly id: NodeId };
@@ -29,7 +35,10 @@ export class Director {
     this.world = world;
   }
 
-  /** Starts the script once the group has a leader and one committed write. It gets the leader first, then the other nodes. */
+  /**
+   * Starts the script once the group has a leader and one committed write. It gets the leader first, then the
+   * other nodes.
+   */
   play(script: (director: Director, ...nodes: GroupNode[]) => void): void {
     const { net, nodes } = this.world;
     net.loses = (from, to, payload) =>
@@ -50,7 +59,9 @@ export class Director {
     this.world.runFor(leases * this.world.options.leaseMs);
   }
 
-  /** Throws if the condition does not come to hold, because the rest of the script would then prove nothing. */
+  /**
+   * Throws if the condition does not come to hold, because the rest of the script would then prove nothing.
+   */
   until(what: string, condition: () => boolean): void {
     const { loop, options } = this.world;
     const bound = loop.now + stepLeasesMax * options.leaseMs;

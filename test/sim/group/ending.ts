@@ -14,7 +14,8 @@ export function deadlineFromNow({ loop, options, counts, quiescence }: GroupWorl
   const start = loop.now;
   // With an arbiter a dead leader's silence comes first.
   const slackMs = arbitration === null ? 0 : arbitration.timeoutMs * 2;
-  // Whoever has damaged log asks others for it as it opens, for so long whatever the lease is, at one place or two.
+  // Whoever has damaged log asks others for it as it opens, for so long whatever the lease is, at one place
+  // or two.
   const mendMs = counts.rots > 0 ? repairRoundMs * repairRoundsMax * 2 : 0;
   const queueMs = quiescence.crowd?.delayMsMax ?? 0;
   return seconds => start + slackMs + mendMs + queueMs + (seconds * 1_000 * leaseMs) / statedLeaseMs;

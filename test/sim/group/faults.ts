@@ -1,7 +1,8 @@
 /**
- * The faults of machines, drawn from the seed: crashes (also between two effects of one step, or in the middle of a
- * write), pauses, long absences, lost volumes, disks that stall, fill up, fail or rot, wall clocks that jump. It never does what no
- * protocol survives: a majority of the members keeps its data, and one good copy of everything committed remains.
+ * The faults of machines, drawn from the seed: crashes (also between two effects of one step, or in the
+ * middle of a write), pauses, long absences, lost volumes, disks that stall, fill up, fail or rot, wall
+ * clocks that jump. It never does what no protocol survives: a majority of the members keeps its data, and
+ * one good copy of everything committed remains.
  */
 import {
   blockFileName,
@@ -160,7 +161,9 @@ export class MachineFaults {
     this.#kill(node, `until ${node.awayUntil}`);
   }
 
-  /** One that was away for long is back: sometimes whoever would tell it what it missed goes at that moment. */
+  /**
+   * One that was away for long is back: sometimes whoever would tell it what it missed goes at that moment.
+   */
   #disturb(node: GroupNode): void {
     const leader = this.#world.leader();
     if (leader === undefined || leader === node || this.#processes.chance(1, 2)) return;
@@ -220,8 +223,9 @@ export class MachineFaults {
       this.#world.note(`${node.id} disk stalls for ${ms}`);
       disk.stalledUntil = Math.max(disk.stalledUntil, this.#world.loop.now + ms);
     }
-    // Rot that is mended as the disk fails may be mended in the page cache alone, and comes back with the next loss of power: found and
-    // mended then, as any rot, but until then its platter has less than it says.
+    // Rot that is mended as the disk fails may be mended in the page cache alone, and comes back with the
+    // next loss of power: found and mended then, as any rot, but until then its platter has less than it
+    // says.
     if (what === 'fail' && options.hasFailing && node.isUp && !node.isRotten) {
       this.#world.note(`${node.id} disk fails`);
       node.hasFailed = true;
@@ -258,7 +262,8 @@ export class MachineFaults {
     this.#world.counts.rots += 1;
     node.isRotten = true;
     hurt(node, path, bit);
-    // Rot is found when a file is read. One that just starts may have read it whole, while its platter is looked at again: it dies.
+    // Rot is found when a file is read. One that just starts may have read it whole, while its platter is
+    // looked at again: it dies.
     const dies = node.isUp && this.#disks.chance(2, 3);
     if (dies || node.isBooting) this.#kill(node, 'after rot');
   }

@@ -1,7 +1,7 @@
 /**
- * Faults of the links between nodes: partitions by size, of one node, one-way (deaf or dumb), bridges (two sides that
- * share one node), clogged links, swizzles (links stopped one by one, then let go in another order), and holes (a node gets
- * none but small messages).
+ * Faults of the links between nodes: partitions by size, of one node, one-way (deaf or dumb), bridges (two
+ * sides that share one node), clogged links, swizzles (links stopped one by one, then let go in another
+ * order), and holes (a node gets none but small messages).
  */
 import type { NodeId } from '../../../src/base/scalars.ts';
 import type { SimTime } from '../../support/sim/event-loop.ts';

@@ -1,7 +1,7 @@
 /**
- * The simulated tenant's database on one replica: a list of writes for each key, and a hash over all entries in order. Its position is
- * stored with its data in one durable file, together with the state before until the log knows of the new one: a flashback
- * may come between.
+ * The simulated tenant's database on one replica: a list of writes for each key, and a hash over all entries
+ * in order. Its position is stored with its data in one durable file, together with the state before until
+ * the log knows of the new one: a flashback may come between.
  */
 import { crc32 } from 'node:zlib';
 import type { LogPosition, ProposalEra } from '../../../src/base/log-access.ts';

@@ -1,6 +1,6 @@
 /**
- * Role changes as the log sees them: access modes one after another, raw groups of another site while in RAW_WRITE,
- * flashbacks, all at times that suit nobody. When the faults stop the log goes back to APPEND.
+ * Role changes as the log sees them: access modes one after another, raw groups of another site while in
+ * RAW_WRITE, flashbacks, all at times that suit nobody. When the faults stop the log goes back to APPEND.
  */
 import { isObError } from '../../../src/base/errors.ts';
 import type { AccessMode, LogState } from '../../../src/base/log-access.ts';

@@ -1,7 +1,8 @@
 /**
- * Messages of some kinds are lost, of one node or of all but one, while everything else passes: a leader whose log reaches
- * nobody keeps its lease, one that is behind hears of no other candidate. What only such a node has is met when the others
- * go on without it, under more than one leader, and all of them start again with that one well before the rest.
+ * Messages of some kinds are lost, of one node or of all but one, while everything else passes: a leader
+ * whose log reaches nobody keeps its lease, one that is behind hears of no other candidate. What only such a
+ * node has is met when the others go on without it, under more than one leader, and all of them start again
+ * with that one well before the rest.
  */
 import type { NodeId } from '../../../src/base/scalars.ts';
 import type { PalfMessage } from '../../../src/codec/palf-message.ts';

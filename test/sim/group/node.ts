@@ -1,7 +1,7 @@
 /**
- * One simulated node: a machine with clocks that may be wrong, a disk, a port of the network, and while it is up a
- * process with a real log stream and the checksum machine that follows its committed log. It may die at any event and
- * come back; what an earlier life of it had under way never completes.
+ * One simulated node: a machine with clocks that may be wrong, a disk, a port of the network, and while it is
+ * up a process with a real log stream and the checksum machine that follows its committed log. It may die at
+ * any event and come back; what an earlier life of it had under way never completes.
  */
 import { isObError, type ObError } from '../../../src/base/errors.ts';
 import type { LogChunk, LogMembership, LogPosition } from '../../../src/base/log-access.ts';
@@ -184,7 +184,10 @@ export class GroupNode {
     this.time.suspendFor(ms);
   }
 
-  /** Its lease was asked for before its machine was suspended: others count it as over, and it cannot know (E3). */
+  /**
+   * Its lease was asked for before its machine was suspended: others count it as over, and it cannot know
+   * (E3).
+   */
   get hasSleptOnLease(): boolean {
     if (this.#suspendedAt === undefined || this.view === undefined) return false;
     return this.view.leaseUntil <= this.#suspendedAt + this.#options.leaseMs;
@@ -378,7 +381,10 @@ export class GroupNode {
     else life.waiters.push({ lsn: at, run });
   }
 
-  /** Applies committed log until its end, first from the machine's own position, which the log may not have reached. */
+  /**
+   * Applies committed log until its end, first from the machine's own position, which the log may not have
+   * reached.
+   */
   apply(): void {
     const { life } = this;
     if (life === undefined || life.isApplying || life.isRebuilding || this.isCutting) return;

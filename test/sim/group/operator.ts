@@ -1,7 +1,7 @@
 /**
- * Somebody at the keyboard, at bad times: members added as learners, promoted, demoted, removed, replaced; leadership
- * moved; priorities changed; access modes and flashbacks. When the faults stop it puts the group in order: volumes that
- * were lost are removed from the member list, and the log takes entries again.
+ * Somebody at the keyboard, at bad times: members added as learners, promoted, demoted, removed, replaced;
+ * leadership moved; priorities changed; access modes and flashbacks. When the faults stop it puts the group
+ * in order: volumes that were lost are removed from the member list, and the log takes entries again.
  */
 import { isObError } from '../../../src/base/errors.ts';
 import { arbitratedReplicas } from '../../../src/base/limits.ts';
@@ -127,7 +127,10 @@ export class Operator {
       void this.#ask(leader, leader.life, change);
   }
 
-  /** As when a locality is altered and altered back: a removed replica's files go, and its node gets a new one. */
+  /**
+   * As when a locality is altered and altered back: a removed replica's files go, and its node gets a new
+   * one.
+   */
   #makeAnew(): void {
     const leader = this.#world.leader();
     if (leader?.life === undefined || leader.view === undefined || leader.time.isPaused) return;
@@ -227,7 +230,8 @@ export class Operator {
       const spare = this.#world.nodes.find(node => !node.isGone && !replicasOf(config).includes(node.id));
       return spare === undefined ? undefined : { kind: 'add-learner', node: spare.id };
     }
-    // One of four that is lost is never degraded; a lost arbiter is replaced. Two are, and without their arbiter the others would be too few.
+    // One of four that is lost is never degraded; a lost arbiter is replaced. Two are, and without their
+    // arbiter the others would be too few.
     const isLoneLoss = members.length === 4 && members.filter(isGone).length === 1;
     if (degraded.length === 0 && (isGone(arbiter) || isLoneLoss))
       return { kind: 'remove-arbiter', node: arbiter };

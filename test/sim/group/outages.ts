@@ -1,6 +1,6 @@
 /**
- * Outages that take a fixed sequence of faults, too long for random faults to hit. A run plays one of them after its quiet
- * phase, with its own random numbers, so they do not change what a seed did before.
+ * Outages that take a fixed sequence of faults, too long for random faults to hit. A run plays one of them
+ * after its quiet phase, with its own random numbers, so they do not change what a seed did before.
  */
 import { isObError } from '../../../src/base/errors.ts';
 import { codeOf } from '../../../src/platform/disk.ts';
@@ -57,7 +57,9 @@ export class Outages {
     );
   }
 
-  /** All three members lose power while one is rebuilt. The member that had no part in the rebuild stays down. */
+  /**
+   * All three members lose power while one is rebuilt. The member that had no part in the rebuild stays down.
+   */
   #cutPowerInRebuild(leader: GroupNode, followers: readonly GroupNode[]): void {
     const world = this.#world;
     const rebuilt = this.#random.pick(followers);
@@ -98,7 +100,8 @@ export class Outages {
     const { rebuilds } = world.counts;
     world.rebuilds.begin(learner, leader.id);
     const isRebuilt = this.#reach(() => world.counts.rebuilds > rebuilds && isConverged(world));
-    // The leader hears of the rebuild with the next renewal, unless the learner is still silent after a restart.
+    // The leader hears of the rebuild with the next renewal, unless the learner is still silent after a
+    // restart.
     world.runFor(world.options.renewMs * 2);
     const config = leader.life?.log.state().config;
     if (!isRebuilt || config === undefined) return;

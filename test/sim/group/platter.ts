@@ -1,6 +1,6 @@
 /**
- * What a node would still have if its power failed this instant: its log as far as the platter shows whole groups, and
- * its meta image. Read from the simulated disk itself, so that no driver's word is taken for it.
+ * What a node would still have if its power failed this instant: its log as far as the platter shows whole
+ * groups, and its meta image. Read from the simulated disk itself, so that no driver's word is taken for it.
  */
 import { metaImageBytesMax } from '../../../src/base/limits.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';

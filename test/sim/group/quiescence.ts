@@ -1,6 +1,7 @@
 /**
- * Quiescence in the group simulation: the leases between servers of each process, lulls in the load, and a last phase in which a
- * quiet group loses a member or a disk, and gets it back. It has random numbers of its own, so a run without it is not changed by it.
+ * Quiescence in the group simulation: the leases between servers of each process, lulls in the load, and a
+ * last phase in which a quiet group loses a member or a disk, and gets it back. It has random numbers of its
+ * own, so a run without it is not changed by it.
  */
 import { must } from '../../../src/base/assert.ts';
 import { closedScnMarginMs } from '../../../src/base/limits.ts';
@@ -137,7 +138,10 @@ export class Quiescence {
     else if (this.#random.chance(1, 3)) this.#stallLeader(must(world.leader(), 'a quiet leader'));
   }
 
-  /** For a while after a write, all messages of one kind are lost. The leases between servers are not disturbed. */
+  /**
+   * For a while after a write, all messages of one kind are lost. The leases between servers are not
+   * disturbed.
+   */
   #loseMessages(): void {
     const world = this.#world;
     const kinds = ['push', 'ack', 'commit'];
@@ -209,7 +213,10 @@ export class Quiescence {
     net.heal();
   }
 
-  /** The first write after the silence finds the disk stuck (E9). Its push is lost, so only a timer steps the leader. */
+  /**
+   * The first write after the silence finds the disk stuck (E9). Its push is lost, so only a timer steps the
+   * leader.
+   */
   #stallLeader(leader: GroupNode): void {
     const world = this.#world;
     const stallMs = world.options.leaseMs * 3;

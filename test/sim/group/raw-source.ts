@@ -1,6 +1,6 @@
 /**
- * Another site whose log this one follows: whole groups that go on from a position, written by a primary of its own
- * proposal id, as they would come over the network.
+ * Another site whose log this one follows: whole groups that go on from a position, written by a primary of
+ * its own proposal id, as they would come over the network.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { LogChunk, LogPosition } from '../../../src/base/log-access.ts';
@@ -39,7 +39,9 @@ export class RawSource {
     }
   }
 
-  /** Groups that go on from the end of a log; undefined if there are none, or that is no boundary of this log. */
+  /**
+   * Groups that go on from the end of a log; undefined if there are none, or that is no boundary of this log.
+   */
   chunk(from: Lsn, groupsMax: number): LogChunk | undefined {
     const first = this.#places.get(from);
     if (first === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Replicas that need log which is nowhere any more get a copy of another node's machine in place of their own: what a
- * tenant's snapshot is to a real node. A crash anywhere in it starts it over.
+ * Replicas that need log which is nowhere any more get a copy of another node's machine in place of their
+ * own: what a tenant's snapshot is to a real node. A crash anywhere in it starts it over.
  */
 import { isObError } from '../../../src/base/errors.ts';
 import type { Lsn, NodeId } from '../../../src/base/scalars.ts';
@@ -21,7 +21,10 @@ export class Rebuilds {
   readonly #replaced = new Set<Life>();
   /** those who wait for a copy of this node's machine, by that node */
   readonly #asked = new Map<GroupNode, Set<() => void>>();
-  /** copies whose last write is on its way: a process that dies in it may find the copy in place at its next start */
+  /**
+   * copies whose last write is on its way: a process that dies in it may find the copy in place at its next
+   * start
+   */
   readonly #finishing = new Map<GroupNode, { readonly baseLsn: Lsn; readonly branch: Branch }>();
 
   constructor(world: GroupWorld, random: SimRandom) {
@@ -29,7 +32,10 @@ export class Rebuilds {
     this.#random = random;
   }
 
-  /** A node's log stream says that it needs a copy of another's, of a leader mostly: nobody else is asked, as in a real node. */
+  /**
+   * A node's log stream says that it needs a copy of another's, of a leader mostly: nobody else is asked, as
+   * in a real node.
+   */
   begin(node: GroupNode, peer: NodeId): void {
     const { life } = node;
     if (life === undefined) return;
@@ -69,7 +75,10 @@ export class Rebuilds {
     if (base.lsn === copy.baseLsn) this.#world.setBranch(node, copy.branch);
   }
 
-  /** What was begun is finished, with whom the log named last. Else the log asks again, naming who leads by then. */
+  /**
+   * What was begun is finished, with whom the log named last. Else the log asks again, naming who leads by
+   * then.
+   */
   #giveUp(node: GroupNode, life: Life): void {
     this.#world.loop.after(this.#random.between(5, 50), () => {
       if (node.life !== life) return;

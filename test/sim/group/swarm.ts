@@ -1,6 +1,6 @@
 /**
- * What a run is like, all of it drawn from its seed: how many members, which timing, which faults exist and how strong
- * they are. Every run turns a random part of them on.
+ * What a run is like, all of it drawn from its seed: how many members, which timing, which faults exist and
+ * how strong they are. Every run turns a random part of them on.
  */
 import type { DegradationPolicy } from '../../../src/palf/inputs.ts';
 import type { NetFaults } from '../../support/sim/member-net.ts';
@@ -118,10 +118,14 @@ export type Alteration = (drawn: SwarmOptions) => Partial<SwarmOptions>;
 
 /** What makes changes of roles and members hard: somebody does not hear of them, or hears of them late. */
 export interface Upheaval {
-  /** mean time between the departures of members that are away for long, and come back when it suits nobody */
+  /**
+   * mean time between the departures of members that are away for long, and come back when it suits nobody
+   */
   readonly awayEveryMs: number;
   readonly awayMsMax: number;
-  /** mean time in which a node begins to get none but small messages: votes and leases, but no log; 0: never */
+  /**
+   * mean time in which a node begins to get none but small messages: votes and leases, but no log; 0: never
+   */
   readonly holeEveryMs: number;
   readonly holeMsMax: number;
   /** disks that take long when a flashback cuts their log */
@@ -153,7 +157,10 @@ export interface Muffled {
   readonly changesModes: boolean;
 }
 
-/** Faults that are rare in life, and common ones at their worst (`harsh.ts`). A bound of 0: there is no such fault. */
+/**
+ * Faults that are rare in life, and common ones at their worst (`harsh.ts`). A bound of 0: there is no such
+ * fault.
+ */
 export interface Harsh {
   /** mean time between two faults of one kind */
   readonly everyMs: number;
@@ -168,7 +175,9 @@ export interface Harsh {
   readonly damages: readonly ('misdirect' | 'failingRead' | 'lostPage')[];
 }
 
-/** What is configured instead of a lease where it is another: the shortest that outlives two lost renewals. */
+/**
+ * What is configured instead of a lease where it is another: the shortest that outlives two lost renewals.
+ */
 export const shortLeaseMs = ({ leaseMs }: SwarmOptions): number => leaseMs * 0.75;
 
 /** Above this mean time between faults of one kind, relative to the lease, there are none. */
@@ -190,7 +199,10 @@ function drawSwarm(random: SimRandom): SwarmOptions {
   };
 }
 
-/** Drawn after the rest, and nothing else is drawn otherwise for it: a run without it is what it was before there was any. */
+/**
+ * Drawn after the rest, and nothing else is drawn otherwise for it: a run without it is what it was before
+ * there was any.
+ */
 function drawMuffled({ leaseMs }: SwarmOptions, random: SimRandom): Muffled | null {
   if (!random.chance(1, 5)) return null;
   return { everyMs: leaseMs * random.pick([1, 3]), changesModes: random.chance(1, 2) };
@@ -312,8 +324,8 @@ function drawCommon(random: SimRandom): SwarmOptions {
 }
 
 /**
- * Two or four replicas and an arbiter. Time is long enough for silences that are, and faults are rarer, so that replicas are degraded and
- * come back more than once.
+ * Two or four replicas and an arbiter. Time is long enough for silences that are, and faults are rarer, so
+ * that replicas are degraded and come back more than once.
  */
 function drawArbitration(random: SimRandom): SwarmOptions {
   const base = drawSwarm(random.fork());
@@ -370,7 +382,10 @@ function drawArbitration(random: SimRandom): SwarmOptions {
 
 const commonFaultsRarer = 4;
 
-/** A run of the group that is long enough for a stall of a minute. Seconds are those of a lease of 1.2 s, and shrink with it. */
+/**
+ * A run of the group that is long enough for a stall of a minute. Seconds are those of a lease of 1.2 s, and
+ * shrink with it.
+ */
 function drawHarsh(random: SimRandom): SwarmOptions {
   const base = drawSwarm(random.fork());
   const { leaseMs } = base;
@@ -404,7 +419,10 @@ function drawHarsh(random: SimRandom): SwarmOptions {
   };
 }
 
-/** A run of the group that is often quiet, with pauses and partitions that outlast a lease, but not the withdrawal of all tickets. */
+/**
+ * A run of the group that is often quiet, with pauses and partitions that outlast a lease, but not the
+ * withdrawal of all tickets.
+ */
 function drawCrowded(random: SimRandom): SwarmOptions {
   const base = drawSwarm(random.fork());
   const { leaseMs } = base;

@@ -1,7 +1,8 @@
 /**
- * What the history of the simulated log stream is: every group boundary that anybody called committed, and every entry
- * that anybody applied, with the state of the machine after it. Flashbacks fork it: a branch is the history up to a
- * cut of its parent, and what came after; each replica says by its configuration on which branch it is.
+ * What the history of the simulated log stream is: every group boundary that anybody called committed, and
+ * every entry that anybody applied, with the state of the machine after it. Flashbacks fork it: a branch is
+ * the history up to a cut of its parent, and what came after; each replica says by its configuration on which
+ * branch it is.
  */
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { type Lsn, lsn, type Scn, scn } from '../../../src/base/scalars.ts';
@@ -153,8 +154,8 @@ export class Truth {
   }
 
   /**
-   * What a majority flashed back of the log of `branch` lies behind this. It goes with the log of a leader too, where the record
-   * that tells of the flashback has not come.
+   * What a majority flashed back of the log of `branch` lies behind this. It goes with the log of a leader
+   * too, where the record that tells of the flashback has not come.
    */
   keptOf(branch: Branch): number {
     return this.agreed.descendsFrom(branch) ? this.agreed.cutBelow(branch) : Number.POSITIVE_INFINITY;

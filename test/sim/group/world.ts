@@ -1,8 +1,8 @@
 /**
- * One log stream on several simulated nodes, and a seed that decides everything: how many there are, the load, which
- * faults there are and when, what operators do. After the chaos comes a phase in which everything works and the
- * replicas must become equal, then one in which nothing may happen, and perhaps a last outage (`outages.ts`). Invariants are
- * checked after every event.
+ * One log stream on several simulated nodes, and a seed that decides everything: how many there are, the
+ * load, which faults there are and when, what operators do. After the chaos comes a phase in which everything
+ * works and the replicas must become equal, then one in which nothing may happen, and perhaps a last outage
+ * (`outages.ts`). Invariants are checked after every event.
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError, type ObError } from '../../../src/base/errors.ts';
@@ -235,7 +235,8 @@ export class GroupWorld implements NodeWatcher {
   }
 
   /**
-   * The replica of a node that takes no part any more is removed, and another one made there, of which nothing is expected that the first had promised.
+   * The replica of a node that takes no part any more is removed, and another one made there, of which
+   * nothing is expected that the first had promised.
    */
   makeAnew(old: GroupNode, record: LogMembership): void {
     this.note(`${old.id} is made anew at record ${record.version.proposalId}.${record.version.sequence}`);
@@ -298,7 +299,10 @@ export class GroupWorld implements NodeWatcher {
     return node.isGone || node.isRotten || isImpaired || this.#beginsAnew(node);
   }
 
-  /** A flashback that it has not made yet goes back behind what its database holds: it will be copied, and not vote meanwhile. */
+  /**
+   * A flashback that it has not made yet goes back behind what its database holds: it will be copied, and not
+   * vote meanwhile.
+   */
   #beginsAnew(node: GroupNode): boolean {
     const records = this.nodes.flatMap(({ isGone, platter }) =>
       isGone ? [] : (platter.meta()?.config ?? []),
@@ -343,8 +347,9 @@ export class GroupWorld implements NodeWatcher {
   }
 
   /**
-   * A replica changes its branch with the cut that makes one, with the record of a leader, with log of a leader that goes on
-   * from its own, and when a leader knows nothing of a cut which this replica alone made, or a few.
+   * A replica changes its branch with the cut that makes one, with the record of a leader, with log of a
+   * leader that goes on from its own, and when a leader knows nothing of a cut which this replica alone made,
+   * or a few.
    */
   #followBranch(node: GroupNode, { input, view, before, self }: CoreStep): void {
     const applied = node.platter.meta()?.cutApplied;
@@ -392,7 +397,10 @@ export class GroupWorld implements NodeWatcher {
     else if (!isObError(error) || error.kind === 'bug' || error.kind === 'corrupt') this.broke(error);
   }
 
-  /** Nobody had the log that is damaged here: a copy of the leader's machine does without it, as in a real node. */
+  /**
+   * Nobody had the log that is damaged here: a copy of the leader's machine does without it, as in a real
+   * node.
+   */
   #turnToOthers(node: GroupNode): void {
     const { role, leader } = must(node.life, 'a life that read').log.state();
     if (role === 'follower' && leader !== null && leader !== node.id) this.rebuilds.begin(node, leader);
@@ -519,7 +527,10 @@ export class GroupWorld implements NodeWatcher {
     }
   }
 
-  /** A record with a flashback that nobody had begins a branch of the history; one that a majority holds is agreed. */
+  /**
+   * A record with a flashback that nobody had begins a branch of the history; one that a majority holds is
+   * agreed.
+   */
   #noteFork(node: GroupNode, { view, effects, before }: CoreStep): void {
     for (const effect of effects) {
       if (effect.kind !== 'persistMeta') continue;

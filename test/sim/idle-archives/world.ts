@@ -1,10 +1,11 @@
 /**
- * Tenants that are mostly idle, on servers that share one archive: leaders move, servers die, sites fail over beside a primary
- * that lives on, and the store fails or is put back. Readers ask all the while until when the archive is complete.
+ * Tenants that are mostly idle, on servers that share one archive: leaders move, servers die, sites fail over
+ * beside a primary that lives on, and the store fails or is put back. Readers ask all the while until when
+ * the archive is complete.
  *
- * H6: the history that owns the archive has no entry beyond the end that a reader was told, with an SCN at or below the one it
- * was told. H7: a fenced idle archiver finds out within a round. G9: after faults heal, the archive is complete up to a moment
- * ago, and standbys have its log.
+ * H6: the history that owns the archive has no entry beyond the end that a reader was told, with an SCN at or
+ * below the one it was told. H7: a fenced idle archiver finds out within a round. G9: after faults heal, the
+ * archive is complete up to a moment ago, and standbys have its log.
  */
 import type { Archiver } from '../../../src/archive/archiver/driver.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
@@ -41,7 +42,9 @@ interface Tenant {
   readonly identity: typeof template;
   leader: Leader;
   openedAt: LogPosition | null;
-  /** an old primary may not know that it is fenced, and may mislead a standby that follows only its watermark */
+  /**
+   * an old primary may not know that it is fenced, and may mislead a standby that follows only its watermark
+   */
   hasSilentClaim: boolean;
   standbyLsn: number;
 }

@@ -1,4 +1,7 @@
-/** One log stream with an arbiter under faults: two or four replicas, degraded and upgraded, and every invariant holds. */
+/**
+ * One log stream with an arbiter under faults: two or four replicas, degraded and upgraded, and every
+ * invariant holds.
+ */
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -9,7 +9,10 @@ const run = (seed: number, world = new GroupWorld(seed)): Promise<GroupResult> =
     throw new Error(`replay: npm run sim -- --swarm group --seed ${seed}`, { cause: error });
   });
 
-/** Wall-clock milliseconds after which no further seed is begun; never below the number of seeds that is promised. */
+/**
+ * Wall-clock milliseconds after which no further seed is begun; never below the number of seeds that is
+ * promised.
+ */
 const capMs = 60_000;
 /** of more than a thousand */
 const keysGivenUpMax = 3;

@@ -1,4 +1,7 @@
-/** Every effect of a switchover is a place to die, on either site, before or after it; every way out ends well. */
+/**
+ * Every effect of a switchover is a place to die, on either site, before or after it; every way out ends
+ * well.
+ */
 import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
 import { resumableSteps } from '../../../src/role/operation.ts';

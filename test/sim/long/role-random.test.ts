@@ -1,4 +1,7 @@
-/** Random runs of three sites: crashes, cut links, lost answers, dead archives, commands everywhere; then an operator. */
+/**
+ * Random runs of three sites: crashes, cut links, lost answers, dead archives, commands everywhere; then an
+ * operator.
+ */
 import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
 import { InvariantBroken } from '../role/invariants/all.ts';

@@ -1,4 +1,7 @@
-/** The main scenario, with one crash at a chosen step: a site is lost and replaced, returns, and is readmitted. */
+/**
+ * The main scenario, with one crash at a chosen step: a site is lost and replaced, returns, and is
+ * readmitted.
+ */
 import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import { Sim, simulate, type Trace } from './machines.ts';
 import { mustFailOver, mustRecover } from './recovery.ts';
@@ -13,7 +16,10 @@ export interface CrashRun {
   readonly trace?: Trace;
 }
 
-/** Resolves with the party that crashed, or with null if the scenario has fewer steps. Rejects when an invariant breaks. */
+/**
+ * Resolves with the party that crashed, or with null if the scenario has fewer steps. Rejects when an
+ * invariant breaks.
+ */
 export const runWithCrash = ({ mode, step, isLong, trace }: CrashRun): Promise<string | null> =>
   simulate(trace, () => {
     const sim = new Sim(1, trace);

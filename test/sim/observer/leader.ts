@@ -1,4 +1,7 @@
-/** One leadership of a tenant at one site: the real reply holds and both real sides of the protection poll, over the model's log. */
+/**
+ * One leadership of a tenant at one site: the real reply holds and both real sides of the protection poll,
+ * over the model's log.
+ */
 import { ObError } from '../../../src/base/errors.ts';
 import type { LogAccess } from '../../../src/base/log-access.ts';
 import { LeaseHold } from '../../../src/replica/leader/lease-hold.ts';
@@ -105,7 +108,10 @@ export class Leader {
     process.after(0, () => process.after(noticeMs, () => this.#close()));
   }
 
-  /** Keeps a standby's connection to its source, and confirms its log when that has grown or a heartbeat is due. */
+  /**
+   * Keeps a standby's connection to its source, and confirms its log when that has grown or a heartbeat is
+   * due.
+   */
   follow(isBeat: boolean): void {
     const { model } = this;
     const { roles } = this.#tenant;

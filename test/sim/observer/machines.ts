@@ -1,4 +1,7 @@
-/** The machines of the observer simulation: clocks that drift, processes that pause and crash, and the network between them. */
+/**
+ * The machines of the observer simulation: clocks that drift, processes that pause and crash, and the network
+ * between them.
+ */
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { monoMs, wallMicros } from '../../../src/base/scalars.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
@@ -215,7 +218,10 @@ export interface Weather {
 export const calm: Weather = { loss: 0, duplicates: 0, late: 0, lateMsMax: 0 };
 
 export class Network {
-  /** Links `from>to` that drop everything, between parties or between machines, each with its number of causes. */
+  /**
+   * Links `from>to` that drop everything, between parties or between machines, each with its number of
+   * causes.
+   */
   readonly cuts = new Map<string, number>();
   weather = calm;
   readonly #sim: Sim;

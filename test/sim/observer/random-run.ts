@@ -1,6 +1,6 @@
 /**
- * One random run: automatic failover is enabled, faults and an operator's commands come at any moment, and everything heals. In
- * some runs a site is then lost for good. One seed decides everything.
+ * One random run: automatic failover is enabled, faults and an operator's commands come at any moment, and
+ * everything heals. In some runs a site is then lost for good. One seed decides everything.
  */
 import { waiverCallMs } from '../../../src/replica/limits.ts';
 import type { ProtectionMode } from '../../../src/role/protection/record.ts';
@@ -123,7 +123,8 @@ class RandomRun {
       for (const ms of [1_200, 2_000]) this.#during(backAt + ms, 0, () => this.#followAndProtect());
       this.#during(backAt + 3_000 + sim.upTo(1_000), outageMs, () => this.#outage(this.#primarySite()));
     }
-    // Each run has its own kinds of action, and half of them come close to the start or the end of the outage.
+    // Each run has its own kinds of action, and half of them come close to the start or the end of the
+    // outage.
     const actions = this.#actions().filter(() => sim.chance(0.4));
     for (let left = actions.length === 0 ? 0 : sim.random.between(0, isRelay ? 3 : 8); left > 0; left -= 1) {
       const near = outageAt + sim.random.pick([-600, -600, thresholdMs - 300, outageMs]) + sim.upTo(900);

@@ -1,10 +1,13 @@
 /**
- * The one thread of a simulated server. Work takes virtual time, and timers, messages and disk completions wait for it in order
- * of arrival, so a server with too much to do is late.
+ * The one thread of a simulated server. Work takes virtual time, and timers, messages and disk completions
+ * wait for it in order of arrival, so a server with too much to do is late.
  */
 import type { EventLoop, SimTime } from '../../support/sim/event-loop.ts';
 
-/** Milliseconds of processor time on a core of its own. An awake stream costs about 1 ms a second, as measured. */
+/**
+ * Milliseconds of processor time on a core of its own. An awake stream costs about 1 ms a second, as
+ * measured.
+ */
 const costMs = { step: 0.03, message: 0.02, flush: 0.1, call: 1.5, open: 2 };
 
 export class Processor implements SimTime {

@@ -1,6 +1,6 @@
 /**
- * One server of the `quiet` swarm: the real log server, links, pullers and apply loops around logs in memory. Its logs survive
- * a kill. Roles and leases are modelled by flags, which the world sets.
+ * One server of the `quiet` swarm: the real log server, links, pullers and apply loops around logs in memory.
+ * Its logs survive a kill. Roles and leases are modelled by flags, which the world sets.
  */
 import type { LogChunk, LogPosition } from '../../../src/base/log-access.ts';
 import { type Lsn, roleEpoch, scn, scnUnlimited } from '../../../src/base/scalars.ts';

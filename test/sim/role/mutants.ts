@@ -1,4 +1,7 @@
-/** Known bugs of role managers, put back one at a time at the border of the core. The tests prove that each is caught. */
+/**
+ * Known bugs of role managers, put back one at a time at the border of the core. The tests prove that each is
+ * caught.
+ */
 import { lsn } from '../../../src/base/scalars.ts';
 import type { RoleRow } from '../../../src/role/row.ts';
 import { type Mutant, notLeader } from './world.ts';

@@ -1,6 +1,7 @@
 /**
- * One random failover with the primary override at a standby whose source may be, or may become, a standby. While the failover
- * is interrupted, the primary may return or another standby may be promoted. Checks W10 for the resumed failover.
+ * One random failover with the primary override at a standby whose source may be, or may become, a standby.
+ * While the failover is interrupted, the primary may return or another standby may be promoted. Checks W10
+ * for the resumed failover.
  */
 import { ObError } from '../../../src/base/errors.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
@@ -10,7 +11,9 @@ import { refusalOf, restart } from './scenario.ts';
 import type { ModelSite } from './site.ts';
 import { World, type WorldOptions } from './world.ts';
 
-/** A is the primary, B a standby, C the site that fails over, and D a standby that may be promoted before it. */
+/**
+ * A is the primary, B a standby, C the site that fails over, and D a standby that may be promoted before it.
+ */
 export function runCascade(options: Omit<WorldOptions, 'sites'>, random: () => number): string {
   const world = new World({ ...options, sites: 4 });
   const [standby, relay] = [world.site('C'), world.site('B')];
@@ -76,7 +79,9 @@ export function runCascade(options: Omit<WorldOptions, 'sites'>, random: () => n
   return 'returned behind a standby';
 }
 
-/** A running primary that is the standby's source, or that the standby or its responding source has recorded. */
+/**
+ * A running primary that is the standby's source, or that the standby or its responding source has recorded.
+ */
 function findablePrimary(world: World, standby: ModelSite, source: ModelSite): ModelSite | undefined {
   const told = source.up && !world.refusals.has(source.name) ? source.row : null;
   const names = [source.name, standby.row.primary?.site, told?.primary?.site, told?.fenced?.by.site];

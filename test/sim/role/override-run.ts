@@ -1,7 +1,7 @@
 /**
- * One random failover with overrides. Any set of obstacles stands in its way, the operator names any set of overrides, the
- * standby may crash at any effect, and the primary may return before the operator continues. Checks W10 beside the role invariants.
- * Every fourth seed runs the cascade of `override-cascade.ts` instead.
+ * One random failover with overrides. Any set of obstacles stands in its way, the operator names any set of
+ * overrides, the standby may crash at any effect, and the primary may return before the operator continues.
+ * Checks W10 beside the role invariants. Every fourth seed runs the cascade of `override-cascade.ts` instead.
  */
 import { ObError } from '../../../src/base/errors.ts';
 import { wallMicros } from '../../../src/base/scalars.ts';
@@ -47,7 +47,8 @@ export function runOverrides({ seed, mutant, trace }: OverrideRun): Record<strin
     if (guard === 'unapplied') Object.assign(standby, { unapplied: 1, applyProblem: 'a page is damaged' });
   };
   for (const guard of some(0.35)) obstruct(guard);
-  // A primary that is no obstacle is dead, or runs behind a broken link. One that is may answer only with refusals.
+  // A primary that is no obstacle is dead, or runs behind a broken link. One that is may answer only with
+  // refusals.
   if (obstacles.has('primary')) {
     if (random() < 0.5) world.refusals.set('A', new ObError('OBS_PEER_ACCESS_DENIED'));
   } else if (random() < 0.5) world.crash('A');

@@ -1,6 +1,7 @@
 /**
- * One random run with protection modes: an operator changes the mode at any moment, leaders change, sites crash and are cut
- * off, switchovers go to any site, and one site may fail over. Checks P1 to P4 beside the role invariants.
+ * One random run with protection modes: an operator changes the mode at any moment, leaders change, sites
+ * crash and are cut off, switchovers go to any site, and one site may fail over. Checks P1 to P4 beside the
+ * role invariants.
  */
 import { must } from '../../../src/base/assert.ts';
 import { type ProtectionMode, protectionOf } from '../../../src/role/protection/record.ts';

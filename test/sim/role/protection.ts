@@ -1,6 +1,7 @@
 /**
- * The protection modes in the role simulation: the real `PrimaryCore` at every site, with a model of its driver and of the
- * standby's poll. Acknowledgements, polls and their replies are delayed, reordered and lost.
+ * The protection modes in the role simulation: the real `PrimaryCore` at every site, with a model of its
+ * driver and of the standby's poll. Acknowledgements, polls and their replies are delayed, reordered and
+ * lost.
  */
 import { type MonoMs, monoMs, scn, lsn } from '../../../src/base/scalars.ts';
 import { type Position, PrimaryCore } from '../../../src/role/protection/primary-core.ts';
@@ -88,7 +89,10 @@ export class ProtectionModel {
     return this.#leaders.get(site)?.core;
   }
 
-  /** Another server takes over without a restart check. A write of the row that the old one began may still land. */
+  /**
+   * Another server takes over without a restart check. A write of the row that the old one began may still
+   * land.
+   */
   changeLeader(site: ModelSite): void {
     this.#leaders.delete(site);
   }

@@ -1,6 +1,6 @@
 /**
- * Switchover scenarios for the exhaustive crash tests: run a form of switchover, stop a site at one chosen effect, start it
- * again, then finish in one of the ways an operator has.
+ * Switchover scenarios for the exhaustive crash tests: run a form of switchover, stop a site at one chosen
+ * effect, start it again, then finish in one of the ways an operator has.
  */
 import { assert } from '../../../src/base/assert.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';

@@ -1,6 +1,7 @@
 /**
- * A site of the role simulation: the real role core over a model of a tenant's log and engine. What a crash keeps (row,
- * journal, log, mode, restore source) is here apart from what it loses (core, engine, pending effects).
+ * A site of the role simulation: the real role core over a model of a tenant's log and engine. What a crash
+ * keeps (row, journal, log, mode, restore source) is here apart from what it loses (core, engine, pending
+ * effects).
  */
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * Sites restart while their sys tenants fail requests, in steady state, after a switchover or after a failover. When the outage ends,
- * exactly the right site must accept writes without any command (W11).
+ * Sites restart while their sys tenants fail requests, in steady state, after a switchover or after a
+ * failover. When the outage ends, exactly the right site must accept writes without any command (W11).
  */
 import { ObError } from '../../../src/base/errors.ts';
 import type { RoleEffect } from '../../../src/role/procedure.ts';

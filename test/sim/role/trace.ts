@@ -1,4 +1,7 @@
-/** The story of a run of roles, for whoever replays a seed: a line whenever a site, a link or the archive has changed. */
+/**
+ * The story of a run of roles, for whoever replays a seed: a line whenever a site, a link or the archive has
+ * changed.
+ */
 import type { ModelSite } from './site.ts';
 import type { World } from './world.ts';
 

@@ -66,7 +66,9 @@ export class Faults {
     });
   }
 
-  /** Perhaps the process dies in the middle of one of the next writes: of a start, a cut, a change of mode. */
+  /**
+   * Perhaps the process dies in the middle of one of the next writes: of a start, a cut, a change of mode.
+   */
   crashSoon(world: LogWorld, site: LogSite): void {
     if (!this.#hasQuickCrashes || this.#isOver || !this.#random.chance(1, 3)) return;
     const spring = () => {

@@ -1,7 +1,8 @@
 /**
- * Role changes of the simulated tenant, as the role manager does them on the log: switchover (seal, catch up, open), failover
- * (cut, open), the return of an old primary (cut to the common history, follow), rebuilds from a snapshot. Each is a
- * list of steps looked at again and again, so that a crash in the middle is gone on from.
+ * Role changes of the simulated tenant, as the role manager does them on the log: switchover (seal, catch up,
+ * open), failover (cut, open), the return of an old primary (cut to the common history, follow), rebuilds
+ * from a snapshot. Each is a list of steps looked at again and again, so that a crash in the middle is gone
+ * on from.
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';

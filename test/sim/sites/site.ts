@@ -1,6 +1,6 @@
 /**
- * One simulated site: a process with a disk, a real log stream and the checksum machine that follows its log. It may
- * die at any event and come back; what an earlier life of it had under way never completes.
+ * One simulated site: a process with a disk, a real log stream and the checksum machine that follows its log.
+ * It may die at any event and come back; what an earlier life of it had under way never completes.
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError, type ObError } from '../../../src/base/errors.ts';
@@ -186,7 +186,10 @@ export class LogSite {
     this.#follow(life);
   }
 
-  /** Applies committed log until the end, first from the machine's own position, which a new site's log may not have reached. */
+  /**
+   * Applies committed log until the end, first from the machine's own position, which a new site's log may
+   * not have reached.
+   */
   #follow(life: Life): void {
     const { log, assembler } = life;
     const from = assembler?.position.lsn ?? life.machine.lsn;

@@ -1,7 +1,7 @@
 /**
- * What the history of the simulated tenant is: every entry its primaries ordered, in order, with the state of the checksum machine after it,
- * and every group boundary with its chained checksum. A primary's crash or a failover cuts it; nothing that was cut
- * may ever be seen again.
+ * What the history of the simulated tenant is: every entry its primaries ordered, in order, with the state of
+ * the checksum machine after it, and every group boundary with its chained checksum. A primary's crash or a
+ * failover cuts it; nothing that was cut may ever be seen again.
  */
 import { crc32 } from 'node:zlib';
 import type { EntryKind, LogPosition } from '../../../src/base/log-access.ts';

@@ -1,7 +1,8 @@
 /**
- * A tenant on two simulated sites: a primary that takes entries, a standby that pulls its log and writes it raw, and a seed that
- * decides everything: the load, which faults there are and when, switchovers and failovers. After the chaos comes a
- * phase without faults in which both must become equal. Invariants are looked at after every event.
+ * A tenant on two simulated sites: a primary that takes entries, a standby that pulls its log and writes it
+ * raw, and a seed that decides everything: the load, which faults there are and when, switchovers and
+ * failovers. After the chaos comes a phase without faults in which both must become equal. Invariants are
+ * looked at after every event.
  */
 import { must } from '../../../src/base/assert.ts';
 import { isObError, type ObError } from '../../../src/base/errors.ts';
@@ -181,7 +182,9 @@ export class LogWorld implements SiteWatcher {
     this.#broken ??= error;
   }
 
-  /** Runs an operation of a site's present life; errors the simulation expects are answered with undefined. */
+  /**
+   * Runs an operation of a site's present life; errors the simulation expects are answered with undefined.
+   */
   async attempt<T>(operation: Promise<T>): Promise<T | undefined> {
     try {
       return await operation;

@@ -17,7 +17,9 @@ const isAtRest = (world: GroupWorld): boolean =>
     world.copiesAt(site).every(({ row }) => row.operation === null && row.sealed === null),
   );
 
-/** After faults heal, the group's commands end with one primary site, whose standbys apply everything (Y3). */
+/**
+ * After faults heal, the group's commands end with one primary site, whose standbys apply everything (Y3).
+ */
 function recover(world: GroupWorld, steps: readonly (readonly [site: string, kind: string])[]): void {
   for (const member of world.members) member.stalled.clear();
   for (const site of siteNames) world.start(site);
@@ -81,7 +83,10 @@ const recoveries = {
   ],
 } as const;
 
-/** A member's standby is lost or replaced by an older copy, and then the primary site is lost. A forced failover must still open. */
+/**
+ * A member's standby is lost or replaced by an older copy, and then the primary site is lost. A forced
+ * failover must still open.
+ */
 function loseMember(world: GroupWorld): void {
   const standby = otherThan(world.primary);
   const member = world.pick(world.members);

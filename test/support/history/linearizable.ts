@@ -1,7 +1,8 @@
 /**
- * Whether a history of one register is linearizable: whether its operations can be put into one order, each at an
- * instant between its call and its return, in which every read returns the last write. The search of Wing and Gong
- * with Lowe's cache. A write whose outcome nobody knows returns never, so that it may stand anywhere, or nowhere.
+ * Whether a history of one register is linearizable: whether its operations can be put into one order, each
+ * at an instant between its call and its return, in which every read returns the last write. The search of
+ * Wing and Gong with Lowe's cache. A write whose outcome nobody knows returns never, so that it may stand
+ * anywhere, or nowhere.
  */
 import { assert, must } from '../../../src/base/assert.ts';
 
@@ -106,7 +107,10 @@ function fittingRead(head: Node, operations: readonly RegisterOperation[], value
   return undefined;
 }
 
-/** Calls and returns in order of time, as a list behind a head. A call at the instant of a return may precede it. */
+/**
+ * Calls and returns in order of time, as a list behind a head. A call at the instant of a return may precede
+ * it.
+ */
 function timeline(operations: readonly RegisterOperation[]): Node {
   const moments = operations.flatMap((operation, index) => {
     assert(operation.calledAt <= operation.returnedAt, 'a call comes before its return');

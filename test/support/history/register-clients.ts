@@ -1,9 +1,9 @@
 /**
- * Clients that read and write registers through the MySQL protocol and note when each operation was called, when it was answered, and
- * what it said, so that the history of each register can be judged by itself.
+ * Clients that read and write registers through the MySQL protocol and note when each operation was called,
+ * when it was answered, and what it said, so that the history of each register can be judged by itself.
  *
- * Half of them go where leaders are said to be; the other half stay at one server each and ask it again and again, whatever it
- * says: a leader that was replaced and does not know it would be found by them.
+ * Half of them go where leaders are said to be; the other half stay at one server each and ask it again and
+ * again, whatever it says: a leader that was replaced and does not know it would be found by them.
  */
 import { type Connection, createConnection } from 'mysql2/promise';
 import type { LedgerSite } from '../../../src/lab/ledger.ts';

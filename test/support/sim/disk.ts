@@ -1,11 +1,12 @@
 /**
- * A simulated disk. Writes go to a page cache at once and to the platter when their call completes; a power loss
- * keeps or loses each 512-byte sector not yet synced, and directory changes not yet synced, by its random source. A
- * killed process loses nothing of the page cache. Faults: full disk, failing writes, stalls, flipped bits, bytes in the wrong
- * place, pages that cannot be read.
+ * A simulated disk. Writes go to a page cache at once and to the platter when their call completes; a power
+ * loss keeps or loses each 512-byte sector not yet synced, and directory changes not yet synced, by its
+ * random source. A killed process loses nothing of the page cache. Faults: full disk, failing writes, stalls,
+ * flipped bits, bytes in the wrong place, pages that cannot be read.
  *
- * A write that fails leaves its bytes in the page cache, which calls them clean: they are read, no later sync brings them to the
- * platter, a power loss takes them. So do ext4 and xfs. With `keepsFailed` off nothing of it is in the cache.
+ * A write that fails leaves its bytes in the page cache, which calls them clean: they are read, no later sync
+ * brings them to the platter, a power loss takes them. So do ext4 and xfs. With `keepsFailed` off nothing of
+ * it is in the cache.
  *
  * Calls of a process that has crashed never complete.
  */
@@ -183,7 +184,10 @@ export class SimDisk {
     file.version = nextVersion++;
   }
 
-  /** Other bytes in a file at rest, as far as it goes. What the page cache has yet to write stays as it is there. */
+  /**
+   * Other bytes in a file at rest, as far as it goes. What the page cache has yet to write stays as it is
+   * there.
+   */
   overwrite(path: string, position: number, bytes: Uint8Array): void {
     const file = must(this.#entries.get(path), path);
     for (const [index, byte] of bytes.entries()) {
@@ -194,7 +198,10 @@ export class SimDisk {
     file.version = nextVersion++;
   }
 
-  /** The next `reads` reads of a page fail with EIO. Infinity: what it held is gone, and all fail until it is written whole. */
+  /**
+   * The next `reads` reads of a page fail with EIO. Infinity: what it held is gone, and all fail until it is
+   * written whole.
+   */
   failReads(path: string, page: number, reads: number): void {
     const { unreadable } = must(this.#entries.get(path), path);
     unreadable.set(page, Math.max(reads, unreadable.get(page) ?? 0));
@@ -206,7 +213,10 @@ export class SimDisk {
     return [...this.#entries.keys()].sort();
   }
 
-  /** What would be there if the power failed now and nothing unsynced survived; undefined if the file would not. */
+  /**
+   * What would be there if the power failed now and nothing unsynced survived; undefined if the file would
+   * not.
+   */
   durableBytes(path: string): Uint8Array | undefined {
     return this.#durableEntries.get(path)?.durable;
   }

@@ -1,6 +1,6 @@
 /**
- * Simulated time: a heap of events, ties broken by order of arrival. After each event everything that is ready to run
- * without a further event (promise continuations) runs, so that nothing depends on real time.
+ * Simulated time: a heap of events, ties broken by order of arrival. After each event everything that is
+ * ready to run without a further event (promise continuations) runs, so that nothing depends on real time.
  */
 import { must } from '../../../src/base/assert.ts';
 import { settle } from './settle.ts';
@@ -53,8 +53,8 @@ export class EventLoop implements SimTime {
   }
 
   /**
-   * Runs the next event, and all that follows from it without time passing. False if there is none. To be called
-   * outside promise continuations (`settle.ts`).
+   * Runs the next event, and all that follows from it without time passing. False if there is none. To be
+   * called outside promise continuations (`settle.ts`).
    */
   turn(): boolean {
     if (!this.turnOnce()) return false;

@@ -1,7 +1,8 @@
 /**
- * The simulated network between the members of a cluster, a twin of `rpc/`: loses, doubles (also much
- * later), delays, reorders; links clog, are cut in one or both directions, pass small messages only, carry so much in a time, and flip
- * bits. Log has a way of its own, which the rest overtakes. The frame check of the transport is part of it: a frame with a flipped bit is dropped where it arrives, and may be handed on damaged where
+ * The simulated network between the members of a cluster, a twin of `rpc/`: loses, doubles (also much later),
+ * delays, reorders; links clog, are cut in one or both directions, pass small messages only, carry so much in
+ * a time, and flip bits. Log has a way of its own, which the rest overtakes. The frame check of the transport
+ * is part of it: a frame with a flipped bit is dropped where it arrives, and may be handed on damaged where
  * the codec must notice.
  */
 import { must } from '../../../src/base/assert.ts';
@@ -159,7 +160,10 @@ export class SimMemberNet {
     this.#link(from, to).bytesPerMs = bytesPerMs;
   }
 
-  /** Every link is whole again. What is on its way arrives when it would have; what is sent now does not wait for it. */
+  /**
+   * Every link is whole again. What is on its way arrives when it would have; what is sent now does not wait
+   * for it.
+   */
   heal(): void {
     for (const link of this.#links.values()) {
       link.isCut = false;

@@ -1,7 +1,7 @@
 /**
- * The simulated twin of an object store: one shared medium, and a connection per process with its own faults. Answers
- * come after virtual time; a write may fail before or after it took effect, take effect after its writer gave up, or
- * stop a process right there.
+ * The simulated twin of an object store: one shared medium, and a connection per process with its own faults.
+ * Answers come after virtual time; a write may fail before or after it took effect, take effect after its
+ * writer gave up, or stop a process right there.
  */
 import { sameBytes } from '../../../src/archive/store/object-key.ts';
 import { ObError } from '../../../src/base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * Time as one simulated machine sees it: a paused process runs nothing until it goes on, then everything that fell due,
- * in order. Its clocks go on meanwhile, unless the machine is suspended as a whole.
+ * Time as one simulated machine sees it: a paused process runs nothing until it goes on, then everything that
+ * fell due, in order. Its clocks go on meanwhile, unless the machine is suspended as a whole.
  */
 import type { SimTime } from './event-loop.ts';
 

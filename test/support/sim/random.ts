@@ -1,6 +1,6 @@
 /**
- * The randomness of simulations: xoshiro128**, 32-bit integers only, so that a seed means the same everywhere. Each
- * concern draws from a fork of its own: one more draw in one does not shift the others.
+ * The randomness of simulations: xoshiro128**, 32-bit integers only, so that a seed means the same
+ * everywhere. Each concern draws from a fork of its own: one more draw in one does not shift the others.
  */
 import { must } from '../../../src/base/assert.ts';
 import type { Random } from '../../../src/platform/random.ts';

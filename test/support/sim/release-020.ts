@@ -1,4 +1,7 @@
-/** Makes a server negotiate its leases as release 0.2.0 does, which neither sends nor reads a grant's `isLasting`. */
+/**
+ * Makes a server negotiate its leases as release 0.2.0 does, which neither sends nor reads a grant's
+ * `isLasting`.
+ */
 import { decodeServerLease, encodeServerLease } from '../../../src/codec/server-lease-message.ts';
 import type { MemberNet } from '../../../src/rpc/member-net.ts';
 

@@ -1,6 +1,6 @@
 /**
- * Runs everything that is ready to run without a further event (promise continuations, `nextTick`), now. A turn of the
- * real event loop would do the same at forty times the price.
+ * Runs everything that is ready to run without a further event (promise continuations, `nextTick`), now. A
+ * turn of the real event loop would do the same at forty times the price.
  *
  * Inside a promise continuation it would reach nothing: a simulation that uses it runs `outsidePromises`.
  */

@@ -1,6 +1,6 @@
 /**
- * Virtual time for drivers that await: timers run in order of their time, and time jumps to the next one when nothing
- * else can happen. Work that leaves the process (threads, disk, sockets) has no place under it.
+ * Virtual time for drivers that await: timers run in order of their time, and time jumps to the next one when
+ * nothing else can happen. Work that leaves the process (threads, disk, sockets) has no place under it.
  */
 import { type MonoMs, monoMs, type WallMicros, wallMicros } from '../../../src/base/scalars.ts';
 import type { Clock, Timer } from '../../../src/platform/clock.ts';

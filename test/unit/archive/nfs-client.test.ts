@@ -1,4 +1,7 @@
-/** The directory store on a model of an NFS client whose cached lookups never expire. Another client writes with `node:fs`. */
+/**
+ * The directory store on a model of an NFS client whose cached lookups never expire. Another client writes
+ * with `node:fs`.
+ */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import type * as Fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,6 @@
-/** Batches that run whole. The oracle is the same batch with a comment before BEGIN, which runs step by step. */
+/**
+ * Batches that run whole. The oracle is the same batch with a comment before BEGIN, which runs step by step.
+ */
 import { createClient } from '@libsql/client';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { frontEndLimits } from '../../../src/sql/front-end-limits.ts';

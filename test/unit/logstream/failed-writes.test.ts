@@ -1,6 +1,6 @@
 /**
- * What is left of a write that failed: the page cache shows it and calls it clean, the platter does not have it. Whoever opens the
- * files again must not count it as durable before it is written once more.
+ * What is left of a write that failed: the page cache shows it and calls it clean, the platter does not have
+ * it. Whoever opens the files again must not count it as durable before it is written once more.
  */
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -117,7 +117,10 @@ test.for(seeds)(
   },
 );
 
-/** The disk of a process, how many bytes were written durably to blocks through it, and how many of them in writes of more than zeros. */
+/**
+ * The disk of a process, how many bytes were written durably to blocks through it, and how many of them in
+ * writes of more than zeros.
+ */
 function counted(disk: Disk): {
   readonly disk: Disk;
   readonly bytes: () => number;

@@ -1,4 +1,7 @@
-/** Log streams with several members: who leads, who counts, and what all of them have. Real disks, simulated network and time. */
+/**
+ * Log streams with several members: who leads, who counts, and what all of them have. Real disks, simulated
+ * network and time.
+ */
 import { readdirSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';

@@ -1,4 +1,7 @@
-/** The usual way in which a disk loses log: a sector that cannot be read any more (EIO), and can again when it was written anew. */
+/**
+ * The usual way in which a disk loses log: a sector that cannot be read any more (EIO), and can again when it
+ * was written anew.
+ */
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';

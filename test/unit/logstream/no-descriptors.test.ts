@@ -1,4 +1,7 @@
-/** Clients have taken every file descriptor for a while: nothing was written, and nothing is wrong with the disk. */
+/**
+ * Clients have taken every file descriptor for a while: nothing was written, and nothing is wrong with the
+ * disk.
+ */
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';

@@ -1,4 +1,7 @@
-/** Seeded properties of the readers that take the proxy's input: packets from clients, and frames from servers. */
+/**
+ * Seeded properties of the readers that take the proxy's input: packets from clients, and frames from
+ * servers.
+ */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isObError } from '../../../src/base/errors.ts';

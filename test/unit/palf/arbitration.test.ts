@@ -347,7 +347,10 @@ test('an arbiter that restarts keeps its word: who was degraded is not elected',
   rig.settle(leader);
 });
 
-/** A new term whose first record its leader and the arbiter alone took; both others' words to each other are lost. */
+/**
+ * A new term whose first record its leader and the arbiter alone took; both others' words to each other are
+ * lost.
+ */
 const beginsUnheard = (rig: PalfRig, leader: RigNode, isUnheard: (name: string) => boolean): void => {
   rig.crash(leader);
   rig.isCut = (from, to) => isUnheard(from) || isUnheard(to);

@@ -1,4 +1,7 @@
-/** Members whose leases differ, as while a new `palf.leaseMs` goes from server to server: the rig fails when two hold one (E2). */
+/**
+ * Members whose leases differ, as while a new `palf.leaseMs` goes from server to server: the rig fails when
+ * two hold one (E2).
+ */
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { lsn, monoMs, type NodeId, nodeId, proposalId } from '../../../src/base/scalars.ts';

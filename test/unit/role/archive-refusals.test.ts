@@ -1,4 +1,7 @@
-/** Role changes while the archive refuses: a forced failover always finishes, and every refusal names the way out. */
+/**
+ * Role changes while the archive refuses: a forced failover always finishes, and every refusal names the way
+ * out.
+ */
 import { describe, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import type { ObError } from '../../../src/base/errors.ts';

@@ -1,4 +1,7 @@
-/** A claim of an epoch whose answer was lost may be in the archive: a site opens under no epoch that could be taken. */
+/**
+ * A claim of an epoch whose answer was lost may be in the archive: a site opens under no epoch that could be
+ * taken.
+ */
 import { expect, test } from 'vitest';
 import { roleEpoch } from '../../../src/base/scalars.ts';
 import { command } from '../../sim/role/scenario.ts';

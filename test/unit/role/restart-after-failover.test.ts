@@ -1,4 +1,7 @@
-/** The restart check of a site that was killed during or after its failover, and of a data directory older than its archive. */
+/**
+ * The restart check of a site that was killed during or after its failover, and of a data directory older
+ * than its archive.
+ */
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
@@ -39,7 +42,8 @@ test.each([
       if (world.replies.has(first)) break;
       const { step, role } = world.site('A').row;
       killedAt.add(step ?? role);
-      // Once the failover is complete, a third site that may have been promoted is waited for as after any restart.
+      // Once the failover is complete, a third site that may have been promoted is waited for as after any
+      // restart.
       if (sites === 3 && role === 'PRIMARY') continue;
       restart(world, 'A');
       const again = command(world, 'A', 'activate');

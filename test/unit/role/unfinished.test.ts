@@ -113,7 +113,9 @@ test('a claim that reached the archive after its rollback is handed over, and th
   expect(world.primaries().map(site => site.name)).toEqual(['A']);
 });
 
-/** The outcome of a switchover whose primary gives these answers from its step T1 on, the last one for ever. */
+/**
+ * The outcome of a switchover whose primary gives these answers from its step T1 on, the last one for ever.
+ */
 function switchoverAnswered(answers: readonly ObError[]): { asked: number; waitedMs: number; code: string } {
   let asked = 0;
   const mutant: Mutant = (site, { kind }) => {

@@ -1,4 +1,7 @@
-/** Values that drivers put into the text of a statement in the SQLite dialect: each arrives as given, or is refused. */
+/**
+ * Values that drivers put into the text of a statement in the SQLite dialect: each arrives as given, or is
+ * refused.
+ */
 import Database from 'better-sqlite3';
 import fc from 'fast-check';
 import { escape } from 'mysql2';

@@ -119,7 +119,8 @@ test('a VACUUM that the log would refuse is refused before it begins', () => {
   const path = join(directory, 'large.db');
   try {
     SqlConnection.openWriter(path, 4096).close();
-    // As many pages as the log takes in one entry, and one more: a file with a hole, so that nobody has to write them.
+    // As many pages as the log takes in one entry, and one more: a file with a hole, so that nobody has to
+    // write them.
     const pages = entryBodyBytesMax / 4096 + 1;
     const file = openSync(path, 'r+');
     const header = Buffer.alloc(4);

@@ -1,6 +1,6 @@
 /**
- * Which statements commit the open transaction by themselves, and what savepoints are told when there is none, by MySQL's
- * protocol, over a real engine.
+ * Which statements commit the open transaction by themselves, and what savepoints are told when there is
+ * none, by MySQL's protocol, over a real engine.
  */
 import { createConnection, type Connection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';

@@ -1,7 +1,7 @@
 /**
- * Concurrent optimistic, ordinary and whole transactions, with kills, refused commits and leader changes. The committed ones then
- * run one after another on a second server, in commit order, and must give the results that their clients were shown. The seed
- * chooses the statements and the faults; the timing is real.
+ * Concurrent optimistic, ordinary and whole transactions, with kills, refused commits and leader changes. The
+ * committed ones then run one after another on a second server, in commit order, and must give the results
+ * that their clients were shown. The seed chooses the statements and the faults; the timing is real.
  */
 import type { Connection } from 'mysql2/promise';
 import { expect, test } from 'vitest';

@@ -1,4 +1,7 @@
-/** Optimistic transactions: when they take the writer, and when they conflict. Real engine, real log, real clients. */
+/**
+ * Optimistic transactions: when they take the writer, and when they conflict. Real engine, real log, real
+ * clients.
+ */
 import type { Connection } from 'mysql2/promise';
 import { beforeEach, expect, test } from 'vitest';
 import { requestIdClause } from '../../../src/api/client-protocol.ts';

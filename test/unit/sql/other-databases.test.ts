@@ -1,4 +1,7 @@
-/** A tenant is one database, and the name of another never reaches its tables. Through the MySQL protocol, over a real engine. */
+/**
+ * A tenant is one database, and the name of another never reaches its tables. Through the MySQL protocol,
+ * over a real engine.
+ */
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { rootPassword } from '../../support/front-end.ts';

@@ -1,4 +1,7 @@
-/** What a client that always says BEGIN is told when it writes, if the tenant took no writes at its BEGIN. Real engine, real log. */
+/**
+ * What a client that always says BEGIN is told when it writes, if the tenant took no writes at its BEGIN.
+ * Real engine, real log.
+ */
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { rootPassword } from '../../support/front-end.ts';

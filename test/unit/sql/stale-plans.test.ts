@@ -1,4 +1,7 @@
-/** A statement whose table changes between its translation and its execution. Real engine, real log, real clients. */
+/**
+ * A statement whose table changes between its translation and its execution. Real engine, real log, real
+ * clients.
+ */
 import type { Connection } from 'mysql2/promise';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { TenantSession } from '../../../src/tenant/main/engine-session.ts';

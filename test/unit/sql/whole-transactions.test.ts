@@ -1,4 +1,7 @@
-/** A transaction that arrives whole. The oracle is the same text with a comment before BEGIN, which runs statement by statement. */
+/**
+ * A transaction that arrives whole. The oracle is the same text with a comment before BEGIN, which runs
+ * statement by statement.
+ */
 import type { Connection } from 'mysql2/promise';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';

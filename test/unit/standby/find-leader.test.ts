@@ -1,4 +1,7 @@
-/** A site of several nodes, of which one leads: whoever connects finds it, and a standby follows its leader around. */
+/**
+ * A site of several nodes, of which one leads: whoever connects finds it, and a standby follows its leader
+ * around.
+ */
 import { afterEach, expect, test } from 'vitest';
 import { addressText, type NetAddress } from '../../../src/base/address.ts';
 import { ObError } from '../../../src/base/errors.ts';

@@ -101,7 +101,9 @@ test('the rows of a tenant wait for its own batched change, but not for that of 
   await change;
 });
 
-/** Runs 100 statements that each seem to take `statementMs`. Returns the waits of each turn of the event loop. */
+/**
+ * Runs 100 statements that each seem to take `statementMs`. Returns the waits of each turn of the event loop.
+ */
 async function waitsByTurn(statementMs) {
   const clock = new ManualClock();
   const pool = new WorkerPool({ workers: 1, clock, blockMs: () => 10_000, onFatal: expect.unreachable });

@@ -1,4 +1,7 @@
-/** FTS5 keeps rows, the structure of its index and its settings in each connection: none of it may outlive the pages it came from. */
+/**
+ * FTS5 keeps rows, the structure of its index and its settings in each connection: none of it may outlive the
+ * pages it came from.
+ */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';

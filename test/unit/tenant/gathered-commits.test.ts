@@ -1,4 +1,7 @@
-/** Transactions that queue for the writer share a log write. The engine's clock stands still unless a test moves it. */
+/**
+ * Transactions that queue for the writer share a log write. The engine's clock stands still unless a test
+ * moves it.
+ */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { gatherCommitsMax, gatherCommitsMs } from '../../../src/tenant/limits.ts';

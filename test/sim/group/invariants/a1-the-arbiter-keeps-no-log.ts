@@ -1,4 +1,7 @@
-/** A1: the arbiter votes, gives leases and takes records; it has no log, stands in no list of those who do, and never leads. */
+/**
+ * A1: the arbiter votes, gives leases and takes records; it has no log, stands in no list of those who do,
+ * and never leads.
+ */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { replicasOf } from '../../../../src/codec/config-record.ts';
 import type { PalfMessage } from '../../../../src/codec/palf-message.ts';

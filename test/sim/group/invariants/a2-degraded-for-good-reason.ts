@@ -1,7 +1,8 @@
 /**
- * A2: a member is degraded only when it was silent for the timeout and is known to be dead (or stopped, without disk, being
- * rebuilt), the arbiter answers, and those left are known to be alive and half of the F replicas: with the arbiter a majority. And
- * soon, if all of this has held for a while: silence is counted from the last answer, whoever led then.
+ * A2: a member is degraded only when it was silent for the timeout and is known to be dead (or stopped,
+ * without disk, being rebuilt), the arbiter answers, and those left are known to be alive and half of the F
+ * replicas: with the arbiter a majority. And soon, if all of this has held for a while: silence is counted
+ * from the last answer, whoever led then.
  */
 import { Conditions } from './conditions.ts';
 import { hold, type MakeInvariant } from './invariant.ts';

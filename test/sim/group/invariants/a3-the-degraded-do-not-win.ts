@@ -1,6 +1,6 @@
 /**
- * A3: who is degraded in the newest record that was agreed on leads nothing before it is upgraded: before the leader of that record, or one
- * that came of it, has made a record in which it is a member again.
+ * A3: who is degraded in the newest record that was agreed on leads nothing before it is upgraded: before the
+ * leader of that record, or one that came of it, has made a record in which it is a member again.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { type ConfigRecord, compareVersions } from '../../../../src/codec/config-record.ts';

@@ -1,6 +1,6 @@
 /**
- * A4: two sides of a partition never both degrade: of two records that were agreed on one was made from the other, or from what
- * was made from it.
+ * A4: two sides of a partition never both degrade: of two records that were agreed on one was made from the
+ * other, or from what was made from it.
  */
 import { type ConfigRecord, compareVersions } from '../../../../src/codec/config-record.ts';
 import { agreedRecords } from './agreed.ts';

@@ -1,6 +1,7 @@
 /**
- * A5: a degraded replica is taken back only when it is known to be alive and has the log but for the newest; it takes the record that makes it
- * count with everything that was committed when that was made, and its log counts from then on, not before.
+ * A5: a degraded replica is taken back only when it is known to be alive and has the log but for the newest;
+ * it takes the record that makes it count with everything that was committed when that was made, and its log
+ * counts from then on, not before.
  */
 import type { Lsn, NodeId } from '../../../../src/base/scalars.ts';
 import { compareVersions } from '../../../../src/codec/config-record.ts';

@@ -1,4 +1,7 @@
-/** A6: the F replicas of a log stream are the same ones, whether degraded or not; one that is replaced leaves its place to one. */
+/**
+ * A6: the F replicas of a log stream are the same ones, whether degraded or not; one that is replaced leaves
+ * its place to one.
+ */
 import { fullReplicasOf } from '../../../../src/codec/config-record.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 import { newRecords } from './records.ts';

@@ -1,6 +1,6 @@
 /**
- * A7: when everything works all are upgraded (the world waits for that), and nobody is degraded and upgraded to and fro: a few changes, then
- * none.
+ * A7: when everything works all are upgraded (the world waits for that), and nobody is degraded and upgraded
+ * to and fro: a few changes, then none.
  */
 import { hold, type MakeInvariant } from './invariant.ts';
 

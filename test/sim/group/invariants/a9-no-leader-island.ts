@@ -1,6 +1,6 @@
 /**
- * A9: under CLUSTER_POLICY a leader that cannot reach the root service degrades nobody: it lets go, and does not stand before it
- * can. Under LS_POLICY it never lets go for that.
+ * A9: under CLUSTER_POLICY a leader that cannot reach the root service degrades nobody: it lets go, and does
+ * not stand before it can. Under LS_POLICY it never lets go for that.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { Conditions } from './conditions.ts';

@@ -1,6 +1,6 @@
 /**
- * Every invariant of the group simulation; a file each, named by its id. G1, G2 and G6 to G8 are not in this list: they say how
- * long the world runs, and it calls them; L11 is what they wait for. These have no file:
+ * Every invariant of the group simulation; a file each, named by its id. G1, G2 and G6 to G8 are not in this
+ * list: they say how long the world runs, and it calls them; L11 is what they wait for. These have no file:
  *
  * - E3 is L1 to L4, which hold in the runs with clocks out of bound as in all others.
  * - E7, that an arbiter never leads and keeps no log, is A1.
@@ -58,8 +58,8 @@ import { q5 } from './q5-parked-as-of-is-true.ts';
 import { q6 } from './q6-no-late-resumption.ts';
 import { q8 } from './q8-parked-for-one-record.ts';
 
-// L4 tells the history what is committed before the others are held against it. Of those that look at the end of a run
-// the first to fail is heard: K1 and K2, which mutants name, stand before the others.
+// L4 tells the history what is committed before the others are held against it. Of those that look at the end
+// of a run the first to fail is heard: K1 and K2, which mutants name, stand before the others.
 export const invariants: readonly MakeInvariant[] = [
   l4,
   e1,

@@ -1,6 +1,6 @@
 /**
- * C3: a record is changed only when a majority of its voters holds it, under the leader's own proposal; and a replica
- * takes a record only with the log up to its barrier.
+ * C3: a record is changed only when a majority of its voters holds it, under the leader's own proposal; and a
+ * replica takes a record only with the log up to its barrier.
  */
 import type { ConfigVersion } from '../../../../src/base/log-access.ts';
 import type { NodeId } from '../../../../src/base/scalars.ts';
@@ -56,8 +56,8 @@ export const c3: MakeInvariant = world => {
         const barrier = barriers.get(`${proposalId}.${sequence}`);
         if (barrier === undefined || compareVersions(view.config.version, before.config.version) <= 0)
           continue;
-        // A later flashback that is noted with the record cuts behind it, as it would with an image of its own: log that the
-        // record needed is still there, and about to go.
+        // A later flashback that is noted with the record cuts behind it, as it would with an image of its
+        // own: log that the record needed is still there, and about to go.
         const cutApplied = node.platter.meta()?.cutApplied ?? noVersion;
         const isCut =
           compareVersions(cutApplied, view.config.version) > 0 &&

@@ -1,4 +1,7 @@
-/** C4: a replica joins as a learner: removed, wiped and new ones become members from there only, and a lost volume votes no more. */
+/**
+ * C4: a replica joins as a learner: removed, wiped and new ones become members from there only, and a lost
+ * volume votes no more.
+ */
 import { replicasOf } from '../../../../src/codec/config-record.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 import { newRecords } from './records.ts';

@@ -1,6 +1,6 @@
 /**
- * C5: a learner becomes a member with the log: it may be a little behind when that is decided, and takes the record that
- * makes it one only with everything that was committed then.
+ * C5: a learner becomes a member with the log: it may be a little behind when that is decided, and takes the
+ * record that makes it one only with everything that was committed then.
  */
 import type { Lsn, NodeId } from '../../../../src/base/scalars.ts';
 import { hold, type MakeInvariant } from './invariant.ts';

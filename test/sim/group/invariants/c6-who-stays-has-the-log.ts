@@ -1,7 +1,8 @@
 /**
- * C6: nobody leaves the members unless a majority of those who stay has what the term began with, and what was committed in it a
- * lease ago: what is committed next waits for them. Of what was committed in an earlier term that beginning has what no flashback
- * took. One that is down, or was not long ago, had perhaps more, and its leader cannot know yet: it is taken for one that has it.
+ * C6: nobody leaves the members unless a majority of those who stay has what the term began with, and what
+ * was committed in it a lease ago: what is committed next waits for them. Of what was committed in an earlier
+ * term that beginning has what no flashback took. One that is down, or was not long ago, had perhaps more,
+ * and its leader cannot know yet: it is taken for one that has it.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
@@ -10,7 +11,9 @@ import { newRecords } from './records.ts';
 export const c6: MakeInvariant = world => {
   const { leaseMs } = world.options;
   const bootedAt = new Map<NodeId, number>();
-  /** what each leader's newest term began with, what was committed in it, and when; from what counts now on */
+  /**
+   * what each leader's newest term began with, what was committed in it, and when; from what counts now on
+   */
   const commits = new Map<NodeId, { readonly at: number; readonly lsn: number }[]>();
   const begin = (leader: NodeId, start: number) =>
     commits.set(leader, [{ at: Number.NEGATIVE_INFINITY, lsn: start }]);

@@ -1,6 +1,6 @@
 /**
- * Since when everything has held that lets a leader degrade a member: kept from what went into its core, not from what it made
- * of it. A2 says that nothing is degraded before, A2 and A9 that something follows soon.
+ * Since when everything has held that lets a leader degrade a member: kept from what went into its core, not
+ * from what it made of it. A2 says that nothing is degraded before, A2 and A9 that something follows soon.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import type { ConfigRecord } from '../../../../src/codec/config-record.ts';

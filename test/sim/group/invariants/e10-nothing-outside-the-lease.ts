@@ -1,4 +1,6 @@
-/** E10: no entry is taken and no strong read answered outside the lease, or without a majority that keeps it. */
+/**
+ * E10: no entry is taken and no strong read answered outside the lease, or without a majority that keeps it.
+ */
 import { votersOf } from '../../../../src/palf/quorum.ts';
 import type { GroupNode } from '../node.ts';
 import { hold, type MakeInvariant } from './invariant.ts';

@@ -12,7 +12,10 @@ interface Word {
 export const e11: MakeInvariant = world => {
   /** the lease that each process has given, by its own clock */
   const words = new Map<NodeId, Word>();
-  /** when a question for a lease came, which may come twice: who asks counts from the first time, an answer may be to the last */
+  /**
+   * when a question for a lease came, which may come twice: who asks counts from the first time, an answer
+   * may be to the last
+   */
   const asked = new Map<
     string,
     { readonly first: MonoMs; readonly last: MonoMs; readonly leaseMs: number }

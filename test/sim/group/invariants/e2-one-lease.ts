@@ -1,4 +1,7 @@
-/** E2: with clocks inside the bound no two nodes hold a valid lease at one instant. Beyond it (E3) only the log counts. */
+/**
+ * E2: with clocks inside the bound no two nodes hold a valid lease at one instant. Beyond it (E3) only the
+ * log counts.
+ */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { hasParked } from './e10-nothing-outside-the-lease.ts';
 import { hold, type MakeInvariant } from './invariant.ts';

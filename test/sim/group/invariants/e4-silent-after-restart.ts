@@ -1,6 +1,6 @@
 /**
- * E4: a restarted acceptor promises nothing new inside its silence: it does not remember whom it promised a lease, but how long
- * the longest may hold. A lease is given when that is durable.
+ * E4: a restarted acceptor promises nothing new inside its silence: it does not remember whom it promised a
+ * lease, but how long the longest may hold. A lease is given when that is durable.
  */
 import type { NodeId, ProposalId } from '../../../../src/base/scalars.ts';
 import { shortLeaseMs } from '../swarm.ts';

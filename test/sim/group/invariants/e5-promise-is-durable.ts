@@ -1,6 +1,6 @@
 /**
- * E5: a proposal id is durable before any message that uses it leaves, and never goes back. An arbiter, whose answers wait for no log,
- * says nothing under one that is lower than what it has promised since.
+ * E5: a proposal id is durable before any message that uses it leaves, and never goes back. An arbiter, whose
+ * answers wait for no log, says nothing under one that is lower than what it has promised since.
  */
 import type { NodeId, ProposalId } from '../../../../src/base/scalars.ts';
 import type { PalfMessage } from '../../../../src/codec/palf-message.ts';

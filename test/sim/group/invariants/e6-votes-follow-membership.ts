@@ -1,4 +1,7 @@
-/** E6: a vote goes only to a candidate whose config record is newer than the voter's, or the same one and has it for a member. */
+/**
+ * E6: a vote goes only to a candidate whose config record is newer than the voter's, or the same one and has
+ * it for a member.
+ */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { type ConfigRecord, compareVersions } from '../../../../src/codec/config-record.ts';
 import type { PalfMessageOf } from '../../../../src/codec/palf-message.ts';

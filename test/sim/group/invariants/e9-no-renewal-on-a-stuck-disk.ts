@@ -1,7 +1,8 @@
 /**
- * E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing. Its server renews for
- * parked followers without looking at the disk, so the leader's next tick wakes them, and their grants end a lease later. After a
- * pause of the process the disk gets a lease again, up to four in all, but only with renewals.
+ * E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing.
+ * Its server renews for parked followers without looking at the disk, so the leader's next tick wakes them,
+ * and their grants end a lease later. After a pause of the process the disk gets a lease again, up to four in
+ * all, but only with renewals.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { clockDrift } from '../../../../src/palf/settings.ts';

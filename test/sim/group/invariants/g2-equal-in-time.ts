@@ -1,4 +1,7 @@
-/** G2: when everything works again the replicas are equal (L11) within 30 s, and none of them is degraded (G5). */
+/**
+ * G2: when everything works again the replicas are equal (L11) within 30 s, and none of them is degraded
+ * (G5).
+ */
 import { type Deadline, describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
 import { hold } from './invariant.ts';

@@ -1,4 +1,7 @@
-/** G8: the group recovers from an interrupted rebuild or a replaced learner within 30 s, without an operator (`outages.ts`). */
+/**
+ * G8: the group recovers from an interrupted rebuild or a replaced learner within 30 s, without an operator
+ * (`outages.ts`).
+ */
 import { type Deadline, describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
 import { hold } from './invariant.ts';

@@ -1,7 +1,7 @@
 /**
- * K3: the appends to a key have one order. Every list that was read, at a leader or at any other replica, is a beginning of it,
- * and no call stands in it before one that had returned when it was made. A call touches one key, so a cycle of dependencies
- * over several keys has one within a key.
+ * K3: the appends to a key have one order. Every list that was read, at a leader or at any other replica, is
+ * a beginning of it, and no call stands in it before one that had returned when it was made. A call touches
+ * one key, so a cycle of dependencies over several keys has one within a key.
  */
 import type { ClientCall, ListRead } from '../load.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
@@ -36,7 +36,8 @@ export function holdOneOrder(
     hold('K3', at < 0, () => `${key} was read with ${serials[at]} at place ${at}, and with ${order[at]}`);
   }
   const unseen = new Map(appends.map(call => [call.value, call]));
-  // A read stands between the last append that it shows and the next; appends that nobody saw stand behind all.
+  // A read stands between the last append that it shows and the next; appends that nobody saw stand behind
+  // all.
   const places = new Map<ClientCall, number>();
   for (const [index, serial] of order.entries()) {
     const call = unseen.get(serial);

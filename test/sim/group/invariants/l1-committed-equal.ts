@@ -1,4 +1,7 @@
-/** L1: what is committed at one LSN is the same on every replica, for ever: groups, entries, and the machine after them. */
+/**
+ * L1: what is committed at one LSN is the same on every replica, for ever: groups, entries, and the machine
+ * after them.
+ */
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const l1: MakeInvariant = world => ({

@@ -1,6 +1,6 @@
 /**
- * L11: after healing everybody who takes part has the same log, and the same machine from it. G2 says by when, G6 that it stays
- * so: a run that breaks this fails by their names.
+ * L11: after healing everybody who takes part has the same log, and the same machine from it. G2 says by
+ * when, G6 that it stays so: a run that breaks this fails by their names.
  */
 import { compareVersions, replicasOf } from '../../../../src/codec/config-record.ts';
 import type { GroupWorld } from '../world.ts';

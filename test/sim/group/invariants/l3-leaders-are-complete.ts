@@ -6,7 +6,8 @@ export const l3: MakeInvariant = world => ({
     for (const { node, self, effects } of world.facts.steps)
       for (const effect of effects) {
         if (effect.kind !== 'roleChanged' || effect.role !== 'leader') continue;
-        // Elected before its machine was suspended, and outvoted since: only a lease could tell it, and it commits nothing (L4).
+        // Elected before its machine was suspended, and outvoted since: only a lease could tell it, and it
+        // commits nothing (L4).
         const isOutvoted = () =>
           world.nodes.some(({ platter }) => (platter.meta()?.accepted ?? 0) > effect.proposalId);
         if (node.hasSleptOnLease && isOutvoted()) continue;

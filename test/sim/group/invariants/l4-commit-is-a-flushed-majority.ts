@@ -1,7 +1,8 @@
 /**
- * L4: committed is what a majority of the members, of both lists while one is being changed, has on its platters; a
- * leader counts from its own start on, and only when a quorum holds a record of its term: until then others may go on with another
- * list. Nobody calls committed what no leader did, as it starts either, unless it is the only voter.
+ * L4: committed is what a majority of the members, of both lists while one is being changed, has on its
+ * platters; a leader counts from its own start on, and only when a quorum holds a record of its term: until
+ * then others may go on with another list. Nobody calls committed what no leader did, as it starts either,
+ * unless it is the only voter.
  */
 import type { LogPosition } from '../../../../src/base/log-access.ts';
 import type { NodeId, ProposalId } from '../../../../src/base/scalars.ts';

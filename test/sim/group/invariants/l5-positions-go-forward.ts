@@ -1,6 +1,6 @@
 /**
- * L5: accepted is not behind flushed, and committed goes back by a flashback only: by the cut, or by the copy of another's
- * database in which it was made.
+ * L5: accepted is not behind flushed, and committed goes back by a flashback only: by the cut, or by the copy
+ * of another's database in which it was made.
  */
 import type { GroupNode } from '../node.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
@@ -24,8 +24,9 @@ export const l5: MakeInvariant = world => ({
 });
 
 /**
- * The committed end is not written down by itself: a start knows what the headers of later groups prove, which may be less, and
- * hears the rest from a leader. What may not go back over a restart is the log under it, unless that is damaged (L10).
+ * The committed end is not written down by itself: a start knows what the headers of later groups prove,
+ * which may be less, and hears the rest from a leader. What may not go back over a restart is the log under
+ * it, unless that is damaged (L10).
  */
 export const l5OverRestart: MakeInvariant = world => {
   const committed = new Map<GroupNode, number>();

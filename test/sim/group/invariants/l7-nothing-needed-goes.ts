@@ -1,4 +1,7 @@
-/** L7: no truncation takes committed log, no flashback what a database holds, and no recycling what it does not. */
+/**
+ * L7: no truncation takes committed log, no flashback what a database holds, and no recycling what it does
+ * not.
+ */
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const l7: MakeInvariant = world => ({

@@ -1,4 +1,7 @@
-/** M4: where the log was sealed for another access mode, nothing that was written before is committed behind it. */
+/**
+ * M4: where the log was sealed for another access mode, nothing that was written before is committed behind
+ * it.
+ */
 import { must } from '../../../../src/base/assert.ts';
 import type { Lsn } from '../../../../src/base/scalars.ts';
 import type { Branch } from '../truth.ts';

@@ -1,6 +1,7 @@
 /**
- * Q1: no entry that is committed beyond the end that a closed SCN was given with has an SCN at or below it. That holds for the
- * process that gave it whatever the clocks do, and for all leaders while their wall clocks agree within the margin.
+ * Q1: no entry that is committed beyond the end that a closed SCN was given with has an SCN at or below it.
+ * That holds for the process that gave it whatever the clocks do, and for all leaders while their wall clocks
+ * agree within the margin.
  */
 import { hold, type MakeInvariant } from './invariant.ts';
 

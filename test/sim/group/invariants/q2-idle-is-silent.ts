@@ -1,4 +1,7 @@
-/** Q2: an idle group comes to full silence: its replicas send nothing and have no timers, and its leader keeps the lease. */
+/**
+ * Q2: an idle group comes to full silence: its replicas send nothing and have no timers, and its leader keeps
+ * the lease.
+ */
 import { describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
 import { hold } from './invariant.ts';

@@ -1,4 +1,7 @@
-/** Q3: a quiet group replaces a dead leader within 8 s, and brings a server that returns up to date, without any client. */
+/**
+ * Q3: a quiet group replaces a dead leader within 8 s, and brings a server that returns up to date, without
+ * any client.
+ */
 import { describe } from '../ending.ts';
 import type { GroupWorld } from '../world.ts';
 import { hold } from './invariant.ts';

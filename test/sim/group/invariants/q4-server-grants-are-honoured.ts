@@ -1,4 +1,7 @@
-/** Q4: a follower that wakes honours the last grant that its server sent while it was parked, unless its leader gave up the lease. */
+/**
+ * Q4: a follower that wakes honours the last grant that its server sent while it was parked, unless its
+ * leader gave up the lease.
+ */
 import { shortLeaseMs } from '../swarm.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 

@@ -1,6 +1,7 @@
 /**
- * Q5: `parkedAsOf` of a follower is never later than the moment at which its leader stopped counting it as parked. That
- * holds also if the same heartbeat parks it again, since its higher layers only then learn that it woke.
+ * Q5: `parkedAsOf` of a follower is never later than the moment at which its leader stopped counting it as
+ * parked. That holds also if the same heartbeat parks it again, since its higher layers only then learn that
+ * it woke.
  */
 import type { MonoMs } from '../../../../src/base/scalars.ts';
 import type { GroupNode, Life } from '../node.ts';

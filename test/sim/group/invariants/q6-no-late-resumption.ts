@@ -1,4 +1,7 @@
-/** Q6: a quiet leader does not resume its term after a long outage, in which another site may have been promoted. */
+/**
+ * Q6: a quiet leader does not resume its term after a long outage, in which another site may have been
+ * promoted.
+ */
 import { serverLeaseGapMsMax } from '../../../../src/palf/limits.ts';
 import type { Life } from '../node.ts';
 import { hold, type MakeInvariant } from './invariant.ts';

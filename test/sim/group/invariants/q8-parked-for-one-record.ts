@@ -1,6 +1,6 @@
 /**
- * Q8: a follower is parked only under the proposal and the record of its offer, and its leader counts it only under those. A
- * follower of release 0.2.0 is counted only while its leader writes nothing.
+ * Q8: a follower is parked only under the proposal and the record of its offer, and its leader counts it only
+ * under those. A follower of release 0.2.0 is counted only while its leader writes nothing.
  */
 import { compareVersions } from '../../../../src/codec/config-record.ts';
 import type { QuiesceOffer } from '../../../../src/codec/server-lease-message.ts';

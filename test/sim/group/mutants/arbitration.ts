@@ -1,4 +1,7 @@
-/** Mistakes of a log stream with an arbiter. The explorer copies cores, so the mutants that it shares keep no state about one. */
+/**
+ * Mistakes of a log stream with an arbiter. The explorer copies cores, so the mutants that it shares keep no
+ * state about one.
+ */
 import { lsn, monoMs, type NodeId } from '../../../../src/base/scalars.ts';
 import { compareVersions, fullReplicasOf } from '../../../../src/codec/config-record.ts';
 import type { ConfigVersion } from '../../../../src/base/log-access.ts';
@@ -51,7 +54,10 @@ const mistakesVerdict = (said: Verdict, taken: Verdict): Patch =>
     input.kind === 'verdict' && input.verdict === said ? { ...input, verdict: taken } : input,
   );
 
-/** Where the right rule changes nothing, a leader that could degrade a member degrades the one that `choose` returns. */
+/**
+ * Where the right rule changes nothing, a leader that could degrade a member degrades the one that `choose`
+ * returns.
+ */
 export const alsoDegrades = (
   choose: (others: readonly NodeId[], term: Leadership, it: Arbitration) => NodeId | undefined,
 ): Patch =>
@@ -532,7 +538,8 @@ export const arbitrationMutants = ofCore([
   {
     mistake: 'the only member takes its log for committed, though an arbiter votes as well',
     patches: [
-      // In the driver, because the mistake is recovery's: the invariants must see the input that the core gets.
+      // In the driver, because the mistake is recovery's: the invariants must see the input that the core
+      // gets.
       wrap(
         StreamDriver.prototype,
         it => it.step,

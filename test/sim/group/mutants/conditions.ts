@@ -1,4 +1,7 @@
-/** Conditions under which most seeds meet a mistake, and meet it soon. They replace a part of what the seed has drawn. */
+/**
+ * Conditions under which most seeds meet a mistake, and meet it soon. They replace a part of what the seed
+ * has drawn.
+ */
 import type { Alteration } from '../swarm.ts';
 
 /** Each sees what those before it made of the options. */

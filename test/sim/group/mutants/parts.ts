@@ -30,7 +30,10 @@ function notice<Value>(value: Value, it: Replica): Value {
   return value;
 }
 
-/** Makes `replica` and `leadership` work. A core reads its replica's record when it boots, and its leader for an outline. */
+/**
+ * Makes `replica` and `leadership` work. A core reads its replica's record when it boots, and its leader for
+ * an outline.
+ */
 export const trackParts: Patch = together(
   misreport(Replica.prototype, it => [it.config, it.leader], notice),
   wrap(
@@ -127,7 +130,9 @@ export const alsoCommits = (positions: (term: Leadership) => readonly number[] |
     },
   );
 
-/** Groups are written as they came, although the committed end in their headers may lie inside the same write. */
+/**
+ * Groups are written as they came, although the committed end in their headers may lie inside the same write.
+ */
 export const keepsCommittedEnds: Patch = wrap(
   SlidingWindow.prototype,
   it => it.startFlush,

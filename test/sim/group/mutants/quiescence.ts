@@ -28,7 +28,10 @@ import {
 } from './conditions.ts';
 import { misreportWanted, ofCore, replica } from './parts.ts';
 
-/** Orders and answers are numbered by their position. One is lost by making it name this ticket, which is never issued. */
+/**
+ * Orders and answers are numbered by their position. One is lost by making it name this ticket, which is
+ * never issued.
+ */
 const noTicket = 2 ** 30;
 
 const lastHeartbeats = new WeakMap<object, LeaseHeartbeat>();

@@ -1,4 +1,7 @@
-/** Histories that random faults reach too rarely. Each exposes its mutants with almost any seed, and correct code survives it. */
+/**
+ * Histories that random faults reach too rarely. Each exposes its mutants with almost any seed, and correct
+ * code survives it.
+ */
 import { must } from '../../../../src/base/assert.ts';
 import { blockFileName, blockIdOf, positionInBlock } from '../../../../src/codec/block-header.ts';
 import { compareVersions } from '../../../../src/codec/config-record.ts';
@@ -11,7 +14,10 @@ import type { GroupNode } from '../node.ts';
 import { logDirectory } from '../platter.ts';
 import type { Alteration, SwarmOptions } from '../swarm.ts';
 
-/** Nothing fails but what the script does. Most writes have the same size, so that different logs have the same group boundaries. */
+/**
+ * Nothing fails but what the script does. Most writes have the same size, so that different logs have the
+ * same group boundaries.
+ */
 const scripted =
   (group: Partial<SwarmOptions>, script: Parameters<Director['play']>[0]): Alteration =>
   ({ arbitration, leaseMs, disk, load, buggify }) => ({
@@ -129,7 +135,10 @@ export const latePush = scripted({}, (run, a, b, c) => {
   run.write(run.leader(a));
 });
 
-/** A deposed leader with an abandoned tail gets its successor's log before the record that would truncate that tail. */
+/**
+ * A deposed leader with an abandoned tail gets its successor's log before the record that would truncate that
+ * tail.
+ */
 export const pushOverAbandonedTail = scripted({}, (run, a) => {
   const rejoin = run.isolate(a);
   run.write(a, 3);
@@ -166,7 +175,10 @@ export const twoMissedFlashbacks = scripted({}, (run, a, b, c) => {
   run.restart(b);
 });
 
-/** A flashback lasts longer than a renewal interval, and truncates log that one follower never got. The log that replaces it does not commit. */
+/**
+ * A flashback lasts longer than a renewal interval, and truncates log that one follower never got. The log
+ * that replaces it does not commit.
+ */
 export const slowFlashback = scripted({}, (run, a, _, c) => {
   const { latency } = a.disk;
   const { renewMs } = run.world.options;
@@ -209,7 +221,10 @@ export const damagedFollowerWithoutLog = scripted({}, (run, a, b, c) => {
   run.wait(3);
 });
 
-/** Log that was written after a flashback rots, and only a member that missed the flashback can answer the request for it. */
+/**
+ * Log that was written after a flashback rots, and only a member that missed the flashback can answer the
+ * request for it.
+ */
 export const repairFromMissedFlashback = scripted({}, (run, a, b, c) => {
   const { scn } = logOf(a).state().end;
   run.write(a, 3);
@@ -272,7 +287,10 @@ export const recordOnlyAtArbiter = scripted({ members: 2 }, (run, a, b) => {
   g1(run.world, deadlineFromNow(run.world));
 });
 
-/** A deposed leader gets its successor's record from the arbiter, and hears the successor while it truncates its tail for that. */
+/**
+ * A deposed leader gets its successor's record from the arbiter, and hears the successor while it truncates
+ * its tail for that.
+ */
 export const truncationForArbitersRecord = scripted({ members: 2 }, (run, a, b) => {
   const connect = run.lose({ from: a, to: b }, { from: b, to: a });
   const rejoin = run.isolate(a);
@@ -287,7 +305,10 @@ export const truncationForArbitersRecord = scripted({ members: 2 }, (run, a, b) 
   run.write(run.leader());
 });
 
-/** A deposed leader with an abandoned tail gets only the record of a term that started beyond that tail, and is then elected. */
+/**
+ * A deposed leader with an abandoned tail gets only the record of a term that started beyond that tail, and
+ * is then elected.
+ */
 export const candidateWithRecordOnly = scripted({ members: 4 }, (run, a, ...others) => {
   const rejoin = run.isolate(a);
   run.write(a);
@@ -301,7 +322,10 @@ export const candidateWithRecordOnly = scripted({ members: 4 }, (run, a, ...othe
   run.wait(3);
 });
 
-/** A deposed leader misses a change of access mode that abandons its tail. Then only the arbiter is left to tell it. */
+/**
+ * A deposed leader misses a change of access mode that abandons its tail. Then only the arbiter is left to
+ * tell it.
+ */
 export const missedSeal = scripted({ members: 2 }, (run, a, b) => {
   const rejoin = run.isolate(a);
   run.write(a);
@@ -342,7 +366,10 @@ export const returnWithStalledDisk = scripted({ members: 2 }, (run, a, b) => {
   run.wait(1);
 });
 
-/** A leader with an uncommitted write restarts with a record that makes it the only member, and that nobody else has. */
+/**
+ * A leader with an uncommitted write restarts with a record that makes it the only member, and that nobody
+ * else has.
+ */
 export const restartDuringDegrade = scripted({ members: 2 }, (run, a, b) => {
   run.kill(b);
   run.write(a);

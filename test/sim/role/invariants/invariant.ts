@@ -1,4 +1,7 @@
-/** An invariant of the role manager, checked after every event of the simulation, and once when it has come to rest. */
+/**
+ * An invariant of the role manager, checked after every event of the simulation, and once when it has come to
+ * rest.
+ */
 import type { World } from '../world.ts';
 
 export interface RoleInvariant {

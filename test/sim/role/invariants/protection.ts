@@ -1,6 +1,6 @@
 /**
- * P1 to P4: a failover's verdict is true, each mode keeps its rule, the mode is in force again after faults heal, and a switchover
- * ends the lease before it stops writes.
+ * P1 to P4: a failover's verdict is true, each mode keeps its rule, the mode is in force again after faults
+ * heal, and a switchover ends the lease before it stops writes.
  */
 import {
   isDegraded,
@@ -52,7 +52,10 @@ export class ProtectionInvariants {
     }
   }
 
-  /** True too where the protection cannot recover without an operator: no primary, or a standby that does not follow it. */
+  /**
+   * True too where the protection cannot recover without an operator: no primary, or a standby that does not
+   * follow it.
+   */
   hasRecovered(): boolean {
     const [primary] = this.#world.primaries();
     if (primary === undefined) return true;

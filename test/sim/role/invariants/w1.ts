@@ -1,6 +1,7 @@
 /**
- * W1: at most one site takes writes at any instant, as long as nobody has failed over from a primary that still ran. A
- * failover does not start beside a switchover target that its own log names, unless it probed that site or is forced.
+ * W1: at most one site takes writes at any instant, as long as nobody has failed over from a primary that
+ * still ran. A failover does not start beside a switchover target that its own log names, unless it probed
+ * that site or is forced.
  */
 import type { RoleInvariant } from './invariant.ts';
 

@@ -1,6 +1,6 @@
 /**
- * W3: whatever was interrupted, running the commands again ends with one primary and nothing unfinished. A short
- * election at another site fails no command.
+ * W3: whatever was interrupted, running the commands again ends with one primary and nothing unfinished. A
+ * short election at another site fails no command.
  */
 import { isUnfinished } from '../../../../src/role/row.ts';
 import type { RoleInvariant } from './invariant.ts';

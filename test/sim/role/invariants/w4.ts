@@ -1,8 +1,14 @@
-/** W4: a completed loss certificate counts exactly the acknowledged writes of the old epoch that the new history lacks. */
+/**
+ * W4: a completed loss certificate counts exactly the acknowledged writes of the old epoch that the new
+ * history lacks.
+ */
 import type { ModelSite } from '../site.ts';
 import type { RoleInvariant } from './invariant.ts';
 
-/** An epoch that this site claimed and never opened has no writes: what its next failover loses is of the one before. */
+/**
+ * An epoch that this site claimed and never opened has no writes: what its next failover loses is of the one
+ * before.
+ */
 function lastWritten(site: ModelSite, epoch: number): number {
   const isOwn = site.row.openings.some(each => each.epoch === epoch && each.site === site.name);
   const isOpened = site.log.some(each => each.kind === 'role' && each.entry.epoch === epoch);
@@ -21,7 +27,8 @@ export const w4: RoleInvariant = {
       const kept = new Set(
         site.log.slice(0, certificate.cutLsn).map(entry => (entry.kind === 'write' ? entry.id : null)),
       );
-      // What was written under a later epoch, the site may have lost again or not: that failover did not lose it.
+      // What was written under a later epoch, the site may have lost again or not: that failover did not lose
+      // it.
       const lost = world.acknowledged.filter(
         ({ site: writer, epoch, id }) =>
           writer !== site.name &&

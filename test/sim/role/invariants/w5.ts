@@ -1,4 +1,7 @@
-/** W5: the epoch is durable before effect, never decreases, and is stamped on the log that is written under it. */
+/**
+ * W5: the epoch is durable before effect, never decreases, and is stamped on the log that is written under
+ * it.
+ */
 import type { World } from '../world.ts';
 import type { RoleInvariant } from './invariant.ts';
 

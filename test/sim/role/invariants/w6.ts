@@ -26,7 +26,8 @@ export const w6: RoleInvariant = {
     for (const site of world.sites) {
       // A standby that never was primary and is ahead of the cut is refused by its source, not by its role.
       if (site === primary || site.row.opening === null || site.row.fenced !== null) continue;
-      // So is one that handed its role on, and was ahead of the cut then: it knows of no such start of an epoch.
+      // So is one that handed its role on, and was ahead of the cut then: it knows of no such start of an
+      // epoch.
       const { epoch, openings } = site.row;
       const joined = openings.some(each => each.epoch === epoch && each.site === primary.name);
       if (!joined || epoch !== primary.row.epoch) continue;

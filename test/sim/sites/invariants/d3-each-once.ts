@@ -1,4 +1,7 @@
-/** D3: no entry is applied twice, none is skipped, at every crash point: the state is the history's at its position. */
+/**
+ * D3: no entry is applied twice, none is skipped, at every crash point: the state is the history's at its
+ * position.
+ */
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const d3: MakeInvariant = world => ({

@@ -1,4 +1,7 @@
-/** L2: what is before an LSN that two logs share is the same in both: a cut old primary ends in the common history. */
+/**
+ * L2: what is before an LSN that two logs share is the same in both: a cut old primary ends in the common
+ * history.
+ */
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const l2: MakeInvariant = world => ({

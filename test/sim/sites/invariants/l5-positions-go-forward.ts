@@ -1,4 +1,7 @@
-/** L5: accepted is never behind committed, and committed never goes back, not by a restart either; a flashback may. */
+/**
+ * L5: accepted is never behind committed, and committed never goes back, not by a restart either; a flashback
+ * may.
+ */
 import type { Lsn } from '../../../../src/base/scalars.ts';
 import type { LogSite } from '../site.ts';
 import { hold, type MakeInvariant } from './invariant.ts';

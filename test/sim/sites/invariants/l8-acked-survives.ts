@@ -1,4 +1,6 @@
-/** L8: what a client was told is committed survives the loss of power in the same instant, and every restart. */
+/**
+ * L8: what a client was told is committed survives the loss of power in the same instant, and every restart.
+ */
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const l8: MakeInvariant = world => ({

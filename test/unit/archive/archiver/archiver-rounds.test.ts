@@ -1,4 +1,7 @@
-/** How the archiver ends a round and begins the next, when log is gone, was cut, or the media fail. In virtual time. */
+/**
+ * How the archiver ends a round and begins the next, when log is gone, was cut, or the media fail. In virtual
+ * time.
+ */
 import { expect, test } from 'vitest';
 import { must } from '../../../../src/base/assert.ts';
 import { ObError } from '../../../../src/base/errors.ts';

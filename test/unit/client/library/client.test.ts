@@ -1,4 +1,7 @@
-/** Statements and transactions of the client library, against a real engine, with connections that fail at chosen moments. */
+/**
+ * Statements and transactions of the client library, against a real engine, with connections that fail at
+ * chosen moments.
+ */
 import { createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { procedureCall, requestIdClause } from '../../../../src/api/client-protocol.ts';

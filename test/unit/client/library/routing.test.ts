@@ -1,4 +1,7 @@
-/** Where the client library sends a call. Each server has its own data here, so a result shows which one answered. */
+/**
+ * Where the client library sends a call. Each server has its own data here, so a result shows which one
+ * answered.
+ */
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

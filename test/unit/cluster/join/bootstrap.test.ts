@@ -1,4 +1,7 @@
-/** Bootstrap over servers that crash at every write and every message, and over lists and servers that cannot be used. */
+/**
+ * Bootstrap over servers that crash at every write and every message, and over lists and servers that cannot
+ * be used.
+ */
 import { expect, test } from 'vitest';
 import { isObError, ObError } from '../../../../src/base/errors.ts';
 import { nodeId } from '../../../../src/base/scalars.ts';

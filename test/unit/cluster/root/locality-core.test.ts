@@ -1,6 +1,7 @@
 /**
- * The locality task against a simulated cluster: servers die, leaders move, orders are lost, doubled in time or land late, the root service
- * itself changes hands at any moment, and operators change their minds. One seed decides a run.
+ * The locality task against a simulated cluster: servers die, leaders move, orders are lost, doubled in time
+ * or land late, the root service itself changes hands at any moment, and operators change their minds. One
+ * seed decides a run.
  */
 import { expect, test } from 'vitest';
 import { configLearnersMax, configMembersMax } from '../../../../src/base/limits.ts';
@@ -136,7 +137,10 @@ class SimCluster {
     }
   }
 
-  /** As a leader with an arbiter does it: half of its replicas are dead and go, those that are back and have the log return. */
+  /**
+   * As a leader with an arbiter does it: half of its replicas are dead and go, those that are back and have
+   * the log return.
+   */
   #arbitrate(): void {
     if (this.arbiter === null || this.leader === null || this.draw() < 0.7) return;
     const dead = this.members.filter(node => !this.at(node).alive);

@@ -1,10 +1,16 @@
-/** The rows that are derived from changed pages, against the rows that SQLite itself shows before and after random statements. */
+/**
+ * The rows that are derived from changed pages, against the rows that SQLite itself shows before and after
+ * random statements.
+ */
 import Database from 'better-sqlite3';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { changedRows, digestOf, TableTree } from '../../../../src/columnstore/store/table-tree.ts';
 
-/** Follows table `t`. It is told exactly the pages whose bytes differ, which is the least that the log contains. */
+/**
+ * Follows table `t`. It is told exactly the pages whose bytes differ, which is the least that the log
+ * contains.
+ */
 class Follower {
   readonly tree = new TableTree(12_345);
   pagesRead = 0;

@@ -1,4 +1,7 @@
-/** The journal of an arbiter as `obstandby dump` prints it: whole, cut off in its last write, and damaged in the middle. */
+/**
+ * The journal of an arbiter as `obstandby dump` prints it: whole, cut off in its last write, and damaged in
+ * the middle.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -5,8 +5,9 @@ import { ArchiveWorld } from '../../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../../support/memory-clog.ts';
 
 /**
- * Archives a member that writes every second. `A1:0-7` says that site A archives epoch 1 from second 0 to 7. After a failover,
- * `B2@5:6-9` continues the log from second 5. Epochs that begin in the same second come from one role change.
+ * Archives a member that writes every second. `A1:0-7` says that site A archives epoch 1 from second 0 to 7.
+ * After a failover, `B2@5:6-9` continues the log from second 5. Epochs that begin in the same second come
+ * from one role change.
  */
 async function archive(history: string) {
   const world = new ArchiveWorld(1);

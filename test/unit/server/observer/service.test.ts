@@ -96,7 +96,10 @@ async function silentPrimary(): Promise<Rig> {
   return rig;
 }
 
-/** Each request is sent twice at once, and the second changes nothing. Either answer counts as seen, as soon as it is given. */
+/**
+ * Each request is sent twice at once, and the second changes nothing. Either answer counts as seen, as soon
+ * as it is given.
+ */
 async function playUntilCrash(rig: Rig): Promise<Set<string>> {
   const seen = new Set<string>();
   const twice = async (fact: string, request: () => Promise<boolean>): Promise<boolean> => {

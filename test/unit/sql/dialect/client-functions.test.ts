@@ -1,4 +1,7 @@
-/** The functions that are written in JavaScript. Except for MD5 and SHA1, the expected values are the output of MySQL 9.6. */
+/**
+ * The functions that are written in JavaScript. Except for MD5 and SHA1, the expected values are the output
+ * of MySQL 9.6.
+ */
 import { expect, test } from 'vitest';
 import { DialectSession } from '../../../support/dialect-session.ts';
 

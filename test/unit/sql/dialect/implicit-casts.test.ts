@@ -1,4 +1,7 @@
-/** Expressions whose meaning depends on the types of their operands. The expected values are those of a real MySQL. */
+/**
+ * Expressions whose meaning depends on the types of their operands. The expected values are those of a real
+ * MySQL.
+ */
 import { beforeAll, expect, test } from 'vitest';
 import { takeWarnings } from '../../../../src/builtins/functions/definition.ts';
 import { DialectSession } from '../../../support/dialect-session.ts';

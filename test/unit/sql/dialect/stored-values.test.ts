@@ -1,4 +1,7 @@
-/** Values that reach a column by another way than a literal: defaults, generated columns, triggers, rebuilds and expressions. */
+/**
+ * Values that reach a column by another way than a literal: defaults, generated columns, triggers, rebuilds
+ * and expressions.
+ */
 import { expect, test } from 'vitest';
 import { DialectSession } from '../../../support/dialect-session.ts';
 

@@ -1,4 +1,7 @@
-/** Queries whose meaning depends on MySQL's grammar or on the types of their values. The expected values are those of MySQL 8.4. */
+/**
+ * Queries whose meaning depends on MySQL's grammar or on the types of their values. The expected values are
+ * those of MySQL 8.4.
+ */
 import { beforeAll, expect, test } from 'vitest';
 import { DialectSession } from '../../../support/dialect-session.ts';
 

@@ -1,4 +1,7 @@
-/** Page checksums: every way in which a damaged page could spread, and every state that must not be taken for damage. */
+/**
+ * Page checksums: every way in which a damaged page could spread, and every state that must not be taken for
+ * damage.
+ */
 import fs from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';

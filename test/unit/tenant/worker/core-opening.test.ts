@@ -1,4 +1,7 @@
-/** A tenant's database whose opening fails half way: nothing of it stays open in this process, which tries again. */
+/**
+ * A tenant's database whose opening fails half way: nothing of it stays open in this process, which tries
+ * again.
+ */
 import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

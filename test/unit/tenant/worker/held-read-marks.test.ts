@@ -1,4 +1,7 @@
-/** A busy leader holds SQLite's read marks: it is seen to, and readers, copies and undos go on as if it did not. */
+/**
+ * A busy leader holds SQLite's read marks: it is seen to, and readers, copies and undos go on as if it did
+ * not.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -41,7 +44,10 @@ function busyLeader(): BenchTenant {
   return tenant;
 }
 
-/** Bytes 104 to 119 of the wal-index, read by another process: closing that file in this one would drop its locks. */
+/**
+ * Bytes 104 to 119 of the wal-index, read by another process: closing that file in this one would drop its
+ * locks.
+ */
 function readMarksOf({ path }: BenchTenant): string {
   const program = 'fs.readFileSync(process.argv[1]).toString("hex", 104, 120)';
   return execFileSync(process.execPath, ['--print', program, `${path}-shm`]).toString();
