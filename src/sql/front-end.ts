@@ -16,7 +16,7 @@ import type { AuthenticationPlugin } from '../mysql/handshake.ts';
 import { PacketWriter } from '../mysql/packet-writer.ts';
 import { serverVersion } from '../mysql/wire-constants.ts';
 import type { ProxyTokens } from '../mysql/proxy-login.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
 import type { Random } from '../platform/random.ts';
@@ -28,6 +28,7 @@ import type { TenantAccess, TenantDirectory } from './directory.ts';
 import { type FrontEndLimits, frontEndLimits } from './front-end-limits.ts';
 import type { SessionRow, StatementServices } from './plan.ts';
 import type { SqlObserver } from './session-host.ts';
+import { Periodic } from '../platform/periodic.ts';
 
 export interface MysqlFrontEndOptions extends ServicePorts {
   /** Port 0 selects a free one, which `start` returns. */
@@ -84,7 +85,7 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly #startedAt: MonoMs;
   #server: Server | undefined;
   #lastConnectionId = 0;
-  #sweep: Timer | undefined;
+  #sweep: Periodic | undefined;
   #whenEmpty: (() => void) | undefined;
 
   constructor(options: MysqlFrontEndOptions) {
@@ -127,14 +128,14 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.#server = server;
     await once(server.listen(this.#address.port, this.#address.host), 'listening');
     server.on('error', error => this.logger.error({ error }, 'the MySQL listener failed'));
-    this.#sweepLater();
+    this.#sweep = new Periodic(this.clock, idleSweepMs, () => this.#closeIdle()).start();
     const bound = must(server.address(), 'address of a listening server');
     return { port: typeof bound === 'string' ? 0 : bound.port };
   }
 
   /** Takes no new connections, gives transactions `drainMs` to end, and then closes all connections. */
   async stop(): Promise<void> {
-    this.#sweep?.cancel();
+    this.#sweep?.stop();
     const server = this.#server;
     if (server === undefined) return;
     this.#server = undefined;
@@ -259,11 +260,8 @@ export class MysqlFrontEnd implements ConnectionHost {
     return true;
   }
 
-  #sweepLater(): void {
-    this.#sweep = this.clock.after(idleSweepMs, () => {
-      const now = this.clock.now();
-      for (const connection of this.#connections.values()) connection.closeIfIdle(now);
-      this.#sweepLater();
-    });
+  #closeIdle(): void {
+    const now = this.clock.now();
+    for (const connection of this.#connections.values()) connection.closeIfIdle(now);
   }
 }

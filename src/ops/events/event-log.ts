@@ -8,7 +8,7 @@ import type { ClusterEvent, EventFilter, EventModule } from '../../api/cluster/e
 import { isFatal, isObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
-import { sleep, type Timer } from '../../platform/clock.ts';
+import { type Timer, within } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { HistoryEvent, HistoryQuery, StoredHistoryEvent } from '../../sys/history-table.ts';
@@ -59,7 +59,7 @@ export class EventLog {
 
   /** Waits briefly for a write in progress. Events that are still queued remain only in the server's log. */
   async stop(): Promise<void> {
-    if (this.#storing !== null) await Promise.race([this.#storing, sleep(this.#options.clock, eventStopMs)]);
+    if (this.#storing !== null) await within(this.#options.clock, eventStopMs, this.#storing);
     this.#runId = null;
     this.#retry?.cancel();
   }

@@ -12,7 +12,7 @@ import { addAbortListener, once } from 'node:events';
 import { Queue, Worker } from 'bullmq';
 import { Redis, type RedisOptions } from 'ioredis';
 import { isObError, ObError } from '../../base/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { type Clock, within } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { tlsNames } from '../../platform/net.ts';
 import { redisBlockSeconds, redisCallMs, redisCheckMs, redisLockMs } from './limits.ts';
@@ -165,10 +165,8 @@ export class BullQueue implements JobQueue {
   async #pause(signal: AbortSignal): Promise<void> {
     if (signal.aborted) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = this.#options.clock.after(redisCheckMs, resolve);
     using _listener = addAbortListener(signal, () => resolve());
-    await promise;
-    timer.cancel();
+    await within(this.#options.clock, redisCheckMs, promise);
   }
 
   #report(error: unknown): void {

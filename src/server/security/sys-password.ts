@@ -1,7 +1,7 @@
 /** Who may be root@sys while it has no password, and the warning that it has none. */
 import { stat } from 'node:fs/promises';
 import { isFatal } from '../../base/errors.ts';
-import { type Clock, sleep } from '../../platform/clock.ts';
+import { type Clock, sleep, within } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { peerUid } from '../../platform/socket-owner.ts';
 import type { DirectoryOwner } from '../../sql/connection-login.ts';
@@ -40,7 +40,7 @@ export class SysPasswordWatch {
       .finally(() => {
         this.#reading = null;
       });
-    await Promise.race([this.#reading, sleep(this.#clock, readWaitMs)]);
+    await within(this.#clock, readWaitMs, this.#reading);
     return this.#isSet;
   }
 
