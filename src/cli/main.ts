@@ -1,5 +1,4 @@
 /** The CLI entry point. Commands are defined in `commands/` and registered by `every-command.ts`. */
-import { readFileSync } from 'node:fs';
 import { type Command, CommanderError } from 'commander';
 import { shareLookups } from '../server/network/lookups.ts';
 import { extraAuthorities } from '../server/security/authorities.ts';
@@ -7,18 +6,15 @@ import { CliCommand } from './cli-command.ts';
 import { exitCodes, usageError } from './exit-codes.ts';
 import { applyValueRules } from './options/option-values.ts';
 import { createOutput } from './output.ts';
+import { ownVersion } from '../server/process/package-version.ts';
 
 shareLookups();
-
-const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
-  version: string;
-};
 
 extraAuthorities();
 
 const program = new CliCommand('obstandby')
   .description('Physical standby replication for SQLite tenants')
-  .version(version)
+  .version(ownVersion)
   .showHelpAfterError()
   .addHelpText(
     'after',

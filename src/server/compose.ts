@@ -6,7 +6,6 @@
  * A fatal error (a disk failure, a broken invariant) terminates the process at once. Every acknowledged
  * commit is in the log, and a restart recovers from it.
  */
-import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
 import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
@@ -74,6 +73,7 @@ import { directoryOwner, SysPasswordWatch } from './security/sys-password.ts';
 import { SystemdNotifier } from './process/systemd.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
 import { sqlOperations } from './tenant-sql.ts';
+import { ownVersion } from './process/package-version.ts';
 
 export interface ServerAddresses {
   readonly sqlAddress: string;
@@ -223,7 +223,6 @@ async function openContext(
   shutdown: Shutdown,
 ): Promise<Context> {
   const startedAt = nodeClock.now();
-  const { version } = readPackage();
   const certificates = readCertificates(config);
   const directory = await openDataDirectory(config.dataDirectory, nodeDisk, nodeRandom, Date.now());
   shutdown.add('data directory', () => directory.release());
@@ -249,7 +248,7 @@ async function openContext(
     certificates,
     directory,
     clock,
-    version,
+    version: ownVersion,
     startedAt,
     logger,
     shutdown,
@@ -582,9 +581,6 @@ function killPoint(wanted: string | undefined): (point: string) => void {
     if (point === wanted) process.kill(process.pid, 'SIGKILL');
   };
 }
-
-const readPackage = (): { version: string } =>
-  JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string };
 
 const startTimeOf = ({ startedAt }: Context): number =>
   Math.floor((performance.timeOrigin + startedAt) * 1000);

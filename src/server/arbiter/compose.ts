@@ -9,8 +9,9 @@ import { watchCertificates } from '../security/certificate-watch.ts';
 import { readListenerCertificate } from '../security/certificates.ts';
 import { listening } from '../network/listening.ts';
 import type { MetricFamily } from '../witness/http.ts';
-import { openDirectory, packageVersion, type RunningWitness, startWitness } from '../witness/process.ts';
+import { openDirectory, type RunningWitness, startWitness } from '../witness/process.ts';
 import type { ArbiterConfig } from './config.ts';
+import { ownVersion } from '../process/package-version.ts';
 
 export type RunningArbiter = RunningWitness<{ readonly nodeId: string }>;
 
@@ -37,7 +38,7 @@ export async function startArbiter(config: ArbiterConfig): Promise<RunningArbite
       listen: { host: listen.host, port: listen.port },
       tls,
       clusters,
-      version: packageVersion(),
+      version: ownVersion,
       onFatal,
     });
     onStop(() => service.stop());

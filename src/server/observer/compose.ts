@@ -6,10 +6,11 @@ import { nodeDisk } from '../../platform/disk.ts';
 import { listening } from '../network/listening.ts';
 import type { WitnessConfig } from '../witness/config.ts';
 import { close, listen, type MetricFamily } from '../witness/http.ts';
-import { packageVersion, type RunningWitness, readOrCreateSecret, startWitness } from '../witness/process.ts';
+import { type RunningWitness, readOrCreateSecret, startWitness } from '../witness/process.ts';
 import { secretLengthMin } from './limits.ts';
 import { observerListener } from './listener.ts';
 import { ObserverService, type ObserverStatus, type PairStatus } from './service.ts';
+import { ownVersion } from '../process/package-version.ts';
 
 /**
  * Throws OBS_OBSERVER_*, OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_CANNOT_LISTEN; nothing is left running
@@ -35,12 +36,11 @@ export const startObserver = (
     const listener = observerListener(service, secret, onFatal);
     const port = await listening('sites', config.listen, () => listen(listener, config.listen));
     onStop(() => close(listener));
-    const version = packageVersion();
     return {
       port,
       announced: { secretFile },
       logged: { pairs: service.status().pairs.filter(({ isEnded }) => !isEnded).length },
-      status: () => ({ version, ...service.status() }),
+      status: () => ({ version: ownVersion, ...service.status() }),
       metrics: () => metricsOf(service.status()),
     };
   });

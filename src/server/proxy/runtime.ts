@@ -36,7 +36,8 @@ import { passGate } from './gate.ts';
 import { LearnedSites } from './learned-sites.ts';
 import { tableDelta, type WorkerReport, type WorkerUpdate } from './messages.ts';
 import { type ProxyState, sumCounters, sumReports } from './monitoring.ts';
-import { installedVersions, ownVersion, startOwnWorker } from './versions.ts';
+import { installedVersions, startOwnWorker } from './versions.ts';
+import { ownVersion } from '../process/package-version.ts';
 
 const learnMs = 2_000;
 

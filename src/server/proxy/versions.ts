@@ -1,11 +1,12 @@
 /** The versions that a proxy can run as workers: its own, and those in the configured directory. */
 import type { ChildProcess } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { proxyVersionsMax } from '../../api/proxy/fleet-protocol.ts';
 import { startProcess } from '../../platform/process.ts';
 import { authorityVariables } from '../security/authorities.ts';
+import { ownVersion } from '../process/package-version.ts';
 
 /** Below a version's directory: the result of `npm install --prefix`, an unpacked package, or a checkout. */
 const entryPoints = [
@@ -13,10 +14,6 @@ const entryPoints = [
   'src/server/proxy-process.ts',
   'dist/server/proxy-process.js',
 ];
-
-export const { version: ownVersion } = JSON.parse(
-  readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
-) as { version: string };
 
 export const startOwnWorker = (): ChildProcess =>
   startProcess('../proxy-process', import.meta.url, authorityVariables());

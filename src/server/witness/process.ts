@@ -4,7 +4,7 @@
  * invariant terminates it at once; everything that it has answered is already in its journal.
  */
 import { randomBytes } from 'node:crypto';
-import { accessSync, constants, mkdirSync, readFileSync } from 'node:fs';
+import { accessSync, constants, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -170,7 +170,3 @@ function untilSignal(program: JournalOwner, logger: Logger, closers: Closer[]): 
     process.on('SIGHUP', () => logger.info({}, `${reloaded} require a restart`));
   });
 }
-
-export const packageVersion = (): string =>
-  (JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string })
-    .version;
