@@ -3,12 +3,13 @@
  * after a pause, after a restart and at another proxy. The signature ties it to its token. The token's holder
  * could forge one, so its content is untrusted.
  */
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
 import { batonLengthMax } from './limits.ts';
 import { parseBody } from './requests.ts';
 import type { Login } from './session-pool.ts';
+import { isSameSecret } from '../platform/same-secret.ts';
 
 const savedStream = z.object({
   id: z.string(),
@@ -30,8 +31,6 @@ export const encodeBaton = (saved: SavedStream, nonce: string, login: Login): st
 /** Throws OBS_LIBSQL_STREAM_EXPIRED, OBS_LIBSQL_REQUEST. */
 export function decodeBaton(baton: string, login: Login): SavedStream {
   const [content = ''] = baton.slice(0, batonLengthMax).split('.', 1);
-  const [given, expected] = [Buffer.from(baton), Buffer.from(signed(content, login))];
-  if (given.length !== expected.length || !timingSafeEqual(given, expected))
-    throw new ObError('OBS_LIBSQL_STREAM_EXPIRED');
+  if (!isSameSecret(baton, signed(content, login))) throw new ObError('OBS_LIBSQL_STREAM_EXPIRED');
   return parseBody(savedStream, Buffer.from(content, 'base64url'));
 }

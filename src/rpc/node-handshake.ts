@@ -6,10 +6,11 @@
  * Afterwards both ends have one key per direction for the following frames. Confidentiality comes from TLS,
  * if configured.
  */
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import { ObError } from '../base/errors.ts';
 import type { NodeId } from '../base/scalars.ts';
 import type { NodeChallenge, NodeHello } from '../codec/node-message.ts';
+import { isSameSecret } from '../platform/same-secret.ts';
 
 /** Protocol versions this side speaks. */
 export const nodeVersionMin = 1;
@@ -47,9 +48,7 @@ export function isNodeProof(
   end: NodeEnd,
   proof: string,
 ): boolean {
-  const expected = Buffer.from(nodeProof(secretKey, transcript, end));
-  const given = Buffer.from(proof);
-  return given.length === expected.length && timingSafeEqual(given, expected);
+  return isSameSecret(proof, nodeProof(secretKey, transcript, end));
 }
 
 export function nodeChannelKeys(secretKey: Uint8Array, transcript: Uint8Array): NodeChannelKeys {

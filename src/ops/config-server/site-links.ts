@@ -5,7 +5,7 @@
  *
  * The sys tenant stores the source and its credentials. The links themselves are kept in memory and renewed.
  */
-import { createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac } from 'node:crypto';
 import { z } from 'zod';
 import {
   linkSchema,
@@ -31,6 +31,7 @@ import {
   registrationsUnpacedMax,
 } from './limits.ts';
 import type { RouteFeed } from './route-feed.ts';
+import { isSameSecret } from '../../platform/same-secret.ts';
 
 const messageSchema = z.object({
   links: z.array(linkSchema.extend({ key: z.hex().length(64).nullable() })).max(linksPerTenantMax + 1),
@@ -93,10 +94,7 @@ export class SiteLinks {
 
   /** The tenants for which the request has a valid ticket. Throws OBS_API_UNAUTHORIZED if there is none. */
   admitted({ tickets = [] }: WatchRequest): ReadonlySet<number> {
-    const valid = tickets.filter(({ tenantId, ticket }) => {
-      const [given, expected] = [Buffer.from(ticket), Buffer.from(this.#ticket(tenantId))];
-      return given.length === expected.length && timingSafeEqual(given, expected);
-    });
+    const valid = tickets.filter(({ tenantId, ticket }) => isSameSecret(ticket, this.#ticket(tenantId)));
     if (valid.length === 0) throw new ObError('OBS_API_UNAUTHORIZED');
     return new Set(valid.map(({ tenantId }) => tenantId));
   }

@@ -3,9 +3,10 @@
  * once. A session is its expiry time signed with the API token: it survives a restart of the server, and a
  * new token ends all sessions.
  */
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHmac, randomBytes } from 'node:crypto';
 import type { Clock } from '../../platform/clock.ts';
 import { loginCodeMs, loginCodesMax, sessionMs } from '../limits.ts';
+import { isSameSecret } from '../../platform/same-secret.ts';
 
 export class Sessions {
   readonly #token: string;
@@ -37,12 +38,7 @@ export class Sessions {
 
   isValid(session: string): boolean {
     const expiry = Number.parseInt(session, 10);
-    const [given, expected] = [Buffer.from(session), Buffer.from(this.#sessionUntil(expiry))];
-    return (
-      given.length === expected.length &&
-      timingSafeEqual(given, expected) &&
-      expiry * 1_000 > this.#clock.wall()
-    );
+    return isSameSecret(session, this.#sessionUntil(expiry)) && expiry * 1_000 > this.#clock.wall();
   }
 
   #sessionUntil(expiry: number): string {

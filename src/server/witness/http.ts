@@ -2,9 +2,9 @@
  * The monitoring endpoints of a proxy, an arbiter or an observer. /health is public, while /status (JSON) and
  * /metrics (Prometheus) require the bearer token.
  */
-import { timingSafeEqual } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { isSameSecret } from '../../platform/same-secret.ts';
 
 export interface MetricFamily {
   /** Without the program's prefix. A name that ends in `_total` is a counter, and any other a gauge. */
@@ -42,9 +42,7 @@ export function monitoringServer({ token, prefix, health, status, metrics }: Mon
 
 /** Compares in constant time. */
 export function hasBearer(request: IncomingMessage, token: string): boolean {
-  const given = Buffer.from(request.headers.authorization ?? '');
-  const expected = Buffer.from(`Bearer ${token}`);
-  return given.length === expected.length && timingSafeEqual(given, expected);
+  return isSameSecret(request.headers.authorization ?? '', `Bearer ${token}`);
 }
 
 /** Resolves with the port. Rejects with the system's error. */
