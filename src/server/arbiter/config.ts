@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { arbiterClustersMax } from '../../base/limits.ts';
 import { noEnvironment, parseSettings, sampleText } from '../config/file.ts';
-import { configPath, withTlsPaths } from '../config/values.ts';
+import { configPath, withTlsPaths, tlsProblems } from '../config/values.ts';
 import { type ConfigKey, filePath, host, keysOf, notes, port, section, text } from '../config/keys.ts';
 import { configReader, monitoringKeys, portProblems } from '../witness/config.ts';
 
@@ -50,10 +50,7 @@ function relations(config: ArbiterConfig): string[] {
   const names = config.clusters.map(({ name }) => name);
   if (new Set(names).size !== names.length)
     problems.push('clusters: names must be unique, because a connection identifies its cluster by name');
-  const { listen } = config;
-  if ((listen.tlsCertFile === null) !== (listen.tlsKeyFile === null))
-    problems.push('listen.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together');
-  return [...problems, ...portProblems(config)];
+  return [...problems, ...tlsProblems('listen', config.listen), ...portProblems(config)];
 }
 
 /** Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */

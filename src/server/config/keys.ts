@@ -22,6 +22,11 @@ export const host = (description: string) =>
   z.string().min(1).max(255).default('127.0.0.1').register(notes, { description });
 export const filePath = (description: string) =>
   z.string().min(1).max(4096).nullable().default(null).register(notes, { description });
+export const logLevel = (reloadable = false) =>
+  z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').register(notes, {
+    description: 'Minimum level of the log records written to standard error as JSON lines.',
+    reloadable,
+  });
 
 export const section = <Shape extends z.core.$ZodLooseShape>(shape: Shape, description: string) =>
   z

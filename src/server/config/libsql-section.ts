@@ -1,7 +1,7 @@
 /** The `libsql` section, which the server's and the proxy's configuration share. */
 import { z } from 'zod';
 import { filePath, host, notes, section, whole } from './keys.ts';
-import { optionalPath } from './values.ts';
+import { tlsProblems } from './values.ts';
 
 export const libsqlSection = (usualPort: number) =>
   section(
@@ -38,21 +38,10 @@ export const libsqlSection = (usualPort: number) =>
 export type LibsqlConfig = z.output<ReturnType<typeof libsqlSection>>;
 
 /** `others` are the process's other listeners. */
-export function libsqlProblems(
-  { port, tlsCertFile, tlsKeyFile }: LibsqlConfig,
-  others: readonly { readonly port: number }[],
-): string[] {
+export function libsqlProblems(config: LibsqlConfig, others: readonly { readonly port: number }[]): string[] {
+  const isTaken = config.port !== 0 && others.some(({ port }) => port === config.port);
   return [
-    (tlsCertFile === null) !== (tlsKeyFile === null) &&
-      'libsql.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together',
-    port !== 0 &&
-      others.some(other => other.port === port) &&
-      'libsql.port: must differ from the other ports',
-  ].filter(problem => problem !== false);
+    ...tlsProblems('libsql', config),
+    ...(isTaken ? ['libsql.port: must differ from the other ports'] : []),
+  ];
 }
-
-export const withLibsqlPaths = (baseDirectory: string, config: LibsqlConfig): LibsqlConfig => ({
-  ...config,
-  tlsCertFile: optionalPath(baseDirectory, config.tlsCertFile),
-  tlsKeyFile: optionalPath(baseDirectory, config.tlsKeyFile),
-});

@@ -21,6 +21,7 @@ import {
   section,
   text,
   whole,
+  logLevel,
 } from './keys.ts';
 import { libsqlSection } from './libsql-section.ts';
 
@@ -363,10 +364,7 @@ export const configSchema = z.strictObject({
     'Role changes.',
   ),
 
-  logLevel: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').register(notes, {
-    description: 'Minimum level of the log records written to standard error as JSON lines.',
-    reloadable: true,
-  }),
+  logLevel: logLevel(true),
 });
 
 export type ServerConfig = z.output<typeof configSchema>;

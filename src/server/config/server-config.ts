@@ -16,8 +16,8 @@ import {
   readSource,
   sampleText,
 } from './file.ts';
-import { libsqlProblems, withLibsqlPaths } from './libsql-section.ts';
-import { configPath, optionalPath, withTlsPaths } from './values.ts';
+import { libsqlProblems } from './libsql-section.ts';
+import { configPath, optionalPath, withTlsPaths, tlsProblems } from './values.ts';
 import { configKeys, configSchema, type ServerConfig } from './schema.ts';
 import { readValue } from './variables.ts';
 
@@ -33,12 +33,8 @@ export function parseConfig(
     dataDirectory: configPath(baseDirectory, config.dataDirectory),
     sysPasswordFile: optionalPath(baseDirectory, config.sysPasswordFile),
     archive: { ...config.archive, location: archiveUri(baseDirectory, config.archive.location) },
-    sql: {
-      ...config.sql,
-      tlsCertFile: optionalPath(baseDirectory, config.sql.tlsCertFile),
-      tlsKeyFile: optionalPath(baseDirectory, config.sql.tlsKeyFile),
-    },
-    libsql: withLibsqlPaths(baseDirectory, config.libsql),
+    sql: withTlsPaths(baseDirectory, config.sql),
+    libsql: withTlsPaths(baseDirectory, config.libsql),
     peer: withTlsPaths(baseDirectory, config.peer),
     http: withTlsPaths(baseDirectory, config.http),
     cluster: {
@@ -92,12 +88,8 @@ export function checkedArchive({ archive: { location } }: ServerConfig): StoreLo
 /** Relations between keys, which no single key can state. */
 function relations(config: ServerConfig): string[] {
   const problems: string[] = [];
-  for (const section of ['sql', 'peer', 'cluster', 'http'] as const) {
-    const { tlsCertFile, tlsKeyFile } = config[section];
-    if ((tlsCertFile === null) !== (tlsKeyFile === null)) {
-      problems.push(`${section}.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together`);
-    }
-  }
+  for (const section of ['sql', 'peer', 'cluster', 'http'] as const)
+    problems.push(...tlsProblems(section, config[section]));
   if (config.log.diskBytesMax < 4 * config.log.blockBytes) {
     problems.push('log.diskBytesMax: must be at least four times log.blockBytes');
   }

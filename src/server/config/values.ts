@@ -55,11 +55,20 @@ export function configPath(baseDirectory: string, path: string): string {
 export const optionalPath = (baseDirectory: string, path: string | null): string | null =>
   path === null ? null : configPath(baseDirectory, path);
 
-type TlsFiles = Readonly<Record<'tlsCertFile' | 'tlsKeyFile' | 'tlsCaFile', string | null>>;
+interface TlsFiles {
+  readonly tlsCertFile: string | null;
+  readonly tlsKeyFile: string | null;
+  readonly tlsCaFile?: string | null;
+}
 
 export const withTlsPaths = <Section extends TlsFiles>(baseDirectory: string, section: Section): Section => ({
   ...section,
   tlsCertFile: optionalPath(baseDirectory, section.tlsCertFile),
   tlsKeyFile: optionalPath(baseDirectory, section.tlsKeyFile),
-  tlsCaFile: optionalPath(baseDirectory, section.tlsCaFile),
+  ...(section.tlsCaFile !== undefined && { tlsCaFile: optionalPath(baseDirectory, section.tlsCaFile) }),
 });
+
+export const tlsProblems = (section: string, { tlsCertFile, tlsKeyFile }: TlsFiles): string[] =>
+  (tlsCertFile === null) === (tlsKeyFile === null)
+    ? []
+    : [`${section}.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together`];

@@ -7,9 +7,19 @@ import { proxyName } from '../../api/proxy/fleet-operations.ts';
 import { proxyParametersSchema } from '../../api/proxy/proxy-parameters.ts';
 import { isLocalHost, isWildcardHost } from '../../base/address.ts';
 import { type Environment, parseSettings, readSource, sampleText } from '../config/file.ts';
-import { type ConfigKey, filePath, host, keysOf, notes, port, section, whole } from '../config/keys.ts';
-import { libsqlProblems, libsqlSection, withLibsqlPaths } from '../config/libsql-section.ts';
-import { configPath } from '../config/values.ts';
+import {
+  type ConfigKey,
+  filePath,
+  host,
+  keysOf,
+  notes,
+  port,
+  section,
+  whole,
+  logLevel,
+} from '../config/keys.ts';
+import { libsqlProblems, libsqlSection } from '../config/libsql-section.ts';
+import { optionalPath, withTlsPaths, tlsProblems } from '../config/values.ts';
 
 const flag = (value: boolean, description: string) =>
   z.boolean().default(value).register(notes, { description });
@@ -58,9 +68,7 @@ const proxySchema = z.strictObject({
     'true: at startup, use the cache only for sites that do not respond. false: start from the cache without waiting.',
   ),
   ...proxyParametersSchema.shape,
-  logLevel: z.enum(['debug', 'info', 'warn', 'error', 'silent']).default('info').register(notes, {
-    description: 'Minimum level of the log records written to standard error as JSON lines.',
-  }),
+  logLevel: logLevel(),
 
   sql: section(
     {
@@ -114,8 +122,7 @@ function problemsOf(
       (statSync(secretsFile).mode & 0o007) !== 0 &&
       `(file): other users have access to its secrets; run chmod o= ${secretsFile}`,
     new Set(sites.map(({ id }) => id)).size !== sites.length && 'sites: a site is listed twice',
-    (sql.tlsCertFile === null) !== (sql.tlsKeyFile === null) &&
-      'sql.tlsKeyFile: tlsCertFile and tlsKeyFile must be set together',
+    ...tlsProblems('sql', sql),
     sql.tlsRequired && sql.tlsCertFile === null && 'sql.tlsRequired: needs tlsCertFile',
     sql.port !== 0 && sql.port === http.port && 'sql.port, http.port: must differ',
     ...libsqlProblems(libsql, [sql, http]),
@@ -147,21 +154,20 @@ export function readProxyConfig(
     environment,
   );
   const { sql, servers, http } = config;
-  const absolute = (file: string | null): string | null =>
-    file === null ? null : configPath(dirname(path ?? ''), file);
+  const directory = dirname(path ?? '');
   const stateDirectory = process.env['STATE_DIRECTORY'];
   return {
     ...config,
     cacheFile:
-      absolute(config.cacheFile) ??
+      optionalPath(directory, config.cacheFile) ??
       (stateDirectory || path === null
         ? resolve(stateDirectory ?? '', 'routes.json')
         : `${resolve(path)}.routes.json`),
-    versionsDirectory: absolute(config.versionsDirectory),
-    sql: { ...sql, tlsCertFile: absolute(sql.tlsCertFile), tlsKeyFile: absolute(sql.tlsKeyFile) },
-    libsql: withLibsqlPaths(dirname(path ?? ''), config.libsql),
-    servers: { ...servers, tlsCaFile: absolute(servers.tlsCaFile) },
-    http: { ...http, tokenFile: absolute(http.tokenFile) },
+    versionsDirectory: optionalPath(directory, config.versionsDirectory),
+    sql: withTlsPaths(directory, sql),
+    libsql: withTlsPaths(directory, config.libsql),
+    servers: { ...servers, tlsCaFile: optionalPath(directory, servers.tlsCaFile) },
+    http: { ...http, tokenFile: optionalPath(directory, http.tokenFile) },
   };
 }
 

@@ -1,16 +1,14 @@
 /** The configuration keys that the arbiter and the observer have in common. */
 import { dirname, resolve } from 'node:path';
-import { z } from 'zod';
+import type { z } from 'zod';
 import { type Environment, readSource } from '../config/file.ts';
-import { host, notes, port, section } from '../config/keys.ts';
-
-const logLevels = ['debug', 'info', 'warn', 'error', 'silent'] as const;
+import { host, port, section, logLevel } from '../config/keys.ts';
 
 export interface WitnessConfig {
   readonly dataDirectory: string;
   readonly listen: { readonly host: string; readonly port: number };
   readonly http: { readonly host: string; readonly port: number };
-  readonly logLevel: (typeof logLevels)[number];
+  readonly logLevel: z.output<ReturnType<typeof logLevel>>;
 }
 
 export const monitoringKeys = (httpPort: number) => ({
@@ -22,9 +20,7 @@ export const monitoringKeys = (httpPort: number) => ({
     'Monitoring: JSON status and /metrics (bearer token from <dataDirectory>/http.token).',
   ),
 
-  logLevel: z.enum(logLevels).default('info').register(notes, {
-    description: 'Minimum level of the log records written to standard error as JSON lines.',
-  }),
+  logLevel: logLevel(),
 });
 
 export const portProblems = ({ listen, http }: WitnessConfig): string[] =>
