@@ -5,11 +5,11 @@
  * The lock is SQLite's file lock on `server.lock`, so the kernel releases it however the process exits. A
  * directory that contains files obstandby did not create is rejected and left untouched.
  */
-import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { type NodeId, nodeId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { ArbitrationSettings } from '../../cluster/arbitration.ts';
@@ -20,10 +20,10 @@ import {
   writeClusterFile,
 } from '../../cluster/cluster-file.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
-import { codeOf, type Disk } from '../../platform/disk.ts';
+import { type Disk } from '../../platform/disk.ts';
 import type { Random } from '../../platform/random.ts';
 import { type DirectoryLock, takeLock } from './directory-lock.ts';
-import { entriesOf, makePrivate } from './private-directory.ts';
+import { entriesOf, makePrivate, makeDirectory, unwritable } from './private-directory.ts';
 
 /** Version 2 added the node id. */
 const siteFormatVersion = 2;
@@ -88,7 +88,7 @@ export async function openDataDirectory(
   nowMs: number,
   purpose: 'serve' | 'recover' = 'serve',
 ): Promise<DataDirectory> {
-  makeDirectory(path);
+  attempt(path, () => makeDirectory(path));
   const siteFile = join(path, 'site.json');
   if (!existsSync(siteFile)) {
     const others = entriesOf(path).filter(name => !leftOfFirstStart.has(name));
@@ -179,35 +179,20 @@ export async function openDataDirectory(
     };
   } catch (error) {
     lock.close();
-    throw isObError(error) ? error : unwritable(path, error);
+    throw unwritable(path, error);
   }
 }
 
-function makeDirectory(path: string): void {
-  attempt(path, () => {
-    mkdirSync(path, { recursive: true, mode: 0o700 });
-    accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
-  });
-}
-
-function attempt(path: string, change: () => void): void {
+function attempt<Result>(path: string, change: () => Result): Result {
   try {
-    change();
+    return change();
   } catch (error) {
     throw unwritable(path, error);
   }
 }
 
-const unwritable = (path: string, cause: unknown): ObError =>
-  new ObError('OBS_SERVER_DIRECTORY_UNWRITABLE', { path, why: codeOf(cause) ?? String(cause) }, cause);
-
 function lockDirectory(path: string): DirectoryLock {
-  let lock: DirectoryLock | null;
-  try {
-    lock = takeLock(join(path, 'server.lock'));
-  } catch (error) {
-    throw error instanceof ObError ? error : unwritable(path, error);
-  }
+  const lock = attempt(path, () => takeLock(join(path, 'server.lock')));
   if (lock === null) throw new ObError('OBS_SERVER_DIRECTORY_LOCKED', { path, pid: pidOf(path) });
   return lock;
 }

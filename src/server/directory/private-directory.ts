@@ -1,6 +1,7 @@
 /** Rules for the data directory of a server or an arbiter, which may be the root of a fresh volume. */
-import { chmodSync, readdirSync, statSync } from 'node:fs';
+import { chmodSync, readdirSync, statSync, mkdirSync, accessSync, constants } from 'node:fs';
 import { codeOf } from '../../platform/disk.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 
 /** Created by the file system itself. */
 const volumeEntries: ReadonlySet<string> = new Set(['lost+found', '.snapshot', '.snapshots', '.zfs']);
@@ -21,3 +22,15 @@ export function makePrivate(path: string): void {
       throw new Error('it belongs to another user and is writable by everyone', { cause: error });
   }
 }
+
+/** Creates the directory if it is missing, and checks that this process can use it. */
+export function makeDirectory(path: string): void {
+  mkdirSync(path, { recursive: true, mode: 0o700 });
+  accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
+}
+
+/** A catalogued error is returned unchanged. */
+export const unwritable = (path: string, cause: unknown): ObError =>
+  isObError(cause)
+    ? cause
+    : new ObError('OBS_SERVER_DIRECTORY_UNWRITABLE', { path, why: codeOf(cause) ?? String(cause) }, cause);

@@ -4,18 +4,17 @@
  * invariant terminates it at once; everything that it has answered is already in its journal.
  */
 import { randomBytes } from 'node:crypto';
-import { accessSync, constants, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { addressText } from '../../base/address.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import type { ArbiterJournalStatus, JournalOwner } from '../../logstream/arbiter/arbiter-journal.ts';
 import { nodeClock } from '../../platform/clock.ts';
-import { codeOf, nodeDisk } from '../../platform/disk.ts';
+import { nodeDisk } from '../../platform/disk.ts';
 import { type Logger, nodeLogger, type ProcessLogger } from '../../platform/logger.ts';
 import { type DirectoryLock, takeLock } from '../directory/directory-lock.ts';
 import { fatalExit } from '../process/fatal-exit.ts';
 import { listening } from '../network/listening.ts';
-import { entriesOf, makePrivate } from '../directory/private-directory.ts';
+import { entriesOf, makePrivate, makeDirectory, unwritable } from '../directory/private-directory.ts';
 import { SystemdNotifier } from '../process/systemd.ts';
 import type { WitnessConfig } from './config.ts';
 import { close, listen, type MetricFamily, monitoringServer } from './http.ts';
@@ -127,20 +126,14 @@ export function openDirectory(program: JournalOwner, path: string): DirectoryLoc
   const known = new Set([lockName, `${lockName}-journal`, `${program}.json`, 'http.token', ...files]);
   let lock: DirectoryLock | null;
   try {
-    mkdirSync(path, { recursive: true, mode: 0o700 });
-    accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
+    makeDirectory(path);
     const others = entriesOf(path).filter(name => !known.has(name.replace(/\.tmp$/, '')));
     if (others.length > 0)
       throw new ObError(foreign, { path, why: `it contains ${others.slice(0, 3).join(', ')}` });
     makePrivate(path);
     lock = takeLock(join(path, lockName));
   } catch (error) {
-    if (isObError(error)) throw error;
-    throw new ObError(
-      'OBS_SERVER_DIRECTORY_UNWRITABLE',
-      { path, why: codeOf(error) ?? String(error) },
-      error,
-    );
+    throw unwritable(path, error);
   }
   if (lock === null) throw new ObError(locked, { path });
   return lock;
