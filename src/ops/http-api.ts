@@ -35,6 +35,7 @@ import { HttpAccess } from './http-access.ts';
 import { apiAliveMs, httpBodyBytesMax, httpHandshakeMs, httpRequestMs } from './limits.ts';
 import { addProbes, type ProbeBackend } from './probes.ts';
 import { addTransferRoutes, type Transfers } from './transfer-routes.ts';
+import { started } from './http-checks.ts';
 
 /** The server state and operations that requests are served from. */
 export interface HttpApiBackend extends ProbeBackend {
@@ -180,8 +181,8 @@ export class HttpApi {
       this.#refuse(reply, new ObError('OBS_API_BAD_REQUEST', { what }), 404);
     });
     addProbes(this.#app, () => this.#backend, this.#options.clock);
-    addConfigServerRoutes(this.#app, this.#access, () => this.#backend.configServer);
-    addTransferRoutes(this.#app, this.#access, () => this.#backend.transfers);
+    addConfigServerRoutes(this.#app, this.#access, () => started(this.#backend.configServer));
+    addTransferRoutes(this.#app, this.#access, () => started(this.#backend.transfers));
     addDashboardRoutes(this.#app, this.#access, () => {
       const { monitor, state } = this.#backend;
       if (monitor !== undefined) return monitor;

@@ -11,6 +11,7 @@ import { type Scn, scn } from '../base/scalars.ts';
 import type { ExportedFile } from '../replica/transfer/export.ts';
 import type { Staging } from '../replica/transfer/staging.ts';
 import type { HttpAccess } from './http-access.ts';
+import { parse } from './http-checks.ts';
 
 export interface Transfers {
   readonly staging: Staging;
@@ -18,12 +19,6 @@ export interface Transfers {
 }
 
 const chunkPlace = z.object({ id: z.string(), offset: z.coerce.number().int().min(0) });
-
-function parse<Shape extends z.ZodType>(shape: Shape, value: unknown): z.output<Shape> {
-  const parsed = shape.safeParse(value);
-  if (!parsed.success) throw new ObError('OBS_API_BAD_REQUEST', { what: z.prettifyError(parsed.error) });
-  return parsed.data;
-}
 
 const chunkBuffers = new BufferPool(uploadChunkBytesMax);
 
@@ -48,13 +43,8 @@ function readChunk(_request: FastifyRequest, body: Readable): Promise<Uint8Array
 export function addTransferRoutes(
   app: FastifyInstance,
   access: HttpAccess,
-  backend: () => Transfers | undefined,
+  transfers: () => Transfers,
 ): void {
-  const transfers = (): Transfers => {
-    const found = backend();
-    if (found === undefined) throw new ObError('OBS_SERVER_STARTING');
-    return found;
-  };
   // Checks access before the body is read.
   const onRequest = async (request: FastifyRequest): Promise<void> => {
     access.check(request, 'token', 'operate');

@@ -38,13 +38,8 @@ function parse<Shape extends z.ZodType>(shape: Shape, body: unknown): z.output<S
 export function addConfigServerRoutes(
   app: FastifyInstance,
   access: HttpAccess,
-  find: () => ConfigServer | undefined,
+  configServer: () => ConfigServer,
 ): void {
-  const configServer = (): ConfigServer => {
-    const found = find();
-    if (found === undefined) throw new ObError('OBS_SERVER_STARTING');
-    return found;
-  };
   app.post(watchPath, request => {
     access.check(request, 'token');
     return configServer().feed.watch(parse(watchRequestSchema, request.body));

@@ -11,6 +11,7 @@ import { eventStreamsMax, loginCodeMs } from '../limits.ts';
 import { type Asset, loadAssets } from './assets.ts';
 import type { Monitor } from './monitor.ts';
 import { selectTenants } from './overview.ts';
+import { parse } from '../http-checks.ts';
 
 const pageHeaders = {
   'content-security-policy':
@@ -114,10 +115,4 @@ function streamOverviews(
     .header('x-accel-buffering', 'no')
     .type('text/event-stream')
     .send(events);
-}
-
-function parse<Schema extends z.ZodType>(schema: Schema, value: unknown): z.output<Schema> {
-  const parsed = schema.safeParse(value);
-  if (!parsed.success) throw new ObError('OBS_API_BAD_REQUEST', { what: z.prettifyError(parsed.error) });
-  return parsed.data;
 }
