@@ -35,3 +35,7 @@ export const isWildcardHost = (host: string): boolean => /^((::ffff:)?0\.0\.0\.0
 /** Every machine reaches itself at such a host. */
 export const isLocalHost = (host: string): boolean =>
   isWildcardHost(host) || /^(localhost|(::ffff:)?127\.[\d.]+|::1)$/i.test(host);
+
+/** For the IP address of a socket, as Node reports it. */
+export const isLoopback = (address: string | undefined): boolean =>
+  address !== undefined && (address === '::1' || /^(::ffff:)?127\./.test(address));

@@ -1,9 +1,9 @@
 /** A columnstore's state in a few words, for the commands and the dashboard. */
 import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
-import { secondsText } from '../base/quantities.ts';
+import { secondsText, countText } from '../base/quantities.ts';
 
 export function columnstoreText({ state, lagMs, unavailable: { length } }: ColumnstoreInfo): string {
   if (lagMs === null) return `columnstore ${state}`;
-  const missing = length === 0 ? '' : ` (${length} ${length === 1 ? 'table' : 'tables'} unavailable)`;
+  const missing = length === 0 ? '' : ` (${countText(length, 'table')} unavailable)`;
   return `columnstore lag ${secondsText(lagMs / 1_000)}${missing}`;
 }

@@ -13,7 +13,7 @@ import {
   type SecureContextOptions,
   TLSSocket,
 } from 'node:tls';
-import type { NetAddress } from '../base/address.ts';
+import { type NetAddress, isLoopback } from '../base/address.ts';
 import { tlsHandshakeMs, tlsHandshakesMax } from '../base/limits.ts';
 import type { PinnedKey } from './pinned-key.ts';
 import { currentPin, hasPin, type PeerService, pinnedOptions, wrongKeyText } from './pinned-tls.ts';
@@ -107,9 +107,6 @@ const lingerMs = 5_000;
 /** Up to this a copy of all parts costs less than the stream's bookkeeping of each. */
 const joinedBytesMax = 4_000;
 const serviceConnectionsMax = 8_192;
-
-const isLoopback = (address: string | undefined): boolean =>
-  address !== undefined && (address === '::1' || /^(::ffff:)?127\./.test(address));
 
 const farEnd = (socket: Socket): string => `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? 0}`;
 

@@ -19,6 +19,7 @@ import { loginAllowed } from './login-core.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
 import { readUser, rootUser, type StoredUser } from './users.ts';
+import { isLoopback } from '../base/address.ts';
 
 /** The two ways in which a local client shows that it could read the data directory anyway. */
 export interface DirectoryOwner {
@@ -131,6 +132,3 @@ async function lookUp(
   if (sys !== undefined) await readUser(sys.engine, user);
   return undefined;
 }
-
-const isLoopback = (address: string): boolean =>
-  address === '::1' || address.startsWith('127.') || address.startsWith('::ffff:127.');

@@ -4,6 +4,7 @@
  */
 import { ObError } from '../base/errors.ts';
 import type { Privilege, StatementClass } from './plan.ts';
+import { backquoted } from '../base/sqlite-script.ts';
 
 export type PrivilegeSet = ReadonlySet<Privilege>;
 
@@ -70,6 +71,6 @@ export const parsePrivileges = (text: string): PrivilegeSet =>
 
 export function grantsText(user: string, held: PrivilegeSet): string {
   const list = held.has('ALL') ? 'ALL PRIVILEGES' : privilegesText(held).replaceAll(',', ', ');
-  const quoted = `\`${user.replaceAll('`', '``')}\`@\`%\``;
+  const quoted = `${backquoted(user)}@\`%\``;
   return `GRANT ${list === '' ? 'USAGE' : list} ON *.* TO ${quoted}`;
 }

@@ -3,7 +3,7 @@
  * After a crash the same command finishes the work; after success it only starts the program, and does not
  * need the inviting site.
  */
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { buffer } from 'node:stream/consumers';
@@ -23,7 +23,13 @@ import { nullOnObError } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import { defaultFiles, findConfig, processEnvironment } from '../options/program-options.ts';
-import { caFileOf, connectTarget, secretVariable, trustAuthorities } from '../options/target.ts';
+import {
+  caFileOf,
+  connectTarget,
+  secretVariable,
+  trustAuthorities,
+  readSecretFile,
+} from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
 import { portsFrom, writeFirstFiles } from './init.ts';
 import { localSettings, runProxyCommand } from './proxy.ts';
@@ -116,14 +122,8 @@ export function addJoin(program: CliCommand): void {
 }
 
 async function readInvitation(output: Output, { invitationFile }: JoinOptions): Promise<string> {
-  if (invitationFile !== undefined && invitationFile !== '-') {
-    try {
-      return decodeTextFile(readFileSync(invitationFile));
-    } catch (error) {
-      // The message leaves out the path, in case it is the invitation itself.
-      throw usageError(`cannot read the file of --invitation-file: ${(error as NodeJS.ErrnoException).code}`);
-    }
-  }
+  if (invitationFile !== undefined && invitationFile !== '-')
+    return readSecretFile('--invitation-file', invitationFile);
   const given = invitationFile === undefined ? secretVariable('OBSTANDBY_INVITATION') : undefined;
   if (given) return given;
   if (process.stdin.isTTY) {

@@ -9,6 +9,7 @@ import Database from 'better-sqlite3';
 import type { LossCertificate } from '../../api/tenant-types.ts';
 import type { Ledger } from '../../lab/ledger.ts';
 import { type ClientError, type ClientView, isInFlight } from '../../lab/plain-client.ts';
+import { countText } from '../../base/quantities.ts';
 
 export interface LedgerVerdict {
   /** Whether every loss is reported and the certificate is exact. */
@@ -73,7 +74,7 @@ export function errorsText(errors: readonly ClientError[]): string {
     if (isInFlight(error)) return '4012, a write in flight whose outcome is unknown';
     return `${error.errno ?? 'connection lost'}, ${error.message}`;
   });
-  return `${errors.length} error${errors.length === 1 ? '' : 's'} (${[...new Set(kinds)].join('; ')})`;
+  return `${countText(errors.length, 'error')} (${[...new Set(kinds)].join('; ')})`;
 }
 
 /** SHA-256 of all pages of the only tenant database in a data directory, as a reader sees it now. */

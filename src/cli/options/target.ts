@@ -38,7 +38,8 @@ const runningServer = z.object({
  */
 export function connectTarget(options: TargetOptions, hasOtherTls = false): ApiClient {
   const caFile = caFileOf(options);
-  const givenToken = options.tokenFile === undefined ? undefined : readToken(options.tokenFile);
+  const givenToken =
+    options.tokenFile === undefined ? undefined : readSecretFile('--token-file', options.tokenFile);
   const { url, token, httpCaFile } =
     options.server === undefined
       ? localServer(options, givenToken)
@@ -112,12 +113,12 @@ export function secretVariable(name: string): string | undefined {
   }
 }
 
-/** The message leaves out the path, in case it is the token itself. */
-function readToken(path: string): string {
+/** The message leaves out the path, in case it is the secret itself. */
+export function readSecretFile(option: string, path: string): string {
   try {
     return decodeTextFile(readFileSync(path));
   } catch (error) {
-    throw usageError(`cannot read the file of --token-file: ${(error as NodeJS.ErrnoException).code}`);
+    throw usageError(`cannot read the file of ${option}: ${(error as NodeJS.ErrnoException).code}`);
   }
 }
 

@@ -14,6 +14,7 @@ import { type DialectName, storeDialectSql } from '../../sql/native/tenant-diale
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
 import { copySource, headerOf } from './sqlite-source.ts';
+import { doubleQuoted } from '../../base/sqlite-script.ts';
 
 const headerBytes = 100;
 const digestReadBytes = 1_048_576;
@@ -115,8 +116,7 @@ function rewriteSchema(database: Database.Database, rewrite: (sql: string) => st
   for (const { type, name, sql } of changed) update.run(rewrite(sql), type, name);
   database.pragma('writable_schema = RESET');
   database.unsafeMode(false);
-  for (const { type, name } of changed)
-    if (type === 'index') database.exec(`REINDEX "${name.replaceAll('"', '""')}"`);
+  for (const { type, name } of changed) if (type === 'index') database.exec(`REINDEX ${doubleQuoted(name)}`);
 }
 
 function mustBeIntact(database: Database.Database): void {
@@ -131,6 +131,6 @@ function dropServerTables(database: Database.Database): number {
     .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")
     .pluck()
     .all();
-  for (const name of names) database.exec(`DROP TABLE "${name.replaceAll('"', '""')}"`);
+  for (const name of names) database.exec(`DROP TABLE ${doubleQuoted(name)}`);
   return names.length;
 }

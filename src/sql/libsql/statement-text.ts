@@ -4,7 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../../base/errors.ts';
-import { type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import { type SqliteToken, sqliteTokens, tokenName, backquoted } from '../../base/sqlite-script.ts';
 import type { LibsqlOptions, LibsqlValue } from '../../mysql/libsql-command.ts';
 import { largeTextMin, parametersMax, scannedCharactersPerTurn } from '../limits.ts';
 import { followsTable } from '../native/dialect.ts';
@@ -108,8 +108,8 @@ export function transactionStatement(text: string, head: readonly SqliteToken[])
   if (/^rollback( transaction)?$/.test(words)) return 'ROLLBACK';
   if (!/^(savepoint|(release|rollback( transaction)? to)( savepoint)?) \S+$/.test(words)) return undefined;
   const verb = head[0]?.text;
-  const name = tokenName(text, head.at(-1)).replaceAll('`', '``');
-  return `${verb === 'rollback' ? 'ROLLBACK TO' : verb} \`${name}\``;
+  const name = backquoted(tokenName(text, head.at(-1)));
+  return `${verb === 'rollback' ? 'ROLLBACK TO' : verb} ${name}`;
 }
 
 const sqliteStatement =
