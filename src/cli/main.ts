@@ -1,12 +1,12 @@
 /** The CLI entry point. Commands are defined in `commands/` and registered by `every-command.ts`. */
 import { type Command, CommanderError } from 'commander';
 import { shareLookups } from '../server/network/lookups.ts';
+import { ownVersion } from '../server/process/package-version.ts';
 import { extraAuthorities } from '../server/security/authorities.ts';
 import { CliCommand } from './cli-command.ts';
 import { exitCodes, usageError } from './exit-codes.ts';
 import { applyValueRules } from './options/option-values.ts';
 import { createOutput } from './output.ts';
-import { ownVersion } from '../server/process/package-version.ts';
 
 shareLookups();
 

@@ -1,6 +1,6 @@
 /** A columnstore's state in a few words, for the commands and the dashboard. */
 import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
-import { secondsText, countText } from '../base/quantities.ts';
+import { countText, secondsText } from '../base/quantities.ts';
 
 export function columnstoreText({ state, lagMs, unavailable: { length } }: ColumnstoreInfo): string {
   if (lagMs === null) return `columnstore ${state}`;

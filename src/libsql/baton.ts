@@ -6,10 +6,10 @@
 import { createHmac } from 'node:crypto';
 import { z } from 'zod';
 import { ObError } from '../base/errors.ts';
+import { isSameSecret } from '../platform/same-secret.ts';
 import { batonLengthMax } from './limits.ts';
 import { parseBody } from './requests.ts';
 import type { Login } from './session-pool.ts';
-import { isSameSecret } from '../platform/same-secret.ts';
 
 const savedStream = z.object({
   id: z.string(),

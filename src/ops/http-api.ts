@@ -15,9 +15,9 @@ import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import type { Caller } from '../api/cluster/event-types.ts';
-import { fleetOperations } from '../api/proxy/fleet-operations.ts';
 import { openApiDocument } from '../api/openapi.ts';
 import { isOperationName, operations, runOperation, type ServerOperations } from '../api/operations.ts';
+import { fleetOperations } from '../api/proxy/fleet-operations.ts';
 import { pairedSitesPath, pairedSitesRequestSchema } from '../api/proxy/proxy-access.ts';
 import { AssertionError } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
@@ -32,10 +32,10 @@ import { addConfigServerRoutes } from './config-server/http-routes.ts';
 import type { Monitor } from './dashboard/monitor.ts';
 import { addDashboardRoutes } from './dashboard/routes.ts';
 import { HttpAccess } from './http-access.ts';
+import { started } from './http-checks.ts';
 import { apiAliveMs, httpBodyBytesMax, httpHandshakeMs, httpRequestMs } from './limits.ts';
 import { addProbes, type ProbeBackend } from './probes.ts';
 import { addTransferRoutes, type Transfers } from './transfer-routes.ts';
-import { started } from './http-checks.ts';
 
 /** The server state and operations that requests are served from. */
 export interface HttpApiBackend extends ProbeBackend {

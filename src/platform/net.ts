@@ -13,7 +13,7 @@ import {
   type SecureContextOptions,
   TLSSocket,
 } from 'node:tls';
-import { type NetAddress, isLoopback } from '../base/address.ts';
+import { isLoopback, type NetAddress } from '../base/address.ts';
 import { tlsHandshakeMs, tlsHandshakesMax } from '../base/limits.ts';
 import type { PinnedKey } from './pinned-key.ts';
 import { currentPin, hasPin, type PeerService, pinnedOptions, wrongKeyText } from './pinned-tls.ts';

@@ -2,6 +2,8 @@
  * Authenticates a client against the tenant's users, directly or through a proxy. Drives `login-core.ts`.
  * Never reveals why a login was rejected, except to tell a local client that root@sys has no password yet.
  */
+
+import { isLoopback } from '../base/address.ts';
 import { ObError } from '../base/errors.ts';
 import { parseLoginName } from '../mysql/handshake.ts';
 import type { PacketChannel } from '../mysql/packet-channel.ts';
@@ -19,7 +21,6 @@ import { loginAllowed } from './login-core.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
 import { readUser, rootUser, type StoredUser } from './users.ts';
-import { isLoopback } from '../base/address.ts';
 
 /** The two ways in which a local client shows that it could read the data directory anyway. */
 export interface DirectoryOwner {

@@ -14,11 +14,12 @@ import type { MonoMs } from '../base/scalars.ts';
 import { encodeEarlyError } from '../mysql/answers.ts';
 import type { AuthenticationPlugin } from '../mysql/handshake.ts';
 import { PacketWriter } from '../mysql/packet-writer.ts';
-import { serverVersion } from '../mysql/wire-constants.ts';
 import type { ProxyTokens } from '../mysql/proxy-login.ts';
+import { serverVersion } from '../mysql/wire-constants.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
@@ -28,7 +29,6 @@ import type { TenantAccess, TenantDirectory } from './directory.ts';
 import { type FrontEndLimits, frontEndLimits } from './front-end-limits.ts';
 import type { SessionRow, StatementServices } from './plan.ts';
 import type { SqlObserver } from './session-host.ts';
-import { Periodic } from '../platform/periodic.ts';
 
 export interface MysqlFrontEndOptions extends ServicePorts {
   /** Port 0 selects a free one, which `start` returns. */

@@ -3,8 +3,8 @@
  * privileges, so the right to create users does not lead to root access.
  */
 import { ObError } from '../base/errors.ts';
-import type { Privilege, StatementClass } from './plan.ts';
 import { backquoted } from '../base/sqlite-script.ts';
+import type { Privilege, StatementClass } from './plan.ts';
 
 export type PrivilegeSet = ReadonlySet<Privilege>;
 

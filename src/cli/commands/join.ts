@@ -21,16 +21,16 @@ import { proxyConfigText } from '../../server/proxy/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { nullOnObError } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
-import type { Output } from '../output.ts';
 import { defaultFiles, findConfig, processEnvironment } from '../options/program-options.ts';
 import {
   caFileOf,
   connectTarget,
+  readSecretFile,
   secretVariable,
   trustAuthorities,
-  readSecretFile,
 } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
+import type { Output } from '../output.ts';
 import { portsFrom, writeFirstFiles } from './init.ts';
 import { localSettings, runProxyCommand } from './proxy.ts';
 import { serve } from './server.ts';

@@ -7,9 +7,9 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import type { LossCertificate } from '../../api/tenant-types.ts';
+import { countText } from '../../base/quantities.ts';
 import type { Ledger } from '../../lab/ledger.ts';
 import { type ClientError, type ClientView, isInFlight } from '../../lab/plain-client.ts';
-import { countText } from '../../base/quantities.ts';
 
 export interface LedgerVerdict {
   /** Whether every loss is reported and the certificate is exact. */

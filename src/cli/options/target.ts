@@ -10,10 +10,10 @@ import { z } from 'zod';
 import { isObError, ObError } from '../../base/errors.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
 import { ApiClient } from '../../client/api-client.ts';
-import { readAuthorities } from '../../server/security/authorities.ts';
 import { noEnvironment } from '../../server/config/file.ts';
 import { readConfig } from '../../server/config/server-config.ts';
 import { readValue } from '../../server/config/variables.ts';
+import { readAuthorities } from '../../server/security/authorities.ts';
 import { usageError } from '../exit-codes.ts';
 import { findConfig } from './program-options.ts';
 

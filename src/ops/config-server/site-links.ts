@@ -17,6 +17,7 @@ import type { SiteRecord, TenantRoute } from '../../api/proxy/route-types.ts';
 import { backoffMs } from '../../base/backoff.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
+import { isSameSecret } from '../../platform/same-secret.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import {
   linkPeriodMs,
@@ -31,7 +32,6 @@ import {
   registrationsUnpacedMax,
 } from './limits.ts';
 import type { RouteFeed } from './route-feed.ts';
-import { isSameSecret } from '../../platform/same-secret.ts';
 
 const messageSchema = z.object({
   links: z.array(linkSchema.extend({ key: z.hex().length(64).nullable() })).max(linksPerTenantMax + 1),

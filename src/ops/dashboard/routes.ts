@@ -7,11 +7,11 @@ import { historyRanges } from '../../api/status/overview-types.ts';
 import { questions } from '../../api/status/survival-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { HttpAccess } from '../http-access.ts';
+import { parse } from '../http-checks.ts';
 import { eventStreamsMax, loginCodeMs } from '../limits.ts';
 import { type Asset, loadAssets } from './assets.ts';
 import type { Monitor } from './monitor.ts';
 import { selectTenants } from './overview.ts';
-import { parse } from '../http-checks.ts';
 
 const pageHeaders = {
   'content-security-policy':

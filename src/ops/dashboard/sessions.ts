@@ -5,8 +5,8 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Clock } from '../../platform/clock.ts';
-import { loginCodeMs, loginCodesMax, sessionMs } from '../limits.ts';
 import { isSameSecret } from '../../platform/same-secret.ts';
+import { loginCodeMs, loginCodesMax, sessionMs } from '../limits.ts';
 
 export class Sessions {
   readonly #token: string;

@@ -5,13 +5,13 @@ import { nodeClock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { nodeNet } from '../../platform/net.ts';
 import { nodeRandom } from '../../platform/random.ts';
+import { listening } from '../network/listening.ts';
+import { ownVersion } from '../process/package-version.ts';
 import { watchCertificates } from '../security/certificate-watch.ts';
 import { readListenerCertificate } from '../security/certificates.ts';
-import { listening } from '../network/listening.ts';
 import type { MetricFamily } from '../witness/http.ts';
 import { openDirectory, type RunningWitness, startWitness } from '../witness/process.ts';
 import type { ArbiterConfig } from './config.ts';
-import { ownVersion } from '../process/package-version.ts';
 
 export type RunningArbiter = RunningWitness<{ readonly nodeId: string }>;
 

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { arbiterClustersMax } from '../../base/limits.ts';
 import { noEnvironment, parseSettings, sampleText } from '../config/file.ts';
-import { configPath, withTlsPaths, tlsProblems } from '../config/values.ts';
 import { type ConfigKey, filePath, host, keysOf, notes, port, section, text } from '../config/keys.ts';
+import { configPath, tlsProblems, withTlsPaths } from '../config/values.ts';
 import { configReader, monitoringKeys, portProblems } from '../witness/config.ts';
 
 const cluster = z.strictObject({

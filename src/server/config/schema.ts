@@ -15,13 +15,13 @@ import {
   filePath,
   host,
   keysOf,
+  logLevel,
   notes,
   place,
   port,
   section,
   text,
   whole,
-  logLevel,
 } from './keys.ts';
 import { libsqlSection } from './libsql-section.ts';
 

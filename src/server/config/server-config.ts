@@ -17,8 +17,8 @@ import {
   sampleText,
 } from './file.ts';
 import { libsqlProblems } from './libsql-section.ts';
-import { configPath, optionalPath, withTlsPaths, tlsProblems } from './values.ts';
 import { configKeys, configSchema, type ServerConfig } from './schema.ts';
+import { configPath, optionalPath, tlsProblems, withTlsPaths } from './values.ts';
 import { readValue } from './variables.ts';
 
 /** Parses YAML text. Relative paths are relative to `baseDirectory`. Throws OBS_CONFIG_INVALID. */

@@ -20,10 +20,10 @@ import {
   writeClusterFile,
 } from '../../cluster/cluster-file.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
-import { type Disk } from '../../platform/disk.ts';
+import type { Disk } from '../../platform/disk.ts';
 import type { Random } from '../../platform/random.ts';
 import { type DirectoryLock, takeLock } from './directory-lock.ts';
-import { entriesOf, makePrivate, makeDirectory, unwritable } from './private-directory.ts';
+import { entriesOf, makeDirectory, makePrivate, unwritable } from './private-directory.ts';
 
 /** Version 2 added the node id. */
 const siteFormatVersion = 2;

@@ -1,7 +1,7 @@
 /** Rules for the data directory of a server or an arbiter, which may be the root of a fresh volume. */
-import { chmodSync, readdirSync, statSync, mkdirSync, accessSync, constants } from 'node:fs';
-import { codeOf } from '../../platform/disk.ts';
+import { accessSync, chmodSync, constants, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { isObError, ObError } from '../../base/errors.ts';
+import { codeOf } from '../../platform/disk.ts';
 
 /** Created by the file system itself. */
 const volumeEntries: ReadonlySet<string> = new Set(['lost+found', '.snapshot', '.snapshots', '.zfs']);

@@ -4,13 +4,13 @@ import { ObError } from '../../base/errors.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { listening } from '../network/listening.ts';
+import { ownVersion } from '../process/package-version.ts';
 import type { WitnessConfig } from '../witness/config.ts';
 import { close, listen, type MetricFamily } from '../witness/http.ts';
 import { type RunningWitness, readOrCreateSecret, startWitness } from '../witness/process.ts';
 import { secretLengthMin } from './limits.ts';
 import { observerListener } from './listener.ts';
 import { ObserverService, type ObserverStatus, type PairStatus } from './service.ts';
-import { ownVersion } from '../process/package-version.ts';
 
 /**
  * Throws OBS_OBSERVER_*, OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_CANNOT_LISTEN; nothing is left running

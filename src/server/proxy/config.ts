@@ -12,14 +12,14 @@ import {
   filePath,
   host,
   keysOf,
+  logLevel,
   notes,
   port,
   section,
   whole,
-  logLevel,
 } from '../config/keys.ts';
 import { libsqlProblems, libsqlSection } from '../config/libsql-section.ts';
-import { optionalPath, withTlsPaths, tlsProblems } from '../config/values.ts';
+import { optionalPath, tlsProblems, withTlsPaths } from '../config/values.ts';
 
 const flag = (value: boolean, description: string) =>
   z.boolean().default(value).register(notes, { description });

@@ -30,6 +30,7 @@ import { Periodic } from '../../platform/periodic.ts';
 import { newCounters } from '../../proxy/settings.ts';
 import { Supervisor } from '../../proxy/supervisor.ts';
 import { TrafficHistory } from '../../proxy/traffic-history.ts';
+import { ownVersion } from '../process/package-version.ts';
 import { openFromFleet } from '../security/fleet-keys.ts';
 import type { ProxyConfig } from './config.ts';
 import { passGate } from './gate.ts';
@@ -37,7 +38,6 @@ import { LearnedSites } from './learned-sites.ts';
 import { tableDelta, type WorkerReport, type WorkerUpdate } from './messages.ts';
 import { type ProxyState, sumCounters, sumReports } from './monitoring.ts';
 import { installedVersions, startOwnWorker } from './versions.ts';
-import { ownVersion } from '../process/package-version.ts';
 
 const learnMs = 2_000;
 

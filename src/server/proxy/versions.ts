@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { proxyVersionsMax } from '../../api/proxy/fleet-protocol.ts';
 import { startProcess } from '../../platform/process.ts';
-import { authorityVariables } from '../security/authorities.ts';
 import { ownVersion } from '../process/package-version.ts';
+import { authorityVariables } from '../security/authorities.ts';
 
 /** Below a version's directory: the result of `npm install --prefix`, an unpacked package, or a checkout. */
 const entryPoints = [

@@ -9,12 +9,12 @@ import { open } from 'node:fs/promises';
 import Database from 'better-sqlite3';
 import { withCollated, withoutCollated } from '../../base/collations.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
 import { type DialectName, storeDialectSql } from '../../sql/native/tenant-dialect.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
 import { copySource, headerOf } from './sqlite-source.ts';
-import { doubleQuoted } from '../../base/sqlite-script.ts';
 
 const headerBytes = 100;
 const digestReadBytes = 1_048_576;

@@ -2,7 +2,7 @@
 import { dirname, resolve } from 'node:path';
 import type { z } from 'zod';
 import { type Environment, readSource } from '../config/file.ts';
-import { host, port, section, logLevel } from '../config/keys.ts';
+import { host, logLevel, port, section } from '../config/keys.ts';
 
 export interface WitnessConfig {
   readonly dataDirectory: string;

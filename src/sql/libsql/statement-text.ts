@@ -4,7 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import { ObError } from '../../base/errors.ts';
-import { type SqliteToken, sqliteTokens, tokenName, backquoted } from '../../base/sqlite-script.ts';
+import { backquoted, type SqliteToken, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
 import type { LibsqlOptions, LibsqlValue } from '../../mysql/libsql-command.ts';
 import { largeTextMin, parametersMax, scannedCharactersPerTurn } from '../limits.ts';
 import { followsTable } from '../native/dialect.ts';
