@@ -63,8 +63,10 @@ export async function runBench(bench: Bench, context: BenchContext): Promise<Ben
     report = await measureBench(bench, { ...context, directory });
     return report;
   } finally {
+    const outcome =
+      report === undefined ? 'failed' : `missed its goals for ${missedGoals(report).join(', ')}`;
     if (report?.ok !== true && keepOnlyLogs(directory))
-      context.note(`The benchmark failed. Its logs are in ${directory}`);
+      context.note(`The benchmark ${outcome}. Its logs are in ${directory}`);
     else rmSync(directory, { recursive: true, force: true });
   }
 }
@@ -85,10 +87,15 @@ async function measureBench(bench: Bench, context: BenchContext): Promise<BenchR
   const measured = await bench.run(context);
   const figures = Object.fromEntries(Object.entries(measured).map(([name, value]) => [name, rounded(value)]));
   const goals = context.small ? (bench.smallGoals ?? bench.goals) : bench.goals;
-  const ok = Object.entries(goals).every(
-    ([name, goal]) => (figures['tenants'] ?? 0) < (goal.fromTenants ?? 0) || meets(figures[name], goal),
-  );
-  return { bench: bench.name, figures, goals, ok, machine };
+  return { bench: bench.name, figures, goals, ok: missedGoals({ figures, goals }).length === 0, machine };
+}
+
+function missedGoals({ figures, goals }: Pick<BenchReport, 'figures' | 'goals'>): string[] {
+  return Object.entries(goals)
+    .filter(
+      ([name, goal]) => (figures['tenants'] ?? 0) >= (goal.fromTenants ?? 0) && !meets(figures[name], goal),
+    )
+    .map(([name]) => name);
 }
 
 function meets(value: number | undefined, goal: Goal): boolean {

@@ -30,14 +30,17 @@ const fail = () => {
 };
 
 test.for([
-  ['an error', fail, { message: 'the server ended' }],
-  ['a missed goal', () => 2, { ok: false }],
-])('after %s the logs stay, the data goes, and a note names the place', async ([, measure, expected]) => {
-  const { outcome, notes, left } = await run(files, measure);
-  expect(outcome).toMatchObject(expected);
-  expect(notes).toEqual([`The benchmark failed. Its logs are in ${left[0]}`]);
-  expect(globSync('**/*', { cwd: left[0] }).sort()).toEqual(['site', 'site/server.log']);
-});
+  ['an error', fail, { message: 'the server ended' }, 'failed'],
+  ['a missed goal', () => 2, { ok: false }, 'missed its goals for seconds'],
+])(
+  'after %s the logs stay, the data goes, and a note names the place',
+  async ([, measure, expected, said]) => {
+    const { outcome, notes, left } = await run(files, measure);
+    expect(outcome).toMatchObject(expected);
+    expect(notes).toEqual([`The benchmark ${said}. Its logs are in ${left[0]}`]);
+    expect(globSync('**/*', { cwd: left[0] }).sort()).toEqual(['site', 'site/server.log']);
+  },
+);
 
 test('nothing stays after a success, or after a failure without logs', async () => {
   expect(await run(files, () => 1)).toMatchObject({ outcome: { ok: true }, notes: [], left: [] });
