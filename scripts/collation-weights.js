@@ -18,11 +18,12 @@ const slots = 0x30200;
 const connection = await createConnection({ uri: process.argv[2] ?? '', rowsAsArray: true });
 await connection.query(`SET cte_max_recursion_depth = ${slots}`);
 process.stdout.write(`/**
- * The weights of each character in MySQL's collations, printed by \`scripts/collation-weights.js\`. All but \`general\` follow the
- * Unicode Consortium's default collation table. Indexes store these weights, so they must never change.
+ * The weights of each character in MySQL's collations, printed by \`scripts/collation-weights.js\`. All
+ * but \`general\` follow the Unicode Consortium's default collation table. Indexes store these weights, so
+ * they must never change.
  *
- * A table is base64 of Brotli of little-endian 16-bit numbers. Each character has a count and its weights, and each weight is the
- * difference from the last one at that position. U+E0000 to U+E01FF follow U+2FFFF.
+ * A table is base64 of Brotli of little-endian 16-bit numbers. Each character has a count and its weights,
+ * and each weight is the difference from the last one at that position. U+E0000 to U+E01FF follow U+2FFFF.
  */
 export const weightTables = {\n`);
 for (const [name, collation] of Object.entries(collations)) {
