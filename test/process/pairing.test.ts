@@ -98,7 +98,9 @@ test('a revoked credential ends replication, and a new one restores it', async (
   const status = async () => (await a.api.call('tenant-show', { name: 'shop-3' })).standby.syncStatus;
   await until('the refusal', status, text => text === 'CHECK USER OR PASSWORD');
   const file = join(directory, 'credential');
-  writeFileSync(file, `${String((await obstandby(b, 'standby', 'credential', 'a')).body.secret)}\n`);
+  const { secret } = (await obstandby(b, 'standby', 'credential', 'a')).body;
+  // Windows PowerShell saves redirected output in this form.
+  writeFileSync(file, `\uFEFF${String(secret)}\r\n`, 'utf16le');
   await obstandby(a, 'standby', 'follow', '--from', b.addresses.peerAddress, '--credential-file', file);
   await untilFollowing(a, 2);
   expect(JSON.stringify(await a.api.call('event-list', {}))).not.toContain('obsite_');

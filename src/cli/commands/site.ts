@@ -1,12 +1,11 @@
 /** `standby follow|credential|unfollow` and `archive default`, which protect every tenant of a site. */
-import { readFileSync } from 'node:fs';
 import { countText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
-import { connectTarget } from '../options/target.ts';
+import { connectTarget, readSecretFile } from '../options/target.ts';
 
 interface FollowOptions extends CommonOptions {
   readonly from?: string;
@@ -117,10 +116,5 @@ async function loginOf(
     throw usageError(
       '--from requires --credential-file; create the file with obstandby standby credential at that site',
     );
-  try {
-    return { from, secret: readFileSync(credentialFile, 'utf8').trim() };
-  } catch (error) {
-    // The message leaves out the path, in case it is the credential itself.
-    throw usageError(`cannot read the file of --credential-file: ${(error as NodeJS.ErrnoException).code}`);
-  }
+  return { from, secret: readSecretFile('--credential-file', credentialFile).trim() };
 }
