@@ -17,6 +17,10 @@ test('each source file opens by saying what it is for', () => {
   expect(sources.filter(path => !/^(#![^\n]*\n)?\/\*\*/.test(readSource(path)))).toEqual([]);
 });
 
+test('comments keep to the line width, which the formatter does not enforce', () => {
+  expect(sources.filter(path => /^(?= *(\/\/|\/?\*)).{111}/m.test(readSource(path)))).toEqual([]);
+});
+
 /** Files that may have up to 800 lines, each with the reason why it is one job. */
 const longFiles: Readonly<Record<string, string>> = {
   'src/api/operations.ts': 'the one table of all operations',
