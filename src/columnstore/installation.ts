@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ObError } from '../base/errors.ts';
+import { shellWord } from '../base/shell-word.ts';
 
 export const duckdbPackage = '@duckdb/node-api';
 export const duckdbVersion = '2.0.0-r.1';
@@ -33,6 +34,3 @@ function installCommand(packageRoot: string): string {
     : `--save-exact --prefix ${shellWord(project)}`;
   return `npm install ${where} ${duckdbPackage}@${duckdbVersion}`;
 }
-
-const shellWord = (path: string): string =>
-  /^[\w@./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;

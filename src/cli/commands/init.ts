@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { parseDuration } from '../../base/duration.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { type FirstSettings, firstConfigText } from '../../server/config/first-config.ts';
 import { checkedArchive, parseConfig } from '../../server/config/server-config.ts';
 import { publicLocation } from '../../server/entry.ts';
@@ -112,9 +113,6 @@ function init(output: Output, directory: string, options: InitOptions): void {
 
 const overlap = (one: string, other: string): boolean =>
   `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`);
-
-const shellWord = (text: string): string =>
-  /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
 /** Creates all of the files or none. They are private, because a location may contain keys. */
 function createAll(directories: readonly string[], files: ReadonlyMap<string, string>): void {

@@ -8,6 +8,7 @@
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import type { RoleView } from '../../role/core.ts';
 import { archiveToFence } from '../../role/fencing/late-fence.ts';
 import { decidedOrder, isUnfinished, type RoleRow } from '../../role/row.ts';
@@ -98,10 +99,6 @@ const sourceOptions = (from: string, user: string): string =>
 
 const locationOption = (source: SourceSituation | null): string =>
   source === null || source.location === null ? '' : ` --location ${shellWord(source.location)}`;
-
-/** Quotes a shell word. The `;` between addresses would otherwise end the command. */
-const shellWord = (text: string): string =>
-  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 
 /** Returns null if no operator is needed. */
 export function nextStep(situation: TenantSituation): string | null {
