@@ -77,7 +77,7 @@ for (const power of [false, true]) {
       const start = meta.record;
       meta.close();
       const file = `${directory}/follower.db`;
-      // without a checkpoint nothing in the file counts: it is made from the log
+      // Without a checkpoint the file is invalid, so it is rebuilt from the log.
       if (start === undefined) fs.rmSync(file);
       else if (power) losePower(file, fs.readFileSync(`${directory}/image-${start.position.lsn}`), random);
       if (end > (start?.position.lsn ?? 0)) {

@@ -57,11 +57,11 @@ test('after kill -9 under load every acknowledged transaction is there, whole, a
       );
       const present = new Set(found);
       expect([...acknowledged].filter(line => !present.has(line))).toEqual([]);
-      // one transaction a client may have been kept without having been told
+      // Each client may have one transaction that committed but was not acknowledged.
       const untold = found.filter(line => !acknowledged.has(line));
       expect(untold.length).toBeLessThanOrEqual(8);
       for (const line of untold) acknowledged.add(line);
-      // transfers and ledger agree: each explicit transaction moved one from its account to the mirrored one
+      // Balances match the ledger: each explicit transaction moved 1 from its account to the mirrored one.
       const moved = await rows(
         session,
         `SELECT a.id FROM account a WHERE a.balance <> 100

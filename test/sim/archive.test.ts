@@ -78,7 +78,7 @@ test('archivers of leaders that are not told of the next one leave one round wit
       world.write(log, 1 + Math.floor(world.draw() * 6));
       await world.time.run(world.draw() * 300);
       if (world.draw() < 0.5) continue;
-      // what the old leader has not committed is not in the next one's log
+      // The old leader's uncommitted entries are not in the next leader's log.
       log.append('redo', world.random.bytes(40), world.time.wall());
       const next = log.copyUpTo(log.state().end.lsn, turn + 2);
       late.push(now);
@@ -120,7 +120,7 @@ test('a round that was ended where the tenant leads now is not begun again by th
   await world.time.run(20_000);
   expect(await flush).toMatch(/STOP/);
   expect((await world.audit()).head.rounds).toMatchObject([{ status: 'STOP' }]);
-  // told to archive again, it does
+  // Archiving resumes when it is enabled again.
   old.close();
   const again = led(world, log, noFaults);
   await world.time.run(1_000);
@@ -142,7 +142,7 @@ test('a claim by another site ends the old archiver, and the new history continu
       world.write(north, 3);
       await world.time.run(world.draw() * 300);
     }
-    // the standby has some prefix: shorter or longer than what is archived
+    // The standby has a random prefix of the log, shorter or longer than the archived one.
     const positions = north.positions();
     const cut = must(positions[Math.floor(world.draw() * positions.length)], 'a position');
     const south = north.copyUpTo(cut.lsn, 2);

@@ -10,7 +10,7 @@ export interface MachineState {
   readonly lsn: Lsn;
   readonly scn: Scn;
   readonly hash: number;
-  /** entries applied */
+  /** The number of entries applied. */
   readonly count: number;
 }
 

@@ -6,24 +6,24 @@ import { simulators, type SwarmName } from './simulators.ts';
 export interface Mutant {
   readonly mistake: string;
   readonly patches: readonly Patch[];
-  /** what the failure must say: its message, then its story if it has one */
+  /** Must match the failure's message, followed by its trace if it has one. */
   readonly caughtBy: RegExp;
-  /** a seed that catches it */
+  /** A seed that catches the mutant. */
   readonly seed: number;
   /**
    * how many seeds are tried from there on, since a change of the simulator or the code changes what a seed
    * does
    */
   readonly seedsMax?: number;
-  /** for the swarms of one log stream: the conditions that it needs */
+  /** The conditions that the mutant needs, in swarms of a single log stream. */
   readonly alter?: Alteration;
 }
 
 export interface Verdict {
   readonly isCaught: boolean;
-  /** the seed that was tried last */
+  /** The last seed tried. */
   readonly seed: number;
-  /** the message of the last failure */
+  /** The message of the last failure. */
   readonly said: string;
 }
 

@@ -10,7 +10,7 @@ import type { SwarmOptions } from './group/swarm.ts';
 type Limits<Module> = { readonly [Name in keyof Module]?: number };
 
 interface Variant {
-  /** by the folder of `src` whose `limits.ts` has them */
+  /** Keyed by the `src` folder whose `limits.ts` defines the limits. */
   readonly limits: {
     readonly base?: Limits<typeof base>;
     readonly palf?: Limits<typeof palf>;
@@ -20,11 +20,11 @@ interface Variant {
 }
 
 export const variants: Readonly<Record<string, Variant>> = {
-  /** two groups in a window, one in a write, one in flight to a replica */
+  /** Allows two groups per window, one per write and one in flight to a replica. */
   tiny: {
     limits: { base: { flushBytesMax: 1 }, palf: { windowGroupsMax: 2, pushGroupsMax: 1, pushBytesMax: 1 } },
   },
-  /** replicas that cache next to nothing of what they committed, and read their disks for it */
+  /** Replicas cache almost no committed log, so they read it from disk. */
   forgetful: {
     limits: {
       palf: { committedEndsMax: 1 },
@@ -37,16 +37,16 @@ export const variants: Readonly<Record<string, Variant>> = {
       },
     },
   },
-  /** entries in many parts, and log in small messages */
+  /** Splits entries into many parts and sends log in small messages. */
   split: {
     limits: {
       base: { groupBytesMax: 2_300, flushBytesMax: 5_000 },
       palf: { splitBytesMin: 64, pushBytesMax: 5_000, pushBytesInFlightMax: 12_000 },
     },
   },
-  /** renewals at as few moments as a server makes them */
+  /** Renews leases on the same coarse schedule as a server. */
   coarse: { limits: {}, options: { hasServerRenewals: true } },
-  /** logs that open some time after their process has started */
+  /** Logs open some time after their process has started. */
   late: { limits: {}, options: { opensLate: true } },
 };
 

@@ -98,7 +98,7 @@ test('a destination that cannot be used is tried again while the tenant serves, 
 test('why nothing is archived is told also while the destination is tried again, until it works', async () => {
   await archive.serve(opening);
   clock.advance(5_000);
-  // one that does not answer is tried for much longer than the pause between two tries
+  // An attempt on an unresponsive destination lasts much longer than the backoff between attempts.
   while (timers === 0) {
     expect(archive.problem).toContain('OBS_ARCHIVE_');
     await new Promise<void>(resolve => setImmediate(resolve));
@@ -193,7 +193,7 @@ test('BINDING=Optional lets go of the log of an archive that died', async () => 
   await archive.setDest({ ...destination(), binding: 'Mandatory' });
   await archive.serve(opening);
   expect(log.heldFrom()).toEqual([0]);
-  // in one step: the archiver may be writing
+  // Remove the directory atomically, because the archiver may be writing.
   renameSync(join(root, 'archive'), join(root, 'gone'));
   await archive.setDest(destination());
   expect(log.heldFrom()).toEqual([]);

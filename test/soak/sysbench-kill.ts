@@ -38,11 +38,11 @@ const everyMs = Number(values.every) * 1000;
 const rows = Number(values.rows);
 const ledgerClients = 4;
 const soonMs = 60_000;
-/** one run of sysbench */
+/** The duration of one sysbench run. */
 const runSeconds = 5;
-/** a deadlock, a commit nobody knows the outcome of, a server that does not lead: the connection stays */
+/** These errors leave the connection open: lock conflict, unknown commit outcome, not the leader. */
 const ignoredErrors = [1213, 1205, 1020, 4012, 4038];
-/** how long a killed server is away */
+/** How long a killed server stays down. */
 const awayMs = 3000;
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-soak-'));
@@ -72,7 +72,7 @@ try {
   const kills = { leader: 0, follower: 0 };
   const gapsMs: number[] = [];
   const loads = { transactions: 0, errors: 0, restarts: 0 };
-  /** of each stretch between kills: transactions of the runs that began and ended in it */
+  /** For each interval between kills, counts the transactions of the runs entirely within it. */
   const progress = [{ transactions: 0 }];
   const loading = keepLoading();
   for (let dueMs = everyMs; dueMs + everyMs <= minutes * 60_000; dueMs += everyMs) {

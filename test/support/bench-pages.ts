@@ -79,7 +79,7 @@ function capture(rounds: number, directory: string): void {
   for (const load of ['c', 'k'] as const) {
     const onBare = bare.writer.prepare(statements[load]);
     const onLeader = leader.writer.prepare(statements[load]);
-    // the first change of a page is logged whole: not what is measured
+    // The first change to a page logs the whole page, so keep it out of the measurement.
     for (let id = 1; id <= rows; id += 5) onLeader.run(parameter(load), id);
     leader.capture.capture(1);
     const bareRates: number[] = [];
@@ -97,7 +97,7 @@ function capture(rounds: number, directory: string): void {
       for (let index = 0; index < updates; index++) {
         onLeader.run(parameter(load), 1 + random(rows));
         const commit = leader.capture.capture(1);
-        // an update to the text that is there already
+        // The update wrote the text that the row already had.
         if (commit === undefined) continue;
         for (const part of commit.parts) sum = crc32(part, sum);
         bytes += commit.bytes;

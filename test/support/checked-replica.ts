@@ -19,7 +19,7 @@ export class CheckedReplica {
   readonly checksums: string;
   readonly record: string;
   core!: TenantCore;
-  /** what the log has been told that the file may contain */
+  /** The LSN up to which the file may contain changes, as reported to the log. */
   copiedLsn = lsn(0);
   readonly #directory: string;
   readonly #pageBytes: number;

@@ -12,35 +12,35 @@ import { must } from '../../src/base/assert.ts';
 export type FakeFault =
   /** 500 and nothing happened */
   | 'errorBefore'
-  /** it happened, and the answer is 500 */
+  /** The request takes effect, but the response is 500. */
   | 'errorAfter'
-  /** it happened, and the connection is cut without an answer */
+  /** The request takes effect, but the connection closes without a response. */
   | 'cutAfter'
-  /** nothing happened, and nothing is ever answered */
+  /** The request has no effect and never gets a response. */
   | 'silent'
   /** 409, as for a concurrent conditional request */
   | 'conflict'
-  /** half of the body, then the connection is cut */
+  /** The connection closes after half of the body. */
   | 'cutBody'
-  /** nothing in the listing */
+  /** The listing is empty. */
   | 'staleList'
   | 'full'
   | 'denied';
 
 export interface FakeBehaviour {
-  /** conditional headers are silently ignored */
+  /** Conditional headers are silently ignored. */
   readonly ignoresConditions?: boolean;
   readonly versioned?: boolean;
-  /** requests signed for another region are redirected */
+  /** Requests signed for another region are redirected. */
   readonly region?: string;
-  /** how far its clock is ahead */
+  /** How far ahead the server's clock is. */
   readonly aheadMs?: number;
-  /** a GET's body arrives in 20 parts, this far apart */
+  /** A GET's body arrives in 20 parts, this far apart. */
   readonly dripMs?: number;
   readonly refusesConditions?: boolean;
-  /** a PUT needs the right Content-MD5, as with a default Object Lock retention */
+  /** A PUT needs the right Content-MD5, as with a default Object Lock retention. */
   readonly locked?: boolean;
-  /** each key is listed on a page of its own, after this many empty pages */
+  /** Each key is listed on a page of its own, after this many empty pages. */
   readonly emptyPages?: number;
   readonly omitsTokens?: boolean;
 }
@@ -49,7 +49,7 @@ export interface FakeRequest {
   readonly method: string;
   readonly bucket: string;
   readonly key: string;
-  /** counted from 1, over all requests */
+  /** The sequence number among all requests, starting at 1. */
   readonly number: number;
 }
 
@@ -57,7 +57,7 @@ export class FakeS3 {
   readonly objects = new Map<string, Uint8Array>();
   readonly buckets = new Set<string>();
   readonly requests: FakeRequest[] = [];
-  /** asked for each request */
+  /** Called for each request. */
   faultFor: (request: FakeRequest) => FakeFault | undefined = () => undefined;
   readonly #behaviour: FakeBehaviour;
   readonly #server: Server;

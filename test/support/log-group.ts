@@ -37,14 +37,14 @@ export class Member {
   readonly roles: RoleChange[] = [];
   readonly needs: RebuildNeed[] = [];
   readonly fatal: ObError[] = [];
-  /** durable writes wait for this */
+  /** Durable writes wait for this promise. */
   gate: Promise<void> | undefined;
   isDead = false;
-  /** its disk has no room */
+  /** Whether the disk is full. */
   isFull = false;
-  /** its durable writes fail */
+  /** Whether durable writes fail. */
   isFailing = false;
-  /** a sector of a file that cannot be read until it is written again, as disks have them */
+  /** A file sector that is unreadable until it is rewritten, as on a real disk. */
   badSector: { readonly file: string; readonly at: number } | undefined;
   #log: LogStream | undefined;
 

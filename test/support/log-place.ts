@@ -17,13 +17,13 @@ import { type Disk, nodeDisk } from '../../src/platform/disk.ts';
 export class LogPlace {
   readonly root = mkdtempSync(join(tmpdir(), 'obstandby-log-'));
   readonly fatal: ObError[] = [];
-  /** durable writes of block files, in order: their sizes */
+  /** The sizes of the durable writes to block files, in order. */
   readonly blockWrites: number[] = [];
-  /** of all files */
+  /** The total over all files. */
   bytesRead = 0;
   isFull = false;
   isFailing = false;
-  /** the next read of a block file's log waits for this */
+  /** The next log read from a block file waits for this promise. */
   readGate: Promise<void> | undefined;
   #now = 0;
   #timers: { delayMs: number; callback: () => void }[] = [];

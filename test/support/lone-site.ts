@@ -13,7 +13,7 @@ export const password = 'test-password';
 
 export interface LoneSiteOptions {
   readonly name?: string;
-  /** configuration sections, as the schema spells them */
+  /** Configuration sections, named as in the schema. */
   readonly settings?: Readonly<Record<string, object | string>>;
   readonly environment?: NodeJS.ProcessEnv;
   readonly tenants?: readonly string[];

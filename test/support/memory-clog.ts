@@ -34,9 +34,9 @@ export class MemoryClog implements ReplicatedLog {
   readonly #listeners = new Set<(end: LogPosition) => void>();
   readonly #holds = new Set<{ from: Lsn }>();
   #proposal: number;
-  /** another replica of this log */
+  /** Another replica of this log. */
   elsewhere: MemoryClog | null = null;
-  /** the closed SCN, where it is beyond the committed end */
+  /** The closed SCN, if it is beyond the committed end. */
   closedAt = 0;
 
   constructor(origin: LogPosition = logStart, proposal = 1) {

@@ -9,7 +9,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 
 /** A relayed connection. */
 interface Pair {
-  /** the server that connected; undefined before it has said so */
+  /** The server that connected, or undefined until it identifies itself. */
   dialer: string | undefined;
   readonly target: string;
   readonly outgoing: Socket;

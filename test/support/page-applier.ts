@@ -55,7 +55,7 @@ function applyUntilKilled(directory: string, seed: number): void {
     if (checkpointer.copy().kind !== 'complete') throw new Error('there are no readers');
     injector.restartLog();
     if (random(3) !== 0) continue;
-    // what a power failure right after the flush would leave at least
+    // Save the minimum that would survive a power failure right after the flush.
     const image = new Uint8Array(files.databaseBytes());
     files.readDatabase(image, 0, image.length, 0);
     fs.writeFileSync(`${directory}/image.tmp`, image);

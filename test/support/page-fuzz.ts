@@ -23,7 +23,7 @@ export const seeded = (seed: number): ((below: number) => number) => {
 
 export interface FuzzReport {
   readonly records: number;
-  /** empty if all three files are equal and sound */
+  /** Empty if all three files are equal and intact. */
   readonly findings: readonly string[];
 }
 

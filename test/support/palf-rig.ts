@@ -52,19 +52,19 @@ export class RigArbiter {
 export class RigNode {
   readonly id: NodeId;
   meta: MetaImage;
-  /** durable log from the base on */
+  /** The durable log, starting at the base. */
   groups: ClosedGroup[] = [];
   core: PalfCore | undefined;
-  /** tells completions of an earlier process */
+  /** Used to detect completions from an earlier process. */
   life = 0;
   wakeAt: number | undefined;
-  /** writes wait while this is set */
+  /** Writes wait while this is set. */
   isDiskStuck = false;
   waiting: (() => void)[] = [];
   readonly replies = new Map<number, PalfOutcome>();
   readonly roles: Effect<'roleChanged'>[] = [];
   readonly rebuilds: Effect<'rebuildFrom'>[] = [];
-  /** ahead of the rig's time */
+  /** How far this clock is ahead of the rig's time. */
   readonly clockOffset: number;
 
   constructor(id: NodeId, meta: MetaImage, clockOffset: number) {
@@ -87,14 +87,14 @@ export class PalfRig {
   readonly nodes = new Map<NodeId, RigNode>();
   readonly arbiter: RigArbiter | undefined;
   readonly #loop = new EventLoop();
-  /** of a thousand messages */
+  /** The number of messages lost per thousand. */
   lost = 0;
   doubled = 0;
   delayMsMax = 1;
   ioMsMax = 1;
-  /** keeps messages from arriving */
+  /** Returns true to drop a message. */
   isCut: (from: NodeId, to: NodeId, message: PalfMessage) => boolean = () => false;
-  /** every committed position there ever was */
+  /** Every position ever committed. */
   readonly committed = new Map<number, LogPosition>();
   readonly #leaders = new Map<number, NodeId>();
   readonly settings: PalfSettings;

@@ -107,7 +107,7 @@ export interface TestTenant extends PeerTenant {
   staleMicros: number;
   log: LogStream | null;
   readonly epochsSeen: { epoch: RoleEpoch; peer: PeerIdentity }[];
-  /** why no peer may follow */
+  /** The error with which all downstream standbys are refused. */
   peerRefusal: Error | null;
   readonly peersSeen: { peer: PeerIdentity; credential: Parameters<PeerTenant['peerSeen']>[1] }[];
   snapshot: (() => SnapshotSource) | null;

@@ -5,7 +5,7 @@ import { varintBytesMax, writeVarint } from '../../src/codec/varint.ts';
 /** One page of a record in plain form. */
 export interface RedoPage {
   readonly pgno: number;
-  /** one range from 0 to the page size is the whole page */
+  /** A single range from 0 to the page size represents the whole page. */
   readonly ranges: readonly { readonly offset: number; readonly bytes: Uint8Array }[];
 }
 

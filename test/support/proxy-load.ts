@@ -14,7 +14,7 @@ const sysbenchLoad = { script: 'oltp_read_write', threads: 2, seconds: 3, rows: 
 
 export interface Write {
   readonly key: string;
-  /** rows that it inserts */
+  /** The number of rows inserted. */
   readonly rows: number;
   /** `acknowledged`, or the number of its error */
   outcome: 'running' | 'acknowledged' | number;
@@ -33,7 +33,7 @@ const connect = (port: number): Promise<Connection> =>
 export class ProxyLoad {
   readonly writes: Write[] = [];
   readonly errors: ClientError[] = [];
-  /** transactions that sysbench had to repeat */
+  /** Counts transactions that sysbench had to retry. */
   sysbenchErrors = 0;
   readonly #port: number;
   readonly #name: string;

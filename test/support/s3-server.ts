@@ -72,7 +72,7 @@ async function startS3Server(directory: string, port: number): Promise<S3ServerS
     : undefined;
   if (known !== undefined && daemons.every(daemon => pidOf(home, daemon) !== undefined)) return known;
   await stopS3Server(home, false);
-  // what was in memory is gone: everything but the keys begins anew
+  // The in-memory data is lost, so recreate everything except the keys.
   for (const part of ['mon', 'osd', 'keyring', 'monmap'])
     rmSync(join(home, part), { recursive: true, force: true });
   const deployment: Deployment = {
@@ -132,7 +132,7 @@ function installS3Server(): void {
     try {
       run(...install, ...packages);
     } catch {
-      // the lists may be old or absent
+      // The package lists may be stale or missing.
       run('apt-get', 'update');
       run(...install, ...packages);
     }
@@ -267,7 +267,7 @@ async function until(home: string, daemon: Daemon, isReady: () => boolean | Prom
     try {
       if (await isReady()) return;
     } catch {
-      // not yet
+      // The daemon is not ready yet.
     }
     if (pidOf(home, daemon) === undefined) break;
     await sleep(100);

@@ -7,12 +7,12 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished } from 'vitest';
 
 export interface Deployment {
-  /** of the proxy, on 127.0.0.1 */
+  /** The proxy's port on 127.0.0.1. */
   readonly port: number;
   readonly user: string;
   readonly password: string;
   readonly database: string;
-  /** empty and temporary */
+  /** An empty temporary directory. */
   readonly directory: string;
   readonly switchOver: () => Promise<void>;
 }

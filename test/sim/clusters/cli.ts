@@ -12,7 +12,7 @@ import type { Serving } from './server.ts';
 
 export interface CommandResult {
   readonly exitCode: number;
-  /** standard output and standard error */
+  /** Holds both standard output and standard error. */
   readonly output: string;
 }
 

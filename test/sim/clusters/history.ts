@@ -8,17 +8,17 @@ export class Violation extends Error {}
 
 export interface Commit {
   readonly id: number;
-  /** counted from 1 */
+  /** Positions start at 1. */
   readonly position: number;
   readonly site: string;
   readonly epoch: number;
-  /** not below the end of the commit in the log */
+  /** At or after the end of the commit in the log. */
   readonly lsn: number;
 }
 
 /** One site's copy of the tenant, from its creation until it is dropped. */
 interface Copy {
-  /** the ids that clients have seen, by position - 1 */
+  /** The ids that clients have seen, indexed by position - 1. */
   readonly ids: number[];
 }
 
@@ -36,10 +36,10 @@ export class History {
   readonly commits: Commit[] = [];
   reads = 0;
   readonly #copies = new Map<string, Copy>();
-  /** writes that were sent and not refused */
+  /** Writes that were sent and not refused. */
   readonly #possible = new Set<number>();
   readonly #certificates = new Map<string, { site: string; certificate: LossCertificate }>();
-  /** lost sites that the operator has told another site to disregard */
+  /** Lost sites that the operator has told another site to disregard. */
   readonly #disowned = new Set<string>();
   #lastId = 0;
 

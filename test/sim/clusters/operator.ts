@@ -76,7 +76,7 @@ export class Operator {
     const runs = new Map<string, number>();
     const keyOf = ({ site, words }: Advice) => `${site.name} ${words.join(' ')}`;
     const runsOf = (advice: Advice) => runs.get(keyOf(advice)) ?? 0;
-    /** from refusals, newest first */
+    /** The hints from refused commands, newest first. */
     let hints: Advice[] = [];
     let commands = 0;
     while (!(await this.#hasOnePrimary())) {

@@ -31,7 +31,7 @@ export type Step =
   | { readonly kind: 'command'; readonly site: Role; readonly line: string; readonly trap: Trap | null };
 
 export interface Schedule {
-  /** servers at sites a and b */
+  /** The number of servers at sites a and b. */
   readonly sizes: readonly [number, number];
   /**
    * `primary`: site a archives. `source`: the standby also has the archive as a source. `both`: it also
@@ -39,7 +39,7 @@ export interface Schedule {
    */
   readonly archive: 'none' | 'primary' | 'source' | 'both';
   readonly steps: readonly (Step & { readonly pauseMs: number })[];
-  /** a failed archive is not repaired before the operator takes over */
+  /** A failed archive is not repaired before the operator takes over. */
   readonly archiveStaysDown: boolean;
 }
 

@@ -40,7 +40,7 @@ export class ClusterWorld extends SimSites {
   readonly #overtaken = new Set<Site>();
   #primary: Site;
   #trap: Trap | null = null;
-  /** the latest command has `--force` */
+  /** Whether the latest command has `--force`. */
   #isForcing = false;
 
   constructor(seed: number, trace?: (line: string) => void) {

@@ -20,12 +20,12 @@ export interface Stepped<E, V> {
 
 interface Known {
   readonly parent: number;
-  /** what it got, all at once, after which time may have passed; of one that starts, `Start` is the first */
+  /** The inputs delivered in one batch, after which time may have passed. A new core gets `Start` first. */
   readonly inputs: readonly unknown[];
   readonly at: MonoMs;
-  /** ids that its IO in flight has here */
+  /** The ids of the core's in-flight I/O in this state. */
   readonly ids: ReadonlyMap<string, number>;
-  /** of the core as it can be told apart, however states are */
+  /** The core's fingerprint, independent of how states are distinguished. */
   readonly print: string;
   readonly isActive: boolean;
 }
@@ -89,19 +89,19 @@ export class CoreStates<E, V> {
   readonly #isActive: (view: V, at: MonoMs) => boolean;
   readonly #ages: Ages;
   readonly #coarse: Ages;
-  /** the core that was stepped last: mostly it is stepped again */
+  /** Caches the last core stepped, which is usually stepped again. */
   #warm: { readonly state: number; readonly core: Stepped<E, V> } | undefined;
 
   constructor(parts: {
-    /** a new process, from what is durable */
+    /** Creates a new process from durable state. */
     readonly make: (how: unknown, at: MonoMs) => Stepped<E, V>;
-    /** the number that an effect gives to IO or a question, by its kind */
+    /** Returns the kind and id that an effect assigns to an I/O or a request. */
     readonly idsOf: (effect: E) => readonly [string, number] | undefined;
-    /** whether it holds a lease */
+    /** Whether the core holds a lease. */
     readonly isActive: (view: V, at: MonoMs) => boolean;
-    /** which cores are one state */
+    /** Determines which cores count as the same state. */
     readonly ages: Ages;
-    /** which have one print */
+    /** Determines which cores have the same fingerprint. */
     readonly coarse: Ages;
   }) {
     this.#make = parts.make;

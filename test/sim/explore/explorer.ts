@@ -45,7 +45,7 @@ import { type Move, type World, Worlds, worldWidth } from './world.ts';
 import { WorldTable } from './world-table.ts';
 
 export interface Bounds {
-  /** deaths of processes, of whichever */
+  /** The limit on crashes, summed over all processes. */
   readonly crashes: number;
   readonly writes: number;
   /**
@@ -58,24 +58,24 @@ export interface Bounds {
    * arbiter reaches both
    */
   readonly partings: number;
-  /** degrades, and upgrades, after which a state has no next one */
+  /** The number of degrades, and of upgrades, beyond which a state has no successor. */
   readonly changes: number;
   /**
    * elections, lost ones with them: a state in which somebody has promised a higher proposal has no next one
    */
   readonly proposals: number;
-  /** a write is durable before anything else happens, unless its process dies in it: far fewer states */
+  /** Each write becomes durable at once unless its process crashes during it. This gives far fewer states. */
   readonly isCoarse: boolean;
-  /** from a leader that all know and nothing under way; else from the start of all processes */
+  /** Starts with an established leader and nothing in flight. If false, starts at process startup. */
   readonly isSettled: boolean;
   /**
    * a process that died comes back when no message is under way any more: starting takes longer than a
    * message
    */
   readonly startsAtRest: boolean;
-  /** what commutes is tried in one order; needs `startsAtRest` */
+  /** Explores commuting steps in one order only. Requires `startsAtRest`. */
   readonly isReduced: boolean;
-  /** what behaves alike is told apart, where it is not the same: to compare with */
+  /** Distinguishes states that are equivalent but not identical, as a baseline for comparison. */
   readonly isExact: boolean;
   readonly statesMax: number;
 }
@@ -90,7 +90,7 @@ export interface Verdict {
   readonly states: number;
   readonly transitions: number;
   readonly depth: number;
-  /** of the cores, and of the nodes with their disks */
+  /** The state counts of the cores, and of the nodes including their disks. */
   readonly coreStates: number;
   readonly nodeStates: number;
   readonly isComplete: boolean;
@@ -101,17 +101,17 @@ export interface Verdict {
   readonly degraded: number;
   readonly upgraded: number;
   readonly written: number;
-  /** states from which nothing was tried, for there was a change or a proposal too many before */
+  /** Counts states left unexpanded because they exceed the limit on changes or proposals. */
   readonly beyond: number;
-  /** states in which nothing is under way, and those of them in which time alone goes on */
+  /** The states with nothing in flight, and the subset in which only time advances. */
   readonly rests: Kept;
   readonly terminal: Kept;
-  /** most messages under way on one link: links are not bounded */
+  /** The peak number of messages in flight on one link. Links are unbounded. */
   readonly linkMost: number;
   readonly bounds: Bounds;
   readonly invariants: readonly string[];
   readonly problem: string | undefined;
-  /** what led to it */
+  /** The steps that led here. */
   readonly path: readonly string[];
 }
 

@@ -22,11 +22,11 @@ export type Event =
       readonly by: string;
       readonly lsn: number;
       readonly name: string;
-      /** it has it durably itself */
+      /** Whether the position is durable on the reporting node. */
       readonly isHeld: boolean;
-      /** of a leader: whose majorities it stands for */
+      /** For a leader, the groups in which the commit claims a majority. */
       readonly groups: readonly (readonly string[])[];
-      /** of a leader: its proposal, and who votes in its list */
+      /** For a leader, its proposal and the voters in its member list. */
       readonly proposal: number;
       readonly voters: readonly string[];
     }
@@ -34,10 +34,10 @@ export type Event =
       readonly kind: 'leads';
       readonly by: string;
       readonly proposal: number;
-      /** positions that its durable log holds */
+      /** The positions in the node's durable log. */
       readonly held: readonly string[];
     }
-  /** a record that it is a member in became durable */
+  /** A record that lists the node as a member became durable. */
   | {
       readonly kind: 'takes';
       readonly by: string;
@@ -56,17 +56,17 @@ export type Event =
     };
 
 interface History {
-  /** what was committed anywhere, as "lsn#checksum", in order */
+  /** The positions committed on any node, in order, as "lsn#checksum". */
   readonly committed: readonly string[];
-  /** who led which proposal */
+  /** The leader of each proposal. */
   readonly leaders: Readonly<Record<number, string>>;
-  /** the newest record agreed on */
+  /** The newest agreed record. */
   readonly agreed: Extract<Event, { kind: 'agreed' }> | undefined;
-  /** the one that a record in flight takes back */
+  /** The replica that an in-flight record upgrades. */
   readonly returning: string;
-  /** degraded in the newest record agreed on, and a member of a newer one that it has */
+  /** The replica that is degraded in the newest agreed record but is a member in a newer one it holds. */
   readonly returned: string;
-  /** what was committed when it was made */
+  /** The positions that were committed when the upgrade record was created. */
   readonly needed: readonly string[];
   readonly degrades: number;
   readonly upgrades: number;
@@ -74,11 +74,11 @@ interface History {
 
 /** What is asked of the world as it is. */
 export interface Now {
-  /** up, and reached by the other replica */
+  /** Whether the node is up and reachable from the other replica. */
   isThere(node: string): boolean;
-  /** the position is in its durable log */
+  /** Whether the position is in the node's durable log. */
   holds(node: string, name: string): boolean;
-  /** the proposal whose record it has durably */
+  /** Returns the proposal of the node's durable record. */
   proposal(node: string): number;
 }
 

@@ -32,7 +32,7 @@ type Io = readonly [kind: string, durable: number, sends: readonly number[]];
 interface NodeState {
   /** -1: down */
   readonly core: number;
-  /** in how many milliseconds it wants to be woken; null for never */
+  /** Milliseconds until the node's next wake-up, or null if there is none. */
   readonly wakeMs: number | null;
   readonly durable: number;
   readonly io: readonly Io[];
@@ -42,15 +42,15 @@ interface NodeState {
 export interface Outcome {
   readonly what: string;
   readonly to: number;
-  /** receiver · `messagesMax` + message, in order */
+  /** The messages sent, in order, each encoded as receiver · `messagesMax` + message. */
   readonly sends: readonly number[];
-  /** number in `Histories` */
+  /** An index into `Histories`. */
   readonly events: number;
-  /** what it broke by itself */
+  /** A violation that involves only this node. */
   readonly problem: Error | undefined;
-  /** it died */
+  /** Whether the process crashed. */
   readonly isDeath: boolean;
-  /** it held a lease before, in between or afterwards */
+  /** Whether the node held a lease before, during or after the step. */
   readonly heldLease: boolean;
   /**
    * whether it holds a lease is not what it was; of a death: that it held one in between, for afterwards it
@@ -61,7 +61,7 @@ export interface Outcome {
 
 /** While something happens to it. */
 interface Run {
-  /** its core is the one before, until it is settled */
+  /** Refers to the previous core state until the run is settled. */
   state: NodeState;
   replica: Session<PalfEffect, PalfView> | undefined;
   arbiter: Session<ArbiterEffect, ArbiterView> | undefined;

@@ -17,7 +17,7 @@
 import type { MonoMs } from '../../../src/base/scalars.ts';
 import { awaitedRounds, type PalfSettings, verdictMs } from '../../../src/palf/settings.ts';
 
-/** named as times are, and LSNs */
+/** These fields are named like times but hold LSNs. */
 const noTimes = new Set(['_mendAt', 'at_']);
 const known = new Map<string, boolean>();
 
@@ -41,7 +41,7 @@ const left = new Set([
   '_settings',
   'id',
 ]);
-/** left out because nothing comes of them here */
+/** These fields are omitted because they have no effect here. */
 const inconsequential = new Set([
   // Whom a replica takes for the leader: told to those who ask it, and asked by no rule.
   '_leader',
@@ -62,7 +62,7 @@ const comes = 0;
 /** By name, from which age on a time is as good as any older one. */
 export class Ages {
   readonly #oldFrom: ReadonlyMap<string, number>;
-  /** compared with all of the bounds together: a leader waits for two leases */
+  /** The default for times compared with all bounds combined: a leader waits for two leases. */
   readonly #otherwise: number;
   readonly isExact: boolean;
   readonly answerMs: number;
@@ -120,7 +120,7 @@ export class Ages {
 }
 
 let unique = 0;
-/** texts of positions, records and images */
+/** Caches the text form of positions, records and images. */
 const constants = new WeakMap<object, string>();
 
 export function portraitOf(core: object, now: MonoMs, ages: Ages): string {

@@ -51,7 +51,7 @@ interface Message {
  */
 export class Messages {
   readonly #known = new Interned<Message>();
-  /** rounds are told apart */
+  /** Whether rounds are distinguished. */
   readonly #isExact: boolean;
 
   constructor(isExact: boolean) {

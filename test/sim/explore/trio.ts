@@ -16,6 +16,6 @@ export const settings: PalfSettings = {
 export const [a, b, z] = [nodeId('a'), nodeId('b'), nodeId('z')];
 export const replicas = [a, b] as const;
 export const nodes: readonly NodeId[] = [a, b, z];
-/** the arbiter's place among them */
+/** The arbiter's index among the nodes. */
 export const arbiterAt = 2;
 export const start = { lsn: lsn(0), scn: scn(0), checksum: 0 };

@@ -8,11 +8,11 @@ import { assert, must } from '../../../src/base/assert.ts';
 const chunkWorlds = 1 << 17;
 
 export class WorldTable {
-  /** numbers of a world */
+  /** The number of integers per world. */
   readonly #width: number;
   readonly #chunks: Int32Array[] = [];
   readonly #parents: Int32Array[] = [];
-  /** places of worlds + 1, by their hash; 0: free */
+  /** A hash table of world indexes + 1. A free slot holds 0. */
   #index = new Int32Array(1 << 16);
   #size = 0;
 

@@ -35,7 +35,7 @@ type MoveKind = 'deliver' | 'lose' | 'complete' | 'wake' | 'start' | 'die' | 'wr
 export interface Move {
   readonly kind: MoveKind;
   readonly node: number;
-  /** whose message it is */
+  /** The sender of the message. */
   readonly from: number;
   readonly outcomes: readonly Outcome[];
 }
@@ -46,7 +46,7 @@ export class Worlds {
   readonly #messages: Messages;
   readonly #histories: Histories;
   readonly #startsAtRest: boolean;
-  /** of the world that is stepped */
+  /** The state of the world being stepped. */
   #world: World = new Int32Array(worldWidth);
   readonly #now: Now = {
     isThere: node => this.isUp(this.#world, placeOf(node)) && !this.#isParted(this.#world),
@@ -59,7 +59,7 @@ export class Worlds {
     readonly links: Links;
     readonly messages: Messages;
     readonly histories: Histories;
-    /** a process comes back when nothing is under way */
+    /** A crashed process restarts only when nothing is in flight. */
     readonly startsAtRest: boolean;
   }) {
     this.nodes = parts.nodes;

@@ -36,7 +36,7 @@ export interface ArbiterStep {
   readonly arbiter: ArbiterNode;
   readonly self: NodeId;
   readonly input: ArbiterInput | { readonly kind: 'boot' };
-  /** before and after the step */
+  /** The views before and after the step. */
   readonly before: ArbiterView;
   readonly view: ArbiterView;
   readonly now: MonoMs;
@@ -51,7 +51,7 @@ export class ArbiterNode {
   readonly id: NodeId;
   readonly disk: SimDisk;
   readonly time: ProcessTime;
-  /** its volume is lost: it never comes back under this id */
+  /** The node's volume is lost, so it never returns under this id. */
   isGone = false;
   core: ArbiterCore | undefined;
   clock: Clock | undefined;

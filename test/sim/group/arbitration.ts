@@ -19,7 +19,7 @@ export class Arbitration implements ArbiterWatcher {
   readonly #random: SimRandom;
   readonly #probes: SimRandom;
   readonly #stopped = new Set<NodeId>();
-  /** nodes that cannot reach the root service */
+  /** Nodes that cannot reach the root service. */
   readonly #cutOff = new Set<NodeId>();
   #isOver = false;
 

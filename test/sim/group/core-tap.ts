@@ -15,7 +15,7 @@ export interface CoreStep {
   readonly input: PalfInput;
   readonly effects: readonly PalfEffect[];
   readonly view: PalfView;
-  /** undefined at the first step */
+  /** Undefined at the first step. */
   readonly before: PalfView | undefined;
   readonly now: MonoMs;
 }

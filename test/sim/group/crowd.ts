@@ -33,9 +33,9 @@ class StandIn implements LeaseUser, Candidate {
   readonly key: StreamKey;
   readonly #services: StreamServices;
   readonly #afterTurn: (end: () => void) => void;
-  /** as a leader: the followers that are not awake */
+  /** On a leader, the followers that are not awake. */
   readonly #resting = new Set<NodeId>();
-  /** as a follower: tickets to release at its turn */
+  /** On a follower, the tickets to release at its turn. */
   #expired: Ticket[] = [];
   #isElecting = false;
 
@@ -89,11 +89,11 @@ class StandIn implements LeaseUser, Candidate {
 
 export class Crowd {
   readonly counts = {
-    /** quiet leaders whose lease had expired, and that a grant gave it back */
+    /** Counts quiescent leaders whose expired lease was restored by a grant. */
     resumptions: 0,
-    /** parked followers whose lease had expired, and that a heartbeat found still parked */
+    /** Counts followers with an expired lease that were still parked when a heartbeat arrived. */
     lateRenewals: 0,
-    /** outages of a quiet group, by kind (`quiescence.ts`) */
+    /** Counts outages of a quiescent group, by kind (`quiescence.ts`). */
     leaderPauses: 0,
     leaderIsolations: 0,
     siteFreezes: 0,

@@ -12,39 +12,39 @@ import type { Branch } from './truth.ts';
 
 export interface NodeStep extends CoreStep {
   readonly node: GroupNode;
-  /** a flashback is cutting the log */
+  /** Whether a flashback is truncating the log. */
   readonly cuts: boolean;
-  /** the node's `parkedGrantAt` before the step */
+  /** The node's `parkedGrantAt` before the step. */
   readonly grantedAt: GroupNode['parkedGrantAt'];
 }
 
 export interface Facts {
-  /** steps of cores, in order */
+  /** The steps of the cores, in order. */
   readonly steps: NodeStep[];
-  /** steps and messages of arbiters */
+  /** The arbiters' steps and messages. */
   readonly arbiterSteps: ArbiterStep[];
   readonly arbiterSends: {
     readonly arbiter: ArbiterNode;
     readonly to: NodeId;
     readonly message: PalfMessage;
   }[];
-  /** messages that left a node */
+  /** Messages that nodes sent. */
   readonly sends: { readonly node: GroupNode; readonly to: NodeId; readonly message: PalfMessage }[];
-  /** nodes found damage in their logs, and asked others for what belongs there */
+  /** Log corruption that a node detected and asked other replicas to repair. */
   readonly damages: { readonly node: GroupNode; readonly at: LogPosition }[];
-  /** nodes said that the log is committed up to `end` */
+  /** Reports from nodes that the log is committed up to `end`. */
   readonly commits: {
     readonly node: GroupNode;
     readonly end: LogPosition;
-    /** it decided so itself */
+    /** Whether the node decided the commit itself, as leader. */
     readonly leads: boolean;
     readonly view: PalfView;
   }[];
-  /** committed group boundaries seen for the first time in a node's life, as its platter has them */
+  /** Committed group boundaries seen for the first time since the node started, as stored on its disk. */
   readonly boundaries: {
     readonly node: GroupNode;
     readonly boundary: LogPosition;
-    /** the one before, if that is there */
+    /** The previous boundary, if it is present. */
     readonly start: LogPosition | undefined;
     readonly branch: Branch;
   }[];
@@ -52,10 +52,10 @@ export interface Facts {
     readonly node: GroupNode;
     readonly to: LogPosition;
     readonly isFlashback: boolean;
-    /** the furthest of what is cut off that was committed */
+    /** The highest committed position in the truncated suffix. */
     readonly committed: LogPosition | undefined;
   }[];
-  /** groups seen for the first time on a node's platter */
+  /** Groups seen for the first time on a node's disk. */
   readonly groups: { readonly node: GroupNode; readonly group: SeenGroup }[];
   readonly applied: {
     readonly node: GroupNode;
@@ -64,22 +64,22 @@ export interface Facts {
     readonly hash: number;
     readonly count: number;
   }[];
-  /** entries that a node took, before anything of them is durable */
+  /** Entries that a node accepted, recorded before any part is durable. */
   readonly taken: {
     readonly node: GroupNode;
     readonly accessMode: AccessMode;
     readonly how: 'entry' | 'raw';
     readonly endLsn?: Lsn;
-    /** of the write that the entry is */
+    /** The serial number of the write in this entry. */
     readonly serial?: number;
   }[];
-  /** clients were told that their write is done */
+  /** Writes acknowledged to clients. */
   readonly acks: { readonly node: GroupNode; readonly serial: number; readonly endLsn: Lsn }[];
-  /** strong reads answered */
+  /** Strong reads that were served. */
   readonly reads: { readonly node: GroupNode; readonly key: string; readonly value: number | null }[];
   readonly flashbacks: { readonly node: GroupNode; readonly to: Scn; readonly kept: LogPosition }[];
   readonly opened: GroupNode[];
-  /** messages of the leases between servers that a leader with parked followers got; in crowded runs only */
+  /** Server lease messages received by a leader with parked followers. Only crowded runs have them. */
   readonly serverGrants: { readonly node: GroupNode; readonly hasResumed: boolean }[];
 }
 

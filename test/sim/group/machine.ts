@@ -15,7 +15,7 @@ export interface MachineImage {
   readonly lsn: Lsn;
   readonly scn: Scn;
   readonly hash: number;
-  /** entries applied */
+  /** The number of entries applied. */
   readonly count: number;
   readonly lists: readonly (readonly [string, readonly number[]])[];
 }

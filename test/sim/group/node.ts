@@ -47,15 +47,15 @@ export interface NodeWatcher {
   opened(node: GroupNode): void;
   committed(node: GroupNode, end: LogPosition): void;
   applied(node: GroupNode, entry: LogEntry, machine: Machine, serial: number | undefined): void;
-  /** its log did not give what the machine needs */
+  /** The node could not read the log that its state machine needs. */
   cannotRead(node: GroupNode, error: unknown): void;
-  /** the log it needs is nowhere any more: it wants a copy of `peer`'s machine */
+  /** No replica still has the log that the node needs, so it requests a copy of `peer`'s state machine. */
   rebuildWanted(node: GroupNode, peer: NodeId): void;
-  /** its log stream ended its process */
+  /** The node's log stream terminated its process. */
   failed(node: GroupNode, error: ObError): void;
-  /** its log did not open */
+  /** The node's log failed to open. */
   refusedToOpen(node: GroupNode, error: unknown): void;
-  /** what a simulated process must never throw */
+  /** Reports an error that a simulated process must never throw. */
   broke(error: unknown): void;
   died(node: GroupNode): void;
 }
@@ -66,17 +66,17 @@ export interface Life {
   readonly clock: Clock;
   readonly log: LogStream;
   machine: Machine;
-  /** the durable state that the log knows of */
+  /** The durable state last reported to the log. */
   told: MachineImage | undefined;
-  /** undefined until the machine has read from its own position */
+  /** Undefined until the state machine has read from its own position. */
   assembler: EntryAssembler | undefined;
   isApplying: boolean;
-  /** counts the times the machine was set back */
+  /** Counts resets of the state machine. */
   restarts: number;
   isCheckpointing: boolean;
-  /** a copy of another node's machine is on its way */
+  /** Whether a copy of another node's state machine is in progress. */
   isRebuilding: boolean;
-  /** those who wait for the machine to reach an LSN */
+  /** Callbacks waiting for the state machine to reach an LSN. */
   waiters: { readonly lsn: Lsn; readonly run: () => void }[];
 }
 
@@ -84,7 +84,7 @@ export interface Life {
 export type Birth =
   | { readonly kind: 'members'; readonly members: readonly NodeId[]; readonly arbiter: NodeId | null }
   | { readonly kind: 'learner' }
-  /** after another replica of this node that was removed */
+  /** Replaces a replica that was removed from this node. */
   | { readonly kind: 'anew'; readonly record: LogMembership };
 
 export class GroupNode {
@@ -95,32 +95,32 @@ export class GroupNode {
   readonly clockFaults: ClockFaults;
   readonly birth: Birth;
   priority: number;
-  /** it requests transfers to better members itself, after a pause, as a user tenant does */
+  /** Like a user tenant, the node itself requests transfers to preferred members, after a delay. */
   readonly drains: boolean;
   life: Life | undefined;
   isBooting = false;
-  /** its volume is lost: it never comes back under this id */
+  /** The node's volume is lost, so it never returns under this id. */
   isGone = false;
-  /** one of its files has a flipped bit that nobody mended yet */
+  /** One of the node's files has a flipped bit that has not been repaired yet. */
   isRotten = false;
-  /** the bit is in the header of a block, which is read again when log is written to that block */
+  /** The flipped bit is in a block header, which is reread when log is written to that block. */
   hasRottenHeader = false;
-  /** it is not started before */
+  /** The node is not restarted before this time. */
   awayUntil = 0;
-  /** its disk fails writes: the process may end for it */
+  /** Writes to the node's disk fail, so the process is allowed to exit. */
   hasFailed = false;
-  /** monotonic time of the present process; undefined while there is none */
+  /** The monotonic clock of the current process, or undefined while the node is down. */
   clock: Clock | undefined;
-  /** what the core of the present process shows */
+  /** The view of the current process's core. */
   view: PalfView | undefined;
-  /** when its server last granted the lease of its leader's, while it was parked */
+  /** When this server last granted a lease to the leader's server while the replica was parked. */
   parkedGrantAt: MonoMs | undefined;
-  /** the record that was handed to its disk last */
+  /** The record most recently submitted to the disk. */
   decided: ConfigRecord | undefined;
-  /** boundaries of its platter that were seen committed */
+  /** The number of boundaries on disk that were observed as committed. */
   verified = 0;
   isCutting = false;
-  /** effects of its core that are carried out before it dies; 0: it is not to die of that */
+  /** The number of core effects to execute before crashing. 0 disables this crash. */
   effectsUntilCrash = 0;
   readonly #random: SimRandom;
   readonly #net: SimMemberNet;
@@ -129,7 +129,7 @@ export class GroupNode {
   readonly #watcher: NodeWatcher;
   #incarnation = 0;
   #startedAt = 0;
-  /** what the clock of the present process showed when its machine was suspended last */
+  /** The clock reading of the current process when its host was last suspended. */
   #suspendedAt: MonoMs | undefined;
   #closePort: (() => void) | undefined;
   #decoded: { readonly version: number; readonly images: MachineImages } | undefined;
@@ -168,7 +168,7 @@ export class GroupNode {
     return this.life !== undefined || this.isBooting;
   }
 
-  /** oldest byte of the log on its disk */
+  /** The LSN of the oldest log byte on disk. */
   get begin(): Lsn {
     return this.life?.log.state().beginLsn ?? lsn(0);
   }

@@ -42,12 +42,12 @@ const leads = ({ life }: GroupNode): boolean => life?.log.state().role === 'lead
 export class Operator {
   readonly #world: GroupWorld;
   readonly #random: SimRandom;
-  /** draws of its own: runs in which nothing absurd is asked for are what they are */
+  /** A separate random stream, so that runs without invalid requests are unaffected. */
   readonly #absurd: SimRandom;
-  /** of its own as well */
+  /** Also a separate random stream. */
   readonly #anew: SimRandom;
   #isOver = false;
-  /** an operation whose answer has not come */
+  /** Whether an operation is awaiting its response. */
   #isBusy = false;
   #busySince = 0;
 

@@ -25,15 +25,15 @@ export interface SeenGroup {
 export class Platter {
   readonly #disk: SimDisk;
   readonly #blockBytes: number;
-  /** group boundaries of the log that is there, in order, the first one included */
+  /** The group boundaries of the stored log, in order, including the first. */
   #boundaries: LogPosition[] = [logStart];
   #byLsn = new Map<Lsn, LogPosition>([[logStart.lsn, logStart]]);
-  /** what was there once and was not cut off, though it may have rotted since */
+  /** All boundaries ever stored and not truncated, including any corrupted since. */
   readonly #ever = new Map<Lsn, LogPosition>();
   #end: LogPosition = logStart;
   #isCutting = false;
   #meta: { readonly version: number; readonly image: MetaImage | undefined } | undefined;
-  /** called with each group when it is first seen */
+  /** Called with each group when it is first seen. */
   onGroup: ((group: SeenGroup) => void) | undefined;
 
   constructor(disk: SimDisk, blockBytes: number) {

@@ -30,14 +30,14 @@ import type { GroupWorld } from './world.ts';
 type Timing = NonNullable<LogStreamOptions['timing']>;
 
 export class Quiescence {
-  /** when a replica last got a message or was woken by its timer */
+  /** When a replica last received a message or was woken by its timer. */
   stirredAt = 0;
   readonly crowd: Crowd | undefined;
-  /** nodes whose present process is of release 0.2.0 */
+  /** Nodes currently running release 0.2.0. */
   readonly previous = new Set<GroupNode>();
   readonly #world: GroupWorld;
   readonly #random: SimRandom;
-  /** nodes whose present process is of a release without quiescence */
+  /** Nodes currently running a release without quiescence. */
   readonly #old = new Set<GroupNode>();
   readonly #patienceMs = new Map<GroupNode, () => number>();
   #down: GroupNode | undefined;

@@ -17,9 +17,9 @@ export class Rebuilds {
   readonly #random: SimRandom;
   readonly #peers = new Map<Life, NodeId>();
   readonly #underWay = new Set<Life>();
-  /** those whose logs are no log any more until the copy is in place */
+  /** Processes whose logs are invalid until the copy is installed. */
   readonly #replaced = new Set<Life>();
-  /** those who wait for a copy of this node's machine, by that node */
+  /** Callbacks waiting for a copy of a state machine, by source node. */
   readonly #asked = new Map<GroupNode, Set<() => void>>();
   /**
    * copies whose last write is on its way: a process that dies in it may find the copy in place at its next

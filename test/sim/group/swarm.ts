@@ -11,11 +11,11 @@ import type { GroupWorld } from './world.ts';
 interface ArbitrationOptions {
   readonly timeoutMs: number;
   readonly policy: DegradationPolicy;
-  /** the first record has it; else an operator sets it */
+  /** Whether the initial membership includes the arbiter. If not, an operator adds it. */
   readonly isBorn: boolean;
-  /** mean time between two rounds of probes */
+  /** The mean time between rounds of probes. */
   readonly probeEveryMs: number;
-  /** of a thousand probes those that cannot tell, and those that say dead of the living */
+  /** Per thousand probes, how many are inconclusive and how many report a live node as dead. */
   readonly unknown: number;
   readonly wrong: number;
   readonly arbiterCrashEveryMs: number;
@@ -26,26 +26,26 @@ interface ArbitrationOptions {
 
 export interface SwarmOptions {
   readonly arbitration: ArbitrationOptions | null;
-  /** members, learners and spare nodes at the beginning */
+  /** The initial numbers of members, learners and spare nodes. */
   readonly members: number;
   readonly learners: number;
   readonly spares: number;
-  /** zone priority of each node; lower is better */
+  /** The zone priority of each node. Lower values are preferred. */
   readonly priorities: readonly number[];
   readonly leaseMs: number;
-  /** some processes are configured with a shorter one */
+  /** Some processes are configured with a shorter lease. */
   readonly hasShortLeases: boolean;
   readonly renewMs: number;
-  /** never drawn: renewals are made at as few moments as a server makes them */
+  /** Renews leases on the same coarse schedule as a server. Never chosen at random. */
   readonly hasServerRenewals?: boolean;
-  /** never drawn: a process opens its log some time after it has started, as it does a dormant replica's */
+  /** A process opens its log some time after startup, as for a dormant replica. Never chosen at random. */
   readonly opensLate?: boolean;
-  /** never drawn: it runs in place of the random faults, operators and clients (`director.ts`) */
+  /** Replaces the random faults, operators and clients (`director.ts`). Never chosen at random. */
   readonly script?: (world: GroupWorld) => void;
   readonly blockBytes: number;
-  /** simulated milliseconds of faults */
+  /** The length of the fault phase, in simulated milliseconds. */
   readonly chaosMs: number;
-  /** of quiet after the group became whole again (G6) */
+  /** The length of the quiet phase after the group has recovered (G6). */
   readonly quietMs: number;
   readonly net: NetFaults;
   readonly disk: {
@@ -54,28 +54,28 @@ export interface SwarmOptions {
     readonly hasFailing: boolean;
     readonly hasStalls: boolean;
     readonly hasRot: boolean;
-    /** never drawn: rot comes once a lease, and always at the end of a log */
+    /** Corrupts the tail of a log once per lease period. Never chosen at random. */
     readonly rotsTailsOften?: boolean;
   };
   readonly process: {
-    /** mean time between crashes of a node; 0: none */
+    /** The mean time between crashes of a node. 0 disables them. */
     readonly crashEveryMs: number;
     readonly hasPowerLoss: boolean;
-    /** in the middle of a write, or between two effects of one step */
+    /** Crashes can occur during a write or between two effects of one step. */
     readonly hasPreciseCrashes: boolean;
     readonly restartMsMax: number;
     readonly pauseEveryMs: number;
     readonly hasWipe: boolean;
   };
   readonly clock: {
-    /** parts per million that a clock may be off; a lease allows for 10 000 */
+    /** The maximum clock drift, in parts per million. A lease tolerates 10 000. */
     readonly driftPpm: number;
-    /** the drift is beyond what a lease allows for: leases prove nothing in such a run (E3) */
+    /** The drift exceeds what a lease tolerates, so leases guarantee nothing in this run (E3). */
     readonly isOutOfBound: boolean;
     readonly hasWallJumps: boolean;
   };
   readonly links: {
-    /** mean time between partitions; 0: none */
+    /** The mean time between partitions. 0 disables them. */
     readonly partitionEveryMs: number;
     readonly partitionMsMax: number;
     readonly clogEveryMs: number;
@@ -85,7 +85,7 @@ export interface SwarmOptions {
     readonly configEveryMs: number;
     readonly transferEveryMs: number;
     readonly priorityEveryMs: number;
-    /** access modes and flashbacks */
+    /** The interval for access mode changes and flashbacks. */
     readonly modeEveryMs: number;
   };
   readonly load: {
@@ -95,20 +95,20 @@ export interface SwarmOptions {
     readonly keys: number;
     readonly checkpointEveryMs: number;
   };
-  /** a log whose roles change often, at the worst of times; null in most runs */
+  /** Changes the log's roles often and at the worst moments. Null in most runs. */
   readonly upheaval: Upheaval | null;
-  /** messages lost by their kind; null in most runs */
+  /** Drops messages by kind. Null in most runs. */
   readonly muffling: Muffled | null;
-  /** null: all processes are of a release without it */
+  /** Null if all processes run a release without quiescence. */
   readonly quiescence: QuiescenceOptions | null;
-  /** in the swarm of that name only */
+  /** Set only in the harsh swarm. */
   readonly harsh?: Harsh;
-  /** likewise */
+  /** Set only in the crowded swarm. */
   readonly crowded?: Crowded;
   readonly buggify: {
-    /** blocks of log a disk may hold */
+    /** The capacity of a disk, in log blocks. */
     readonly diskBlocks: number;
-    /** machines that lag behind their logs */
+    /** State machines lag behind their logs. */
     readonly slowApply: boolean;
   };
 }
@@ -128,16 +128,16 @@ export interface Upheaval {
    */
   readonly holeEveryMs: number;
   readonly holeMsMax: number;
-  /** disks that take long when a flashback cuts their log */
+  /** Disks are slow when a flashback truncates the log. */
   readonly hasSlowCuts: boolean;
 }
 
 /** Idle streams go quiet (`quiescence.ts`). */
 interface QuiescenceOptions {
   readonly afterMs: number;
-  /** one in so many client calls is followed by a lull */
+  /** One in this many client calls is followed by an idle period. */
   readonly lullEvery: number;
-  /** some processes are of release 0.1.0, which is without it, and some of 0.2.0 */
+  /** Some processes run release 0.1.0, which has no quiescence, and some run 0.2.0. */
   readonly hasOldRelease: boolean;
   readonly hasSmallSkew: boolean;
 }
@@ -145,15 +145,15 @@ interface QuiescenceOptions {
 /** Each server has many other log streams (`crowd.ts`). */
 export interface Crowded {
   readonly streams: number;
-  /** the longest election of one of them */
+  /** The maximum duration of one stream's election. */
   readonly turnMsMax: number;
 }
 
 /** Messages of some kinds are lost, and what comes of it (`muffling.ts`). */
 export interface Muffled {
-  /** mean time from one such story to the next */
+  /** The mean time between episodes of message loss. */
   readonly everyMs: number;
-  /** the access mode changes while somebody is away */
+  /** The access mode changes while a replica is absent. */
   readonly changesModes: boolean;
 }
 
@@ -162,14 +162,14 @@ export interface Muffled {
  * fault.
  */
 export interface Harsh {
-  /** mean time between two faults of one kind */
+  /** The mean time between faults of the same kind. */
   readonly everyMs: number;
   readonly pauseMsMax: number;
   readonly suspendMsMax: number;
   readonly stallMsMax: number;
-  /** of every call of a disk, while it is slow */
+  /** The maximum latency of each call while a disk is slow. */
   readonly latencyMsMax: number;
-  /** of every message, while the network is slow */
+  /** The upper bound on the mean message delay while the network is slow. */
   readonly delayMsMeanMax: number;
   readonly wallJumpMsMax: number;
   readonly damages: readonly ('misdirect' | 'failingRead' | 'lostPage')[];
@@ -306,7 +306,7 @@ function drawCommon(random: SimRandom): SwarmOptions {
       modeEveryMs: some(1, 5, 4),
     },
     load: {
-      // calls in a run: twice the divisor, times the bursts
+      // The number of calls in a run is about twice the divisor times the burst size.
       pauseMsMax: Math.ceil(chaosMs / random.pick([40, 80, 160])),
       bodyBytesMax: random.pick([40, 400, 3_000]),
       burstMax: random.pick([1, 4, 16]),

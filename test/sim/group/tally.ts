@@ -10,32 +10,32 @@ interface GroupCounts {
   flashbacks: number;
   rebuilds: number;
   wipes: number;
-  /** removed replicas that were made anew on their nodes */
+  /** Counts removed replicas that were recreated on their nodes. */
   remakes: number;
-  /** outages that were played to their end, by kind (`outages.ts`) */
+  /** Counts outages that ran to completion, by kind (`outages.ts`). */
   rebuildOutages: number;
   forgottenRebuilds: number;
   replacedLearners: number;
-  /** groups that went quiet at the end, and those that then lost a server (`quiescence.ts`) */
+  /** Counts groups that quiesced at the end, and those that then lost a server (`quiescence.ts`). */
   silences: number;
   quietDeaths: number;
-  /** reads answered by a leader whose followers were all parked or absent */
+  /** Counts reads served by a leader whose followers were all parked or absent. */
   quietReads: number;
   rots: number;
   degrades: number;
   degradedCommits: number;
   upgrades: number;
   arbiterCrashes: number;
-  /** runs that ended without a leader, as they had to: `Arbitration.isStranded` */
+  /** Counts runs that correctly ended without a leader (`Arbitration.isStranded`). */
   stranded: number;
-  /** keys whose calls K1 came to a verdict on, and those it gave up */
+  /** Counts the keys for which K1 reached a verdict, and those for which it gave up. */
   keysJudged: number;
   keysGivenUp: number;
 }
 
 export interface GroupResult extends Readonly<GroupCounts> {
   readonly seed: number;
-  /** of everything that happened: equal seeds give equal hashes */
+  /** A hash of all events. Equal seeds give equal hashes. */
   readonly hash: number;
   readonly events: number;
   readonly partitions: number;

@@ -10,10 +10,10 @@ import { type Lsn, lsn, type Scn, scn } from '../../../src/base/scalars.ts';
 export interface TrueEntry {
   readonly endLsn: Lsn;
   readonly scn: Scn;
-  /** state of the machine after this entry */
+  /** The state machine's hash after this entry. */
   readonly hash: number;
   readonly count: number;
-  /** of the write it is, if it is one */
+  /** The write's serial number, if the entry is a write. */
   readonly serial: number | undefined;
 }
 
@@ -24,12 +24,12 @@ export class Branch {
   readonly parent: Branch | undefined;
   readonly cut: LogPosition;
   readonly #boundaries = new Map<Lsn, LogPosition>();
-  /** where each committed group ends, by where it starts */
+  /** Maps the start of each committed group to its end. */
   readonly #groups = new Map<Lsn, Lsn>();
   readonly #entries = new Map<Lsn, TrueEntry>();
-  /** the furthest that anybody on it called committed */
+  /** The highest position that any node on this branch reported as committed. */
   end: LogPosition;
-  /** counts the forks of a run */
+  /** Counts the forks of a run. */
   readonly age: number;
 
   constructor(id: string, parent: Branch | undefined, cut: LogPosition, age: number) {
@@ -135,7 +135,7 @@ export class Branch {
 export class Truth {
   readonly root = new Branch('root', undefined, logStart, 0);
   readonly #branches = new Map<string, Branch>();
-  /** the newest branch that a majority accepted */
+  /** The newest branch that a majority accepted. */
   agreed: Branch = this.root;
   #nextSerial = 1;
 

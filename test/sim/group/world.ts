@@ -66,9 +66,9 @@ export class GroupWorld implements NodeWatcher {
   readonly #muffling: Muffling;
   readonly #outages: Outages;
   readonly counts = noCounts();
-  /** what happened since the invariants were looked at last */
+  /** The events since the last invariant check. */
   facts: Facts = noFacts();
-  /** since when there are no faults; undefined while there are */
+  /** When the faults stopped, or undefined while they continue. */
   healedAt: number | undefined;
   readonly #trace: Trace;
   readonly #random: SimRandom;
@@ -78,11 +78,11 @@ export class GroupWorld implements NodeWatcher {
   readonly #branches = new Map<GroupNode, Branch>();
   readonly #branchOfProposal = new Map<ProposalId, Branch>();
   readonly #cutsApplied = new Map<GroupNode, ConfigVersion>();
-  /** records by their version, as their leaders made them */
+  /** The records as their leaders created them, by version. */
   readonly records = new Map<string, ConfigRecord>();
-  /** the truncation that each node has in flight */
+  /** The truncation that each node has in flight. */
   readonly #cutting = new Map<GroupNode, number>();
-  /** when somebody began to lead last, or heard of one more member, which may be the one to lead */
+  /** When a node last became leader or learned of another member, which may be the preferred leader. */
   movedAt = 0;
   #broken: { readonly error: unknown } | undefined;
 

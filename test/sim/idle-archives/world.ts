@@ -33,7 +33,7 @@ interface Leader {
   readonly log: MemoryClog;
   readonly server: Server;
   readonly epoch: number;
-  /** null for a new primary that does not archive yet */
+  /** Null for a new primary that does not archive yet. */
   readonly archiver: Archiver | null;
   isFenced: boolean;
 }
@@ -58,7 +58,7 @@ export class IdleArchiveWorld {
   readonly #servers: Server[];
   readonly #tenants: Tenant[];
   readonly #counts = { vouched: 0, watched: 0, failovers: 0, putBack: 0 };
-  /** taken since the last claim: an archive that forgets a claim fences nobody */
+  /** A copy taken since the last claim, because an archive that loses a claim cannot fence writers. */
   #copy: Map<string, Uint8Array> | null = null;
   #violation: unknown = null;
 

@@ -14,7 +14,7 @@ const run = (seed: number, world = new GroupWorld(seed)): Promise<GroupResult> =
  * promised.
  */
 const capMs = 60_000;
-/** of more than a thousand */
+/** The limit is out of more than a thousand keys. */
 const keysGivenUpMax = 3;
 
 test(`${seedCounts.group.long} seeds and more keep every invariant, and the replicas become equal when the faults stop`, {

@@ -11,9 +11,9 @@ import type { EventLoop, SimTime } from '../../support/sim/event-loop.ts';
 const costMs = { step: 0.03, message: 0.02, flush: 0.1, call: 1.5, open: 2 };
 
 export class Processor implements SimTime {
-  /** all work so far, before the slowdown */
+  /** The total work so far, before the slowdown is applied. */
   workMs = 0;
-  /** until when all work takes three times as long */
+  /** Until this time, all work takes three times as long. */
   contendedUntil = 0;
   stalledUntil = 0;
   isDead = false;

@@ -34,10 +34,10 @@ const closedMarginMicros = 250_000;
 /** A tenant's replica at one site. */
 export class Copy extends MemoryClog {
   readonly name: string;
-  /** a primary: false while another server of its site may lead */
+  /** On a primary, this is false while another server of the site may be leader. */
   holdsLease = true;
   isDropped = false;
-  /** what a primary tells of its archive, or what a standby was told */
+  /** The archive that a primary reports, or that was reported to a standby. */
   archive: string | null = null;
   revision = 0;
   delayMs = 0;

@@ -27,7 +27,7 @@ export interface ProtectionMutant {
 /** A commit that was acknowledged to its client. */
 export interface Released extends Acknowledged, Position {
   readonly time: number;
-  /** as the leader knew it, and as it was stored */
+  /** The leader's view of the record, and the stored record. */
   readonly records: readonly [ProtectionRecord, ProtectionRecord];
 }
 
@@ -48,7 +48,7 @@ interface Leader {
   row: RoleRow;
   held: Held[];
   storing: { readonly token: number; readonly record: ProtectionRecord; readonly core: PrimaryCore } | null;
-  /** the standby's poll: the source, the open request, and a reply whose setting is being copied */
+  /** The standby's poll: the source, the open request, and a reply whose setting is being copied. */
   link: {
     readonly source: Leader;
     askedAt: MonoMs | null;
@@ -62,14 +62,14 @@ export const idOf = (site: ModelSite): StandbyId => ({ site: site.name, tenant: 
 
 export class ProtectionModel {
   readonly released: Released[] = [];
-  /** when the lease that each site last showed to its role manager was asked for */
+  /** The request time of the lease that each site last reported to its role manager. */
   readonly shownLeases = new Map<string, number>();
-  /** the same for the last reply that each site's row was found to agree with */
+  /** The request time of the last reply that each site's row was found to match. */
   readonly storedReplies = new Map<string, number>();
-  /** the share of messages that arrive in one tick */
+  /** The fraction of messages that arrive in one tick. */
   speed = 0.5;
   loss = 0;
-  /** the longest extra delay of the reply to a poll */
+  /** The maximum extra delay of a poll reply. */
   replyMsMax = 0;
   readonly #world: World;
   readonly #random: () => number;

@@ -14,7 +14,7 @@ export type Recovery = 'same command' | 'resume' | 'rollback at B' | 'rollback a
 export interface Scenario {
   readonly form: Form;
   readonly transport: Transport;
-  /** the first answer to each claim of an epoch for this site is lost */
+  /** The first response to each epoch claim for this site is lost. */
   readonly unansweredClaims?: string;
   readonly mutant?: Mutant;
   readonly crash: { readonly site: string; readonly at: number; readonly when: 'before' | 'after' } | null;

@@ -23,7 +23,7 @@ export type ModelEntry =
 export interface PendingEffect {
   readonly effectId: number;
   readonly effect: RoleEffect;
-  /** a peer request that was delivered and has no answer yet */
+  /** True for a peer request that was delivered and has no response yet. */
   waiting: boolean;
   tries: number;
 }
@@ -44,7 +44,7 @@ export const endOf = (log: readonly ModelEntry[]): LogPosition => ({
 
 export class ModelSite {
   readonly name: string;
-  /** a test may give a site another one */
+  /** A test may change a site's address. */
   address: string;
   readonly settings: RoleSettings;
 
@@ -55,19 +55,19 @@ export class ModelSite {
   #checksums: number[] = [0];
   mode: AccessMode;
   modeVersion = 1;
-  /** address of another site, 'archive', or null */
+  /** The address of another site, 'archive', or null. */
   restoreSource: string | null;
-  /** where the source told that it is, if that is elsewhere */
+  /** The location that the source reported, if it differs from the configured one. */
   sourceNodes: string | null = null;
   readonly followers = new Set<string>();
   contact: SourceContact = { end: null, time: null };
-  /** so many of the last entries are not applied: a delay keeps them back, or they could not be */
+  /** The number of trailing entries not applied, because of an apply delay or a failure. */
   unapplied = 0;
   applyProblem: string | null = null;
-  /** name of the archive chain this site is configured with */
+  /** The name of this site's configured archive chain. */
   archiveName: string | null = null;
 
-  /** what a row goes back to in a crash: set by mutants whose compare-and-set is not durable */
+  /** The row that a crash reverts to. Set by mutants whose compare-and-set is not durable. */
   undurable: RoleRow | null = null;
 
   // Lost in a crash.
@@ -78,9 +78,9 @@ export class ModelSite {
   refused = false;
   pulling = false;
   pending: PendingEffect[] = [];
-  /** the server that leads the tenant stands still */
+  /** Whether the server that leads the tenant is paused. */
   isPaused: () => boolean = () => false;
-  /** set by the model of the protection modes */
+  /** The protection mode model sets this. */
   lease: () => HeldLease | null = () => null;
 
   constructor(options: {

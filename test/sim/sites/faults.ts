@@ -16,7 +16,7 @@ export class Faults {
   readonly #damaged = new Set<LogSite>();
   readonly #failing = new Set<LogSite>();
   #isOver = false;
-  /** the sites do not reach each other */
+  /** Whether the sites are partitioned from each other. */
   isCut = false;
 
   constructor(random: SimRandom) {

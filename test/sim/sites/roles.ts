@@ -24,10 +24,10 @@ export class RoleScript {
   readonly #random: SimRandom;
   readonly #changeEveryMs: number;
   #change: Change = { kind: 'none' };
-  /** old primaries that must be cut to the common history before they follow */
+  /** Former primaries that must truncate to the common history before they become standbys. */
   readonly #rejoining = new Map<LogSite, LogPosition>();
   readonly #rebuilding = new Set<LogSite>();
-  /** a step is under way on this life */
+  /** The process on which a step is in progress. */
   #busy: Life | undefined;
 
   constructor(world: LogWorld, random: SimRandom) {

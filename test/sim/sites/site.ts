@@ -33,14 +33,14 @@ export type OpenLogStream = (typeof LogStream)['open'];
 export interface SiteWatcher {
   opened(site: LogSite): void;
   committed(site: LogSite, end: LogPosition): void;
-  /** the machine is about to apply these; `from` is the state before */
+  /** Called before the state machine applies `entries` to the state `from`. */
   applying(site: LogSite, from: MachineState, entries: readonly LogEntry[]): MachineState;
-  /** its log stream ended its process */
+  /** The site's log stream terminated its process. */
   failed(site: LogSite, error: ObError): void;
-  /** what a simulated process must never throw */
+  /** Reports an error that a simulated process must never throw. */
   broke(error: unknown): void;
   refusedToOpen(site: LogSite, error: ObError): void;
-  /** its disk did not let it open */
+  /** A disk error prevented the site from opening. */
   failedToOpen(site: LogSite, error: unknown): void;
   died(site: LogSite): void;
 }
@@ -50,13 +50,13 @@ export interface Life {
   readonly disk: Disk;
   readonly log: LogStream;
   machine: MachineState;
-  /** undefined until the machine has read from its own position */
+  /** Undefined until the state machine has read from its own position. */
   assembler: EntryAssembler | undefined;
   isApplying: boolean;
-  /** tells a read that began before the machine was set back */
+  /** Used to detect a read that began before the state machine was reset. */
   restarts: number;
   checkpointing: Promise<void> | undefined;
-  /** the machine stands still (its log is about to be cut) */
+  /** The state machine is paused because its log is about to be truncated. */
   isPaused: boolean;
 }
 
@@ -69,7 +69,7 @@ export class LogSite {
   readonly #watcher: SiteWatcher;
   life: Life | undefined;
   isBooting = false;
-  /** a snapshot is being written that the site begins with */
+  /** Whether the site's initial snapshot is being written. */
   isBeginning = false;
   #firstMode: 'APPEND' | 'RAW_WRITE' = 'RAW_WRITE';
   #incarnation = 0;

@@ -12,7 +12,7 @@ export interface TrueEntry {
   readonly kind: EntryKind;
   readonly endLsn: Lsn;
   readonly scn: Scn;
-  /** state of the machine after this entry */
+  /** The state machine's hash after this entry. */
   readonly hash: number;
   isAcked: boolean;
 }
@@ -24,7 +24,7 @@ export const machineHash = (before: number, kind: EntryKind, scn: Scn, body: Uin
 export class Truth {
   readonly entries: TrueEntry[] = [];
   readonly boundaries = new Map<Lsn, LogPosition>();
-  /** acknowledged entries that failovers gave up, as reported */
+  /** Counts acknowledged entries that failovers reported as lost. */
   lostAcked = 0;
   #nextSerial = 1;
 

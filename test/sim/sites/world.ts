@@ -41,7 +41,7 @@ const stepsMax = 400_000;
 export interface RunResult {
   readonly seed: number;
   readonly steps: number;
-  /** of everything that happened: equal seeds give equal hashes */
+  /** A hash of all events. Equal seeds give equal hashes. */
   readonly hash: number;
   readonly acked: number;
   readonly switchovers: number;
@@ -62,13 +62,13 @@ export class LogWorld implements SiteWatcher {
   primary: LogSite;
   standby: LogSite;
   isHealing = false;
-  /** what happened since the invariants were looked at last */
+  /** The events since the last invariant check. */
   facts: Facts = noFacts();
   #hash = 0;
   #broken: unknown;
   #pullId = 0;
   #pullBusyUntil = 0;
-  /** groups of each site that were seen durable, by the end of the last one */
+  /** The end of the last group observed as durable at each site. */
   readonly #verified = new Map<LogSite, LogPosition>();
   readonly #invariants: readonly Invariant[];
 

@@ -8,7 +8,7 @@ import { assert, must } from '../../../src/base/assert.ts';
 
 export interface RegisterOperation {
   readonly kind: 'read' | 'write';
-  /** what was written, or what was read; null: nothing yet */
+  /** The value written or read. Null means that nothing was written yet. */
   readonly value: string | number | null;
   readonly calledAt: number;
   /** Infinity: no answer came */
@@ -19,9 +19,9 @@ export interface RegisterOperation {
 export type LinearizableVerdict = 'yes' | 'no' | 'gaveUp';
 
 interface Node {
-  /** index of the operation */
+  /** The index of the operation. */
   readonly operation: number;
-  /** the return of a call; undefined for a return */
+  /** For a call, its matching return. Undefined for a return. */
   match: Node | undefined;
   previous: Node | undefined;
   next: Node | undefined;

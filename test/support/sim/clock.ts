@@ -13,9 +13,9 @@ export function simClock(loop: SimTime, skewMicros = 0): Clock {
 
 /** How a machine's clocks go wrong. */
 export interface ClockFaults {
-  /** monotonic milliseconds per true millisecond */
+  /** Monotonic milliseconds per millisecond of true time. */
   readonly rate: number;
-  /** how far the wall clock is off; it may jump */
+  /** The offset of the wall clock, which may jump. */
   skewMicros: number;
 }
 

@@ -26,9 +26,9 @@ class SimFile {
   cached: Uint8Array = new Uint8Array(0);
   durable: Uint8Array = new Uint8Array(0);
   readonly dirty = new Set<number>();
-  /** counts what reached the platter */
+  /** Advances when data reaches stable storage. */
   version = nextVersion++;
-  /** by page, how many more reads of it fail; Infinity: it is lost until it is written whole */
+  /** The remaining read failures per page. Infinity means that the page is lost until fully rewritten. */
   readonly unreadable = new Map<number, number>();
 
   /** The unreadable pages that these bytes touch. */
@@ -128,24 +128,24 @@ export class SimDisk {
   readonly #random: SimRandom;
   #entries: Entries = new Map();
   #durableEntries: Entries = new Map();
-  /** directory changes under way, oldest first */
+  /** Directory changes in progress, oldest first. */
   #pendingEntries: ((entries: Entries) => void)[] = [];
   #incarnation = 0;
-  /** writes under way */
+  /** The writes in progress. */
   readonly #writes = new Set<PendingWrite>();
-  /** the next writes that would need new room fail with ENOSPC */
+  /** Writes that need more space fail with ENOSPC. */
   isFull = false;
-  /** every write fails with EIO */
+  /** Every write fails with EIO. */
   isFailing = false;
-  /** what a failed write wrote stays in the page cache, and is called clean */
+  /** The data of a failed write stays in the page cache and is marked clean. */
   keepsFailed = true;
-  /** milliseconds a call takes at least and at most */
+  /** The minimum and maximum duration of a call, in milliseconds. */
   latency: readonly [number, number] = [0.05, 0.3];
-  /** called in the middle of the write that is `writes` from now */
+  /** Calls `spring` in the middle of a write, `writes` writes from now. */
   trap: { writes: number; readonly spring: () => void } | undefined;
-  /** calls complete no earlier than this */
+  /** No call completes before this time. */
   stalledUntil = 0;
-  /** called when a read fails */
+  /** Called when a read fails. */
   onFailedRead: ((isLost: boolean) => void) | undefined;
 
   constructor(loop: SimTime, random: SimRandom) {

@@ -7,7 +7,7 @@ import { settle } from './settle.ts';
 
 /** What simulated parts need of time. */
 export interface SimTime {
-  /** milliseconds since the simulation began */
+  /** Milliseconds since the simulation began. */
   readonly now: number;
   /** Runs `run` in `delayMs`. Returns the cancellation. */
   after(delayMs: number, run: () => void): () => void;
@@ -28,12 +28,12 @@ export class EventLoop implements SimTime {
   #now = 0;
   #steps = 0;
 
-  /** milliseconds since the simulation began */
+  /** Milliseconds since the simulation began. */
   get now(): number {
     return this.#now;
   }
 
-  /** events run so far */
+  /** The number of events run so far. */
   get steps(): number {
     return this.#steps;
   }

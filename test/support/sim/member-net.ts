@@ -15,21 +15,21 @@ import type { SimRandom } from './random.ts';
 /** Shares are per thousand messages. */
 export interface NetFaults {
   readonly lost: number;
-  /** delivered twice, the second time after another delay */
+  /** The rate of messages delivered twice, the second time after a further delay. */
   readonly doubled: number;
-  /** of the doubled ones, those whose second delivery is very late */
+  /** Among duplicated messages, the rate of those whose second delivery is very late. */
   readonly doubledLate: number;
-  /** take a multiple of what is normal, up to `slowMsMax` */
+  /** The rate of messages that take a multiple of the normal delay, up to `slowMsMax`. */
   readonly slow: number;
   readonly slowMsMax: number;
-  /** how late a late second delivery may be */
+  /** The maximum delay of a late second delivery. */
   readonly lateMsMax: number;
-  /** one bit differs when it arrives */
+  /** The rate of messages that arrive with one bit flipped. */
   readonly flipped: number;
   readonly delayMsMin: number;
-  /** mean of the exponential part of the delay */
+  /** The mean of the exponential part of the delay. */
   readonly delayMsMean: number;
-  /** a link delivers in the order of sending, log by itself and the rest by itself */
+  /** A link delivers in send order, separately for log messages and all others. */
   readonly isOrdered: boolean;
 }
 
@@ -51,9 +51,9 @@ const linkMessagesMax = 2_048;
 
 /** One connection. */
 interface Way {
-  /** when the last message arrives, if it keeps order */
+  /** When the last message arrives, if delivery is ordered. */
   lastAt: number;
-  /** when everything sent so far has left */
+  /** When all messages sent so far will have been transmitted. */
   freeAt: number;
 }
 
@@ -61,11 +61,11 @@ interface Link {
   readonly from: NodeId;
   readonly to: NodeId;
   isCut: boolean;
-  /** nothing arrives before this */
+  /** No message arrives before this time. */
   cloggedUntil: number;
-  /** larger messages never arrive */
+  /** Larger messages never arrive. */
   bytesMax: number;
-  /** what each of its ways carries */
+  /** The bandwidth of each of the link's two channels. */
   bytesPerMs: number;
   readonly ofLog: Way;
   readonly ofRest: Way;
@@ -95,13 +95,13 @@ export class SimMemberNet {
   readonly #ports = new Map<NodeId, Port>();
   readonly #links = new Map<string, Link>();
   faults: NetFaults = perfectNet;
-  /** damaged frames reach the codec, as if the transport had no check of its own */
+  /** Corrupt frames reach the codec, as if the transport had no integrity check. */
   passesDamaged = false;
-  /** sees every message at the moment it is sent */
+  /** Called for every message when it is sent. */
   onSend: ((from: NodeId, to: NodeId, payload: Uint8Array) => void) | undefined;
-  /** messages that never leave */
+  /** Returns true to drop a message at the sender. */
   loses: ((from: NodeId, to: NodeId, payload: Uint8Array) => boolean) | undefined;
-  /** sees every message that reaches a process */
+  /** Called for every message that reaches a process. */
   onDeliver: ((from: NodeId, to: NodeId, payload: Uint8Array) => void) | undefined;
   sent = 0;
   constructor(time: SimTime, random: SimRandom) {
@@ -232,7 +232,7 @@ export class SimMemberNet {
   #delay(): number {
     const { delayMsMin, delayMsMean, slow, slowMsMax } = this.faults;
     if (slow > 0 && this.#random.between(0, 999) < slow) return this.#random.between(1, slowMsMax);
-    // in tenths of microseconds, so that no platform's logarithm shifts an event
+    // Round to 0.1 microseconds, so that platform differences in `Math.log` cannot shift an event.
     const exponential = -Math.log((this.#random.between(0, 65_535) + 1) / 65_537) * delayMsMean;
     return delayMsMin + Math.round(exponential * 10_000) / 10_000;
   }

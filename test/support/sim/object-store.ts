@@ -23,11 +23,11 @@ export function drawsOf(seed: number): Draw {
 }
 
 export interface StoreFaults {
-  /** share of requests that fail without effect */
+  /** The fraction of requests that fail without effect. */
   readonly refused: number;
-  /** share of writes that take effect and whose answer is lost */
+  /** The fraction of writes that take effect but whose response is lost. */
   readonly answerLost: number;
-  /** share of writes that take effect long after their writer was told that nobody knows */
+  /** The fraction of writes that take effect long after their outcome was reported as unknown. */
   readonly late: number;
   readonly latencyMsMax: number;
 }
@@ -36,7 +36,7 @@ export const noFaults: StoreFaults = { refused: 0, answerLost: 0, late: 0, laten
 
 export class SimulatedMedium {
   readonly objects = new Map<string, Uint8Array>();
-  /** keys in the order in which they were first written */
+  /** The keys, in order of first write. */
   readonly history: string[] = [];
 
   putIfAbsent(key: string, bytes: Uint8Array): 'created' | 'exists' {
@@ -60,7 +60,7 @@ export class SimulatedStore implements ObjectStore {
   readonly #time: VirtualTime;
   readonly #draw: Draw;
   faults: StoreFaults;
-  /** decides the fate of the process at its n-th request */
+  /** Decides what happens to the process at its n-th request. */
   fateOf: (request: number) => WriteFate = () => 'normal';
   requests = 0;
   #isDead = false;

@@ -7,9 +7,9 @@ import type { SimTime } from './event-loop.ts';
 export class ProcessTime implements SimTime {
   readonly #time: SimTime;
   #pausedUntil = 0;
-  /** until when a pause may have delayed a timer */
+  /** Until this time, a timer may be late because of a pause. */
   lateUntil = 0;
-  /** the last suspension: what the clocks show during it, and when it ends */
+  /** The clock reading during the last suspension, and the time at which the suspension ends. */
   #frozenAt = 0;
   #wakesAt = 0;
 

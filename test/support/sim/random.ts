@@ -28,7 +28,7 @@ export class SimRandom implements Random {
     this.#d = draw();
   }
 
-  /** uniform in [0, 2^32) */
+  /** Returns a uniform integer in [0, 2^32). */
   next(): number {
     const result = Math.imul(rotate(Math.imul(this.#b, 5), 7), 9) >>> 0;
     const before = this.#b;
@@ -41,12 +41,12 @@ export class SimRandom implements Random {
     return result;
   }
 
-  /** uniform in [from, to] */
+  /** Returns a uniform integer in [from, to]. */
   between(from: number, to: number): number {
     return from + (this.next() % (to - from + 1));
   }
 
-  /** true in `count` of `outOf` cases */
+  /** Returns true with probability `count` / `outOf`. */
   chance(count: number, outOf: number): boolean {
     return this.next() % outOf < count;
   }

@@ -10,12 +10,12 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ObjectDirectory } from '../../../src/archive/file/object-directory.ts';
 
 const client = vi.hoisted(() => ({
-  /** paths that were not found */
+  /** Paths that were not found. */
   missing: new Set<string>(),
-  /** opening a directory drops the lookups cached under it */
+  /** Opening a directory drops the lookups cached under it. */
   closeToOpen: true,
   readOnly: false,
-  /** of the file system, as `statfs` reports it */
+  /** The file system type, as `statfs` reports it. */
   type: 0,
   listings: 0,
 }));

@@ -118,7 +118,7 @@ test('a segment of another tenant under the right name is refused', async () => 
   if (decoded.kind !== 'segment') throw new Error('a segment');
   const foreign = encodeSegment({ ...decoded.header, stream: logStreamId(1002) }, decoded.body);
   world.medium.objects.set(key, foreign);
-  // its hash is not the manifest's, so the name alone does not pass it on
+  // The segment has the right name, but it is rejected because its hash differs from the manifest's.
   expect(await readThrough(world)).toMatchObject({ code: 'OBS_ARCHIVE_CORRUPT' });
 });
 
@@ -151,7 +151,7 @@ test('a reader finds its tenant by incarnation, by name, or alone, and is told w
   await world.time.run(1_000);
   await expect(reader({ name: 't' })).rejects.toMatchObject({ code: 'OBS_ARCHIVE_TENANT_AMBIGUOUS' });
   expect((await reader({ incarnation: 'c0ffee' })).tenant).toEqual(tenant);
-  // people can only tell them apart by what the refusal printed
+  // Users can distinguish the tenants only by what the error message printed.
   expect((await reader({ name: 'c0ffee' })).tenant).toEqual(tenant);
   expect((await reader({ name: 'second' })).tenant).toMatchObject({ name: 't', incarnation: 'second' });
 });

@@ -55,9 +55,9 @@ class SlowMedia {
   #wakeAt: number | null = null;
   #runs = 0;
   bytesPerSecond: number;
-  /** requests that ended before their bytes had arrived */
+  /** Counts requests that ended before their bytes had arrived. */
   timeouts = 0;
-  /** the most segments that were in flight at once, and the times of the manifests */
+  /** The peak number of segments in flight, and the times of the manifests. */
   sentMax = 0;
   readonly manifestsAt: number[] = [];
 

@@ -47,7 +47,7 @@ test('a hint in a literal makes no read weak', () => {
 });
 
 test.each([
-  // kind, then: with autocommit, without it before the first write, in a transaction
+  // Columns: kind, with autocommit, without autocommit before the first write, in a transaction.
   ['read', 'resend', 'resend', 'transaction-lost'],
   ['change', 'outcome-unknown', 'resend', 'transaction-lost'],
   ['session', 'resend', 'resend', 'outcome-unknown'],

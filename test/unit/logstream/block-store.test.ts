@@ -22,9 +22,9 @@ class MemoryDisk {
   readonly files = new Map<string, Uint8Array>();
   readonly done: string[] = [];
   fullWith: 'ENOSPC' | 'EDQUOT' | undefined;
-  /** zero-filling waits for this */
+  /** Zero-filling waits for this promise. */
   gate: Promise<void> | undefined;
-  /** the system took what was written, and failed to bring it to the disk */
+  /** The OS accepts the write but fails to flush it to disk. */
   flushFailsWith: 'ENOSPC' | 'EIO' | undefined;
 
   readonly disk = {
@@ -83,7 +83,7 @@ function rig(bytes = blockBytes) {
   const memory = new MemoryDisk();
   const clock = new ManualClock();
   const store = new BlockStore({ ...options(memory, bytes), clock });
-  /** a write that waits for room */
+  /** Starts a write that waits for free space. */
   const waiting = async (fullWith: 'ENOSPC' | 'EDQUOT' = 'ENOSPC') => {
     memory.fullWith = fullWith;
     const outcome = store.append(at(1), [log(100)]).then(

@@ -45,7 +45,7 @@ function rig(seed: number, blockBytes = 65_536) {
         onFatal: error => fatal.push(error),
       }),
     );
-  /** ends the process when its disk has failed it */
+  /** Ends the process after a disk failure. */
   const die = async () => {
     await new Promise(resolve => setImmediate(resolve));
     while (fatal.length === 0) must((await loop.step()) || undefined, 'an event');

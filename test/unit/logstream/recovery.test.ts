@@ -20,7 +20,7 @@ const room = blockBytes - 4_096;
 const code = (expected: string) => expect.objectContaining({ code: expected });
 
 let place: LogPlace;
-/** the same log, whole */
+/** An intact copy of the same log. */
 let whole: LogStream;
 let end: LogPosition;
 

@@ -11,7 +11,7 @@ import { SimRandom } from '../../support/sim/random.ts';
 interface Twin {
   readonly disk: Disk;
   readonly root: string;
-  /** waits for a call; the simulated disk needs its time to pass */
+  /** Waits for a call. The simulated disk needs its clock to be advanced meanwhile. */
   readonly run: <T>(call: Promise<T>) => Promise<T>;
 }
 

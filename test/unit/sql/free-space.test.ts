@@ -11,7 +11,7 @@ import { rootPassword } from '../../support/front-end.ts';
 import { outcomeOf, rows, runOnce, TenantSite } from '../../support/tenant-site.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
 
-/** in the first page of an SQLite file */
+/** The offset is within the first page of an SQLite file. */
 const databaseSizeOffset = 28;
 
 let server: WholeFrontEnd;
@@ -82,7 +82,7 @@ test('OPTIMIZE and ANALYZE answer a row for each table, and what is wrong with o
 
 test('a tool that asks for each table has the database written once', async () => {
   const session = server.site.engine.openSession();
-  // a VACUUM raises it by one
+  // A VACUUM increments the schema version.
   const version = async () => Number((await rows(session, 'PRAGMA schema_version'))[0]?.[0]);
   const before = await version();
   await client.query('OPTIMIZE TABLE t');

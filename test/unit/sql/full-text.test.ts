@@ -79,7 +79,7 @@ test('commands keep what is found, and need the right to delete', async () => {
   const writer = await connect('writer', 'pw');
   try {
     await writer.query("INSERT INTO docs (body) VALUES ('docs')");
-    // another table for SQLite, and none that is there
+    // SQLite treats `ä` as a different table from `Ä`, so it does not exist.
     await root.query('CREATE VIRTUAL TABLE `Ä` USING fts5(a)');
     await expect(writer.query('INSERT INTO `ä` (a) VALUES (1)')).rejects.toMatchObject({ errno: 1146 });
     for (const sql of [

@@ -140,7 +140,7 @@ test('a result that is too large among several is an error that continues their 
   do packets.push(await client.next());
   while (!isError(packets.at(-1)));
   expect(packets.map(packet => packet?.sequence)).toEqual([1, 2, 3, 4, 5]);
-  // the third is not run, and the connection goes on
+  // The third statement is not run, and the connection stays usable.
   client.command(command.ping);
   expect(isOk(await client.next())).toBe(true);
   await client.close();
@@ -194,7 +194,7 @@ test('connections that do not log in make room for those that do, oldest first',
   expect(small.frontEnd.connectionCount).toBe(3);
   const third = await logIn();
   expect(await newer.next()).toBeUndefined();
-  // nobody who has logged in goes, not even while logging in as somebody else
+  // An authenticated connection is never evicted, even while it is changing user.
   first.command(command.changeUser, 'root@acme\0\0\0');
   expect((await first.next())?.payload[0]).toBe(0xfe);
   const refused = new WireClient(small.port);

@@ -106,7 +106,7 @@ test('a restore commits with the locks of its tables, also without autocommit', 
   await client.query('INSERT INTO t VALUES (3)');
   await client.query('UNLOCK TABLES');
   await client.query('INSERT INTO t VALUES (4)');
-  // nothing is locked any more: neither by that, nor behind a BEGIN
+  // No table remains locked after UNLOCK TABLES or after BEGIN.
   await client.query('UNLOCK TABLES');
   await client.query('ROLLBACK');
   await client.query('LOCK TABLES t WRITE');
@@ -132,7 +132,7 @@ test('tables that are locked to be read show one state until they are unlocked; 
     rows++;
     expect(await count()).toBe(rows);
   }
-  // a dump may take its snapshot under the lock, and go on with it
+  // A dump may take its snapshot under the lock and keep using it afterwards.
   await client.query('FLUSH TABLES WITH READ LOCK');
   await client.query('START TRANSACTION WITH CONSISTENT SNAPSHOT');
   expect(await count()).toBe(rows);
@@ -190,7 +190,7 @@ test('foreign keys are switched off before a transaction writes, or not at all',
     expect(await checks()).toBe(1);
     await client.query('ROLLBACK');
   }
-  // as clients empty a database, or load fixtures
+  // Clients do this to empty a database or load fixtures.
   for (const end of ['ROLLBACK', 'COMMIT']) {
     await client.query('BEGIN');
     await client.query('SELECT id FROM parent');
@@ -240,7 +240,7 @@ test.each([0, 1])(
     const missing = { errno: 1305, message: 'SAVEPOINT s does not exist' };
     await expect(client.query('ROLLBACK TO SAVEPOINT s')).rejects.toMatchObject(missing);
     await expect(client.query('RELEASE SAVEPOINT s')).rejects.toMatchObject(missing);
-    // nothing was begun for them: others write
+    // The failed statements began no transaction, so other connections can write.
     const other = await connect();
     await other.query('INSERT INTO t VALUES (4)');
     other.destroy();

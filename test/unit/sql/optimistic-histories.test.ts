@@ -28,7 +28,7 @@ const statementErrors = new Set([1062, 1452, 1305]);
 interface Transaction {
   readonly name: string;
   readonly statements: readonly string[];
-  /** undefined where the level does not promise that the result holds at the commit */
+  /** Undefined where the isolation level does not guarantee that the result still holds at commit. */
   shown: unknown[];
   end: 'acknowledged' | 'refused' | 'unknown';
   errno?: number;

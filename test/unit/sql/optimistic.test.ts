@@ -11,7 +11,7 @@ import { rowsOf, useSqlClients } from '../../support/sql-clients.ts';
 const { connect, site } = useSqlClients();
 const conflict = { errno: 1213, sqlState: '40001' };
 const levels = ['READ COMMITTED', 'REPEATABLE READ', 'SERIALIZABLE'];
-/** in autocommit mode; its writes fail if a transaction holds the writer */
+/** This connection uses autocommit. Its writes fail if a transaction holds the writer. */
 let other: Connection;
 
 async function at(level: string, ...statements: string[]): Promise<Connection> {

@@ -18,7 +18,7 @@ test('pieces of long data count for the memory they take, however short they are
   prepared.addLongData(statement.id, 0, new Uint8Array(0));
   expect(isObError(statement.longDataError, 'OBS_SQL_LONG_DATA')).toBe(true);
   expect(statement.longData.get(0)).toHaveLength(10);
-  // all of it is given back
+  // Dropping the long data releases all of its memory.
   prepared.dropLongData(statement);
   fill();
   expect(statement.longDataError).toBeNull();

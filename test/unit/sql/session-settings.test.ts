@@ -17,7 +17,7 @@ test('the variables of a session are bounded in bytes together, whatever they ho
     expect(settings.userVariable('b')).toBeNull();
   }
   expect(() => set(settings, 'n'.repeat(half), 1)).toThrow(/limit of 16777216 bytes/);
-  // another value takes the place of the one before
+  // A new value replaces the previous one.
   set(settings, 'a', 'y'.repeat(half));
   set(settings, 'a', null);
   set(settings, 'b', new Uint8Array(half));

@@ -31,7 +31,7 @@ interface Rig {
   readonly store: SysClient;
   readonly tables: SysTables;
   readonly bodies: string[];
-  /** fates of the next calls; then all arrive */
+  /** The outcomes of the next calls. All later calls are delivered. */
   readonly fates: Fate[];
   local: SysStore | null;
 }

@@ -157,7 +157,7 @@ test('no other PRAGMA that SQLite has as a table writes when it is read', () => 
     try {
       connection.prepare(`SELECT * FROM pragma_${name}`).all();
     } catch (error) {
-      // most of those that act are no tables
+      // Most pragmas with side effects have no table-valued form.
       expect(String(error)).toContain('no such table');
     }
     return statSync(`${path}-wal`).size > 0;

@@ -20,7 +20,7 @@ const itsWords: readonly PalfMessage['kind'][] = [
 ];
 
 export const a1: MakeInvariant = world => {
-  /** what each node ever promised, also one whose volume was lost since */
+  /** The highest promise of each node, including nodes that have since lost their volume. */
   const promised = new Map<NodeId, number>();
   return {
     afterEvent() {

@@ -12,7 +12,7 @@ const nameOf = ({ version }: ConfigRecord): string => `${version.proposalId}.${v
 
 export const a3: MakeInvariant = world => {
   let newest: ConfigRecord | undefined;
-  /** records that take a degraded replica back, and who made them */
+  /** The records that upgrade a degraded replica, with the node that created each. */
   const upgrades = new Map<string, { readonly maker: NodeId; readonly record: ConfigRecord }>();
   const mayLead = (self: NodeId): boolean => {
     if (newest === undefined || !newest.degraded.includes(self)) return true;

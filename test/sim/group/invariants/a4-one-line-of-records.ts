@@ -10,7 +10,7 @@ import { newRecords } from './records.ts';
 const nameOf = ({ version }: ConfigRecord): string => `${version.proposalId}.${version.sequence}`;
 
 export const a4: MakeInvariant = world => {
-  /** what each record was made from */
+  /** The record from which each record was derived. */
   const parents = new Map<string, string>();
   const descends = (name: string, from: string): boolean => {
     for (let at: string | undefined = name; at !== undefined; at = parents.get(at))

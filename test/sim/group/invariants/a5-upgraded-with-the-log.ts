@@ -9,9 +9,9 @@ import { hold, type MakeInvariant } from './invariant.ts';
 import { newRecords } from './records.ts';
 
 export const a5: MakeInvariant = world => {
-  /** records that take a replica back: what was committed then */
+  /** For each record that upgrades a replica, the committed LSN at its creation. */
   const upgrades = new Map<string, { readonly node: NodeId; readonly committed: Lsn }>();
-  /** what each node had committed at which time, of its own clock */
+  /** Each node's committed LSN over time, by its own clock. */
   const histories = new Map<NodeId, { readonly at: number; readonly end: Lsn }[]>();
   return {
     afterEvent() {

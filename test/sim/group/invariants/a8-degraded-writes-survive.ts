@@ -4,7 +4,7 @@ import type { Branch } from '../truth.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const a8: MakeInvariant = world => {
-  /** the furthest such write of each history */
+  /** The end of the last write acknowledged while degraded, per branch. */
   const acked = new Map<Branch, Lsn>();
   return {
     afterEvent() {

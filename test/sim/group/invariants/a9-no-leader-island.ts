@@ -10,7 +10,7 @@ export const a9: MakeInvariant = world => {
   const { arbitration, leaseMs, renewMs } = world.options;
   if (arbitration === null) return {};
   const conditions = new Conditions(world);
-  /** those that let go and cannot reach the root service since */
+  /** Nodes that gave up leadership and have been unable to reach the root service since. */
   const silent = new Set<NodeId>();
   return {
     afterEvent() {

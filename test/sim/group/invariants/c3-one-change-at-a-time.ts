@@ -10,9 +10,9 @@ import { hold, type MakeInvariant } from './invariant.ts';
 import { newRecords } from './records.ts';
 
 export const c3: MakeInvariant = world => {
-  /** barriers of the records that leaders sent */
+  /** The barriers of the records that leaders sent. */
   const barriers = new Map<string, number>();
-  /** the newest record that each replica ever held, also one whose volume was lost since */
+  /** The newest record that each replica ever held, even if it has since lost its volume. */
   const held = new Map<NodeId, ConfigVersion>();
   return {
     afterEvent() {

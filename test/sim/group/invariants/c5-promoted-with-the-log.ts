@@ -10,7 +10,7 @@ import { newRecords } from './records.ts';
 const catchUpBytesMax = 1_048_576;
 
 export const c5: MakeInvariant = world => {
-  /** what was committed when a record that promotes somebody was made */
+  /** For each record that promotes a replica, the committed LSN at its creation. */
   const promotions = new Map<string, { readonly node: NodeId; readonly committed: Lsn }>();
   return {
     afterEvent() {

@@ -10,15 +10,15 @@ import type { GroupWorld } from '../world.ts';
 
 interface Known {
   readonly startedAt: number;
-  /** when each other node last showed that it hears this one, or leads it */
+  /** When each other node last showed that it receives this node's messages or is its leader. */
   readonly heardAt: Map<NodeId, number>;
-  /** answers to this node as a leader or candidate */
+  /** When each node last responded to this node as a leader or candidate. */
   readonly answeredAt: Map<NodeId, number>;
   readonly verdicts: Map<NodeId, { readonly verdict: Verdict; readonly at: number }>;
   isRootReachable: boolean;
-  /** what it has promised, or is about to */
+  /** The proposal that the node has promised or is about to promise. */
   promised: number;
-  /** since when all conditions have held; undefined while they do not */
+  /** The time since which all conditions have held, or undefined while they do not. */
   since: number | undefined;
 }
 

@@ -10,7 +10,7 @@ interface Word {
 }
 
 export const e11: MakeInvariant = world => {
-  /** the lease that each process has given, by its own clock */
+  /** The lease that each process has granted, by its own clock. */
   const words = new Map<NodeId, Word>();
   /**
    * when a question for a lease came, which may come twice: who asks counts from the first time, an answer
@@ -20,9 +20,9 @@ export const e11: MakeInvariant = world => {
     string,
     { readonly first: MonoMs; readonly last: MonoMs; readonly leaseMs: number }
   >();
-  /** when each voter learned that a leader or candidate wants the lease of a proposal no more */
+  /** When each voter learned that a leader or candidate released the lease of a proposal. */
   const letGo = new Map<string, MonoMs>();
-  /** who asked each voter for a promise or a lease in a proposal */
+  /** The node that requested a promise or lease, by voter and proposal. */
   const askedBy = new Map<string, NodeId>();
   const nameOf = (self: NodeId, from: NodeId, message: { proposal: ProposalId; sentAt: MonoMs }) =>
     `${self} ${from} ${message.proposal} ${message.sentAt}`;

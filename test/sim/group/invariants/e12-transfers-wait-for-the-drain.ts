@@ -2,7 +2,7 @@
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const e12: MakeInvariant = world => {
-  /** nodes whose disk was slow at some time in their current term */
+  /** Nodes whose disk was slow at some time in their current term. */
   const slow = new Set();
   return {
     afterEvent() {

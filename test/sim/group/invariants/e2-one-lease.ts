@@ -7,7 +7,7 @@ import { hasParked } from './e10-nothing-outside-the-lease.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const e2: MakeInvariant = world => {
-  /** until when, in simulated time, each node believes that it may lead */
+  /** The simulated time until which each node considers its lease valid. */
   const leases = new Map<NodeId, number>();
   if (world.options.clock.isOutOfBound) return {};
   return {

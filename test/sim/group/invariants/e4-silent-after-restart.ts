@@ -7,7 +7,7 @@ import { shortLeaseMs } from '../swarm.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 interface Started {
-  /** what the process had promised when it started */
+  /** The proposal that the process had promised when it started. */
   readonly promised: ProposalId;
   readonly silentMs: number;
 }
@@ -15,9 +15,9 @@ interface Started {
 export const e4: MakeInvariant = world => {
   const { options } = world;
   const leastMs = options.hasShortLeases ? shortLeaseMs(options) : options.leaseMs;
-  /** undefined: it is the only member, or never promised anything */
+  /** The value is undefined if the node is the only member or has never made a promise. */
   const started = new Map<NodeId, Started | undefined>();
-  /** by voter, candidate or leader, and its proposal: the lease that it asks for */
+  /** The requested lease, keyed by voter, candidate or leader, and proposal. */
   const asked = new Map<string, number>();
   return {
     afterEvent() {

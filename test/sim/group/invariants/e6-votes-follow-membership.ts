@@ -8,7 +8,7 @@ import type { PalfMessageOf } from '../../../../src/codec/palf-message.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const e6: MakeInvariant = world => {
-  /** prepares that each node received from those who may not have its vote */
+  /** The prepares that each node received from candidates ineligible for its vote. */
   const unfit = new Map<NodeId, Set<string>>();
   const hear = (self: NodeId, own: ConfigRecord, from: NodeId, message: PalfMessageOf<'prepare'>) => {
     const order = compareVersions(message.version, own.version);

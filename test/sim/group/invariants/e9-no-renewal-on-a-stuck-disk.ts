@@ -25,7 +25,7 @@ export function e9Resting({ nodes, options }: GroupWorld): void {
 }
 
 export const e9: MakeInvariant = world => {
-  /** writes in flight of each process, and when they were asked for on its clock */
+  /** Each process's in-flight writes, with their start times by its own clock. */
   const writes = new Map<NodeId, Map<number, number>>();
   return {
     afterEvent() {

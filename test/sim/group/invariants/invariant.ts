@@ -3,11 +3,11 @@ import type { NodeId } from '../../../../src/base/scalars.ts';
 import type { GroupWorld } from '../world.ts';
 
 export interface Invariant {
-  /** looks at what the last event did; throws a `Violation` */
+  /** Checks the effects of the last event. Throws a `Violation` on failure. */
   readonly afterEvent?: () => void;
-  /** another replica is on that node: nothing binds it that the first one promised */
+  /** Called when a node gets a new replica, which is not bound by the old replica's promises. */
   readonly forget?: (node: NodeId) => void;
-  /** looks at the end of a run */
+  /** Checks the state at the end of a run. */
   readonly atEnd?: () => void;
 }
 

@@ -47,7 +47,7 @@ export function holdOneOrder(
   }
   for (const call of unseen.values()) places.set(call, order.length + 0.5);
   for (const { call, serials } of reads) if (call !== undefined) places.set(call, serials.length);
-  /** of the calls at later places, the one that returned first */
+  /** The call that returned first among those at later positions. */
   let first: ClientCall | undefined;
   const byPlace = Map.groupBy(places.keys(), call => places.get(call) ?? 0);
   for (const [, calls] of [...byPlace].toSorted(([one], [other]) => other - one)) {

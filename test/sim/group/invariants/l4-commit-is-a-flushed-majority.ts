@@ -11,7 +11,7 @@ import { hold, type MakeInvariant } from './invariant.ts';
 
 export const l4: MakeInvariant = world => {
   const starts = new Map<NodeId, { readonly proposal: ProposalId; readonly at: number }>();
-  /** the newest proposal whose record each voter ever held */
+  /** The newest proposal whose record each voter ever held. */
   const heard = new Map<NodeId, number>();
   const hear = (id: NodeId, proposal: number) => heard.set(id, Math.max(proposal, heard.get(id) ?? 0));
   const holders = (members: readonly NodeId[], end: LogPosition) =>

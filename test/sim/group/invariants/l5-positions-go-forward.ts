@@ -30,7 +30,7 @@ export const l5: MakeInvariant = world => ({
  */
 export const l5OverRestart: MakeInvariant = world => {
   const committed = new Map<GroupNode, number>();
-  /** told at the end, so that the harm it does to others is told first, by the invariant that it breaks */
+  /** Reported at the end, so that any invariant that the loss breaks on other nodes fails first. */
   let loss: string | undefined;
   return {
     afterEvent() {

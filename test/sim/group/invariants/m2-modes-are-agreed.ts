@@ -5,7 +5,7 @@ import { hold, type MakeInvariant } from './invariant.ts';
 
 export const m2: MakeInvariant = world => {
   let agreed = 0;
-  /** the newest mode that each voter ever held durably, also one whose volume was lost since */
+  /** The newest mode that each voter ever held durably, even if it has since lost its volume. */
   const held = new Map<NodeId, number>();
   const hear = (id: NodeId, version: number) => {
     held.set(id, Math.max(held.get(id) ?? 0, version));

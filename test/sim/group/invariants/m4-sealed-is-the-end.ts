@@ -14,7 +14,7 @@ interface Seal {
 }
 
 export const m4: MakeInvariant = world => {
-  /** the mode version in which each write was taken */
+  /** The mode version in which each write was accepted. */
   const modes = new Map<number, number>();
   const seals: Seal[] = [];
   return {

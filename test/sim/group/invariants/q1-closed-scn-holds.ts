@@ -13,7 +13,7 @@ interface Origin {
 export const q1: MakeInvariant = world => {
   if (world.options.quiescence === null) return {};
   const claims: (Origin & { readonly end: number; closed: number })[] = [];
-  /** of the entries that were not applied anywhere yet, by their serial number */
+  /** The origins of entries that no node has applied yet, by serial number. */
   const origins = new Map<number, Origin>();
   return {
     afterEvent() {

@@ -10,7 +10,7 @@ import { hold, type MakeInvariant } from './invariant.ts';
 interface Parking {
   readonly life: Life;
   readonly leader: GroupNode;
-  /** by the follower's clock */
+  /** Measured by the follower's clock. */
   endedAt?: MonoMs;
 }
 

@@ -7,7 +7,7 @@ import type { Life } from '../node.ts';
 import { hold, type MakeInvariant } from './invariant.ts';
 
 export const q6: MakeInvariant = world => {
-  /** when a grant last found each process with its lease */
+  /** When each process last received a grant while holding its lease. */
   const heldAt = new WeakMap<Life, number>();
   return {
     afterEvent() {

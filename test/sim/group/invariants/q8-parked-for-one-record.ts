@@ -11,9 +11,9 @@ const isUnder = (view: PalfView, offer: QuiesceOffer | null | undefined): boolea
   view.promised === offer?.proposal && compareVersions(view.config.version, offer.version) === 0;
 
 export const q8: MakeInvariant = world => {
-  /** by leader and follower: the last offer */
+  /** The last offer, keyed by leader and follower. */
   const made = new Map<string, QuiesceOffer | null>();
-  /** by follower, and by leader and follower: the last offer that was accepted */
+  /** The last accepted offer, keyed both by follower and by leader and follower. */
   const taken = new Map<string, { readonly offer: QuiesceOffer; readonly isPrevious: boolean }>();
   return {
     afterEvent() {

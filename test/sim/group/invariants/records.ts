@@ -8,9 +8,9 @@ interface NewRecord {
   readonly node: GroupNode;
   readonly step: NodeStep;
   readonly record: ConfigRecord;
-  /** what the record is a change of */
+  /** The record that this one replaces. */
   readonly previous: ConfigRecord;
-  /** the first one of a new proposal */
+  /** Whether this is the first record of a new proposal. */
   readonly isStart: boolean;
 }
 

@@ -6,7 +6,7 @@ import type { World } from '../world.ts';
 
 export interface RoleInvariant {
   readonly id: string;
-  /** what is broken, or null */
+  /** Returns a description of the violation, or null. */
   check(world: World): string | null;
   atRest?(world: World): string | null;
 }

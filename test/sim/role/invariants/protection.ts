@@ -24,7 +24,7 @@ export class ProtectionInvariants {
   readonly #model: ProtectionModel;
   readonly #counts: Record<string, number> = {};
   readonly #settings = new Map<ModelSite, string>();
-  /** when an operator's setting, or a seal, was stored at a primary */
+  /** The times at which a primary stored an operator's setting or a seal. */
   readonly #changes: number[] = [];
   readonly #judged = new Set<ModelSite>();
   readonly #leaseAskedAt = new Map<ModelSite, number>();

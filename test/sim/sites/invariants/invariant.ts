@@ -9,15 +9,15 @@ import type { LogWorld } from '../world.ts';
 
 /** What happened in one event. */
 export interface Facts {
-  /** clients were told that these are committed */
+  /** Entries acknowledged to clients as committed. */
   readonly acks: { readonly site: LogSite; readonly entry: TrueEntry }[];
-  /** sites said that their log is committed up to `end`; `missing`: what the platter lacks of it */
+  /** Reports that a site's log is committed up to `end`. `missing` describes any part not on disk. */
   readonly commits: { readonly site: LogSite; readonly end: LogPosition; readonly missing?: string }[];
-  /** group boundaries seen on a site's platter */
+  /** Group boundaries seen on a site's disk. */
   readonly boundaries: { readonly site: LogSite; readonly at: LogPosition }[];
-  /** entries tried where the access mode forbids them */
+  /** Appends attempted in an access mode that forbids them. */
   readonly probes: { readonly site: LogSite; readonly accessMode: AccessMode; readonly isTaken: boolean }[];
-  /** entries that a crash of the primary took out of the history */
+  /** Entries that a crash of the primary removed from the history. */
   readonly cuts: TrueEntry[];
   readonly opened: LogSite[];
   readonly applied: {
@@ -25,16 +25,16 @@ export interface Facts {
     readonly entry: LogEntry;
     readonly before: MachineState;
     readonly after: MachineState;
-    /** what the history has at this place */
+    /** The entry that the history has at this position. */
     readonly expected: TrueEntry | undefined;
   }[];
   readonly flashbacks: {
     readonly site: LogSite;
     readonly kept: LogPosition;
     readonly target: Scn;
-    /** it should have been refused: the database holds everything below this */
+    /** Set if the flashback should have been refused: the database holds everything below this LSN. */
     readonly below?: Lsn;
-    /** where the other site's history was cut */
+    /** The position at which the other site's history was truncated. */
     readonly mustBe?: LogPosition;
   }[];
 }
@@ -51,9 +51,9 @@ export const noFacts = (): Facts => ({
 });
 
 export interface Invariant {
-  /** looks at what the last event did; throws a `Violation` */
+  /** Checks the effects of the last event. Throws a `Violation` on failure. */
   readonly afterEvent?: () => void;
-  /** looks at the end of a run */
+  /** Checks the state at the end of a run. */
   readonly atEnd?: () => void;
 }
 

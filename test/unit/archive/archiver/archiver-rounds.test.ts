@@ -294,7 +294,7 @@ test('a new round is begun though other manifests of this archiver come before i
   first.close();
   const next = world.archiver(log, world.store('b'), { newRound: true, epoch: roleEpoch(2) });
   next.start();
-  // the claim
+  // Let the new archiver write its claim.
   await world.time.run(1_000);
   world.write(log, 5);
   await world.time.run(1_000);

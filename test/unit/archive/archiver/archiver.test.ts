@@ -75,13 +75,13 @@ test('a backlog is sent in segments side by side that one manifest names', async
   const archiver = world.archiver(log, world.store('a'));
   archiver.start();
   const flushed = archiver.flushTo(end.lsn, 60_000).then(() => 'done');
-  // large runs are compressed by other threads, outside of virtual time
+  // Other threads compress large runs, outside virtual time.
   const turn = async () => {
     await world.time.run(1);
     return 'not yet';
   };
   while ((await Promise.race([flushed, turn()])) !== 'done') await new Promise(setImmediate);
-  // a claim, four segments, and what was left
+  // There is one manifest for the claim, one for four segments and one for the remainder.
   expect(manifestsIn(world)).toBe(3);
   expect((await world.time.until(chainOf(world))).state.segments.length).toBe(5);
   expect(must(archiver.status().round, 'a round').inputBytes).toBe(end.lsn);
@@ -260,7 +260,7 @@ test('a seal is the exact end: the same seal again is fine, nothing follows but 
   ).rejects.toMatchObject({
     code: 'OBS_ARCHIVE_SEALED',
   });
-  // a restarted archiver of the same epoch keeps quiet as well
+  // A restarted archiver of the same epoch writes nothing either.
   const restarted = world.archiver(log, world.store('b'));
   restarted.start();
   await world.time.run(60_000);

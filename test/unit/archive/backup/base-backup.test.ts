@@ -132,14 +132,14 @@ test('a restore starts from the newest backup that reaches its target', async ()
   expect(plan(null)).toEqual({ kind: 'plan', backup: second });
   expect(plan(second.minimum.scn)).toEqual({ kind: 'plan', backup: second });
   expect(plan(second.minimum.scn - 1)).toEqual({ kind: 'plan', backup: first });
-  // the log is there from its first byte on: what was before the first backup is not lost by taking one
+  // The log is archived from its first byte, so points before the first backup remain restorable.
   expect(plan(first.minimum.scn - 1)).toEqual({ kind: 'plan', backup: null });
   expect(planRestore([], head, null)).toEqual({ kind: 'plan', backup: null });
   const end = must(head.end, 'an end').scn;
   const beyond = { kind: 'impossible', backup: null, from: 0, to: end };
   expect(plan(end + 1)).toEqual(beyond);
   expect(planRestore([], head, scn(end + 1))).toEqual(beyond);
-  // log before the second backup is gone
+  // The log before the second backup has been deleted.
   const begin = must(log.positions()[12], 'a position');
   expect(planRestore([first, second], { begin, end: head.end }, first.minimum.scn)).toEqual({
     kind: 'impossible',
@@ -162,7 +162,7 @@ test('a backup with log that a failover cut off is no choice, whether new log ha
     return world.time.until(chooseBackup(store, reader, head, until === null ? null : scn(until)));
   };
   expect(await choose(null)).toEqual(second);
-  // the second backup starts before the cut and is whole after it
+  // The second backup starts before the fork point and completes after it.
   const cut = must(log.positions()[17], 'a position');
   const newLog = log.copyUpTo(cut.lsn, 2);
   const opening = { epoch: roleEpoch(2), siteId: 'south', operationId: 'failover', openedAt: cut };

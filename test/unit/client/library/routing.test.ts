@@ -14,7 +14,7 @@ import { startWholeFrontEnd, type WholeFrontEnd } from '../../../support/whole-f
 const proxyKey = 'the key';
 let a: WholeFrontEnd;
 let b: WholeFrontEnd;
-/** ahead of the clock, so that no replica lags unless a test says so */
+/** This SCN is ahead of the clock, so that no replica lags unless a test makes it lag. */
 const scn = (Date.now() + 3_600_000) * 1_000;
 
 beforeAll(async () => {

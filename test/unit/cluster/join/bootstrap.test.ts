@@ -29,7 +29,7 @@ class Server {
   version = '1.0.0';
   leaseMs = 1200;
   contents: string | null = null;
-  /** durable */
+  /** This state is durable. */
   state: JoinState | null = null;
   cluster: ClusterFile | null = null;
   key: Uint8Array | null = null;
@@ -123,9 +123,9 @@ class World {
   readonly lives = new Map<Server, { ended: boolean }>();
   plans = 0;
   points = 0;
-  /** how long messages take; null: no time */
+  /** Draws the delay of a message. Null means no delay. */
   draw: (() => number) | null = null;
-  /** the point at which somebody crashes, and who: the one whose point it is, or the coordinator */
+  /** The crash point, and which node crashes: the one that reaches the point, or the coordinator. */
   crashAt = 0;
 
   constructor(count: number) {

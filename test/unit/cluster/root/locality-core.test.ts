@@ -51,7 +51,7 @@ interface SimNode {
   leaving: boolean;
   stopped: boolean;
   replica: { readonly id: number; log: number } | null;
-  /** the newest look of a root service at the stream through this node */
+  /** The newest root service probe of the stream through this node. */
   fence: number;
 }
 
@@ -63,20 +63,20 @@ class SimCluster {
   readonly draw: () => number;
   members: NodeId[] = [];
   learners: NodeId[] = [];
-  /** taken away by a task that changes voters, and never set again by it */
+  /** A task that changes the voters removes the arbiter and never restores it. */
   arbiter: NodeId | null = null;
   degraded: NodeId[] = [];
   version = 1;
   leader: NodeId | null;
   end = 100;
-  /** the durable rows of the root service */
+  /** The durable rows of the root service. */
   task: LocalityTask;
   rows: ReplicaRow[] = [];
   nextReplica = 1;
   done = false;
   fences = 0;
   readonly broken: string[] = [];
-  /** orders that are under way to somebody who will get them late */
+  /** In-flight commands that will be delivered late. */
   late: (() => void)[] = [];
 
   constructor(draw: () => number, start: Locality, target: Locality) {

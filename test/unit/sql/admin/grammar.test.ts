@@ -4,7 +4,7 @@ import { ObError } from '../../../../src/base/errors.ts';
 import { parseAdminStatement } from '../../../../src/sql/admin/grammar.ts';
 import { statementText } from '../../../support/statement-text.ts';
 
-/** no LOCALITY, no PRIMARY_ZONE, no ENABLE_ARBITRATION_SERVICE */
+/** The result without LOCALITY, PRIMARY_ZONE or ENABLE_ARBITRATION_SERVICE. */
 const nowhere = { locality: null, primaryZone: null, arbitration: null };
 const parse = (text: string, sys: boolean): unknown => parseAdminStatement(statementText(text), sys);
 

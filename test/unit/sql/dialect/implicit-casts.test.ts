@@ -20,7 +20,7 @@ const valueOf = async (expression: string, ...parameters: (string | number)[]) =
   (await session.run(`SELECT ${expression} FROM t`, parameters)).rows[0]?.[0];
 
 test.each([
-  // text
+  // Text expressions.
   ["CONCAT(UPPER('straße'), LOWER(name))", 'STRAßEémile'],
   ["CONCAT(SUBSTRING(name, 0), '|', SUBSTRING(name, -2), INSERT(name, 2, 3, '-'))", '|leÉ-e'],
   ["CONCAT_WS(' ', price, price * 7, score * 2, ROUND(price * 100))", '1.10 7.70 5 110'],
@@ -30,7 +30,7 @@ test.each([
   ["TRIM(ci) = 'ANN' AND BINARY name <> ''", 1],
   ["TRIM(ci) = BINARY 'ANN'", 0],
   ['RIGHT(name, id - 3)', ''],
-  // numbers
+  // Numeric expressions.
   ['MOD(price, 1)', 0.1],
   ['COALESCE(score, id) + GREATEST(score, id)', 5],
   ["-doc->'$.l[1]' + doc->'$.ok'", -1],
@@ -46,7 +46,7 @@ test.each([
   ['CAST(123456.789 AS DECIMAL(5,2))', 999.99],
   ['id >= ALL (SELECT 1 UNION SELECT NULL)', null],
   ['id > ALL (SELECT 5 FROM t WHERE 0) AND id = ANY (SELECT 1)', 1],
-  // dates
+  // Date expressions.
   ['seen + INTERVAL 1 MONTH', '2024-02-29 10:05:09.123456'],
   ["DATE_SUB('2024/1/31', INTERVAL '1:30' HOUR_MINUTE)", '2024-01-30 22:30:00'],
   ['spent + INTERVAL 1 HOUR', '101:00:01'],

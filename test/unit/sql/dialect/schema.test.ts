@@ -330,7 +330,7 @@ test('a table that is made again from its text gives no id that was given before
     await session.run('INSERT INTO t (a) VALUES (2)');
     expect((await session.run('SELECT CAST(id AS CHAR) FROM t')).rows).toEqual([[next]]);
   }
-  // without a generated id, or one that was given, the option says nothing
+  // The option has no effect without a generated id or a given value.
   await session.run('CREATE TABLE plain (id INT PRIMARY KEY) AUTO_INCREMENT=7');
   await session.run('CREATE TABLE fresh (id INT PRIMARY KEY AUTO_INCREMENT) AUTO_INCREMENT=0');
   expect((await session.run('SHOW CREATE TABLE fresh')).rows[0]?.[1]).not.toContain('AUTO_INCREMENT=');

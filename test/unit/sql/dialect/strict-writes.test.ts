@@ -33,15 +33,15 @@ test.each([
   ['REPLACE INTO t (id, n) VALUES (1, NULL)', 'NOT_NULL'],
   ["WITH w AS (SELECT 'too long' AS v) INSERT INTO t (id, s) SELECT 3, v FROM w", 'DATA_TOO_LONG'],
   ['INSERT INTO t (id, s) SELECT 3, p FROM t WHERE id = 1;; SELECT s FROM t WHERE id = 3', ['1.10']],
-  // affected rows
+  // Affected row counts.
   ['REPLACE INTO t (id, n) VALUES (1, 2), (3, 3)', 4],
   ['REPLACE INTO t SELECT * FROM t', 2],
   ['INSERT INTO t (id, n) VALUES (1, 5), (2, 2), (3, 3) ON DUPLICATE KEY UPDATE n = VALUES(n)', 4],
-  // order
+  // The order in which rows are written.
   ['UPDATE t SET n = n + 1 ORDER BY n DESC;; SELECT n FROM t ORDER BY id', [2, 3]],
   ['UPDATE t SET n = n + 1 ORDER BY n', 'DUPLICATE_KEY'],
   ['DELETE FROM t WHERE id > 0 ORDER BY id', 2],
-  // values that no statement supplies
+  // Values that no statement supplies.
   [`${logging} s = NEW.v;; INSERT INTO e VALUES ('too long')`, 'DATA_TOO_LONG'],
   [`${logging} n = NEW.v;; INSERT INTO e VALUES ('x')`, 'DATA_TRUNCATED'],
   [`${logging} d = NEW.v;; INSERT INTO e VALUES ('2024-02-30')`, 'INCORRECT_TEMPORAL'],
@@ -59,10 +59,10 @@ test.each([
   ],
   ['CREATE TABLE c AS SELECT b.n FROM t LEFT JOIN t b ON 0;; SELECT * FROM c', [null, null]],
   ['CREATE TABLE c (SELECT 1 UNION SELECT 2);; SELECT * FROM c', [1, 2]],
-  // keys that a foreign key needs
+  // Keys that a foreign key needs.
   [`${child};; DROP INDEX u ON t`, 'KEY_REFERENCED'],
   [`${child};; ALTER TABLE t DROP KEY u, ADD UNIQUE v (n);; INSERT INTO c VALUES (1)`, 1],
-  // views
+  // Views.
   [
     'CREATE VIEW v AS SELECT p * 7 AS q FROM t WHERE id = 1;; SELECT CONCAT(q) FROM v WHERE q = 7.7',
     ['7.70'],

@@ -13,17 +13,17 @@ const tellsMadeId = tellsId.replace('NULL', 'excluded."id"');
 
 /** MySQL text, SQLite text. SQLite must prepare the second. */
 test.each([
-  // plain in both
+  // These statements are the same in both dialects.
   ['SELECT a FROM t WHERE id = 1', 'SELECT a FROM t WHERE id = 1'],
   ['SELECT a FROM t WHERE b = ? ORDER BY c', 'SELECT a FROM t WHERE b = ? ORDER BY c'],
-  // names, literals, comments
+  // Names, literals and comments.
   ['SELECT `a`, `t`.`b` FROM `t`', 'SELECT "a", "t"."b" FROM "t"'],
   ['SELECT a FROM app.t', 'SELECT a FROM t'],
   ['SELECT app.t.a FROM app.t, `app`.u WHERE t.id = u.id', 'SELECT t.a FROM t, u WHERE t.id = u.id'],
   ['SELECT a FROM t # comment\nWHERE id = 1 -- end', 'SELECT a FROM t WHERE id = 1'],
   ['SELECT /* no */ a /*! , b */ /*!99999 , c */ FROM t', 'SELECT a, b FROM t'],
   ['SELECT "q\\"q" AS x', `SELECT 'q"q' AS x`],
-  // select modifiers, hints, locks
+  // SELECT modifiers, hints and locks.
   ['SELECT SQL_NO_CACHE a FROM t USE INDEX (ua) WHERE a = 1', 'SELECT a FROM t WHERE a = 1'],
   ['SELECT DISTINCTROW a FROM t FORCE INDEX FOR JOIN (`PRIMARY`)', 'SELECT DISTINCT a FROM t'],
   ['SELECT a FROM t WHERE id = 1 FOR UPDATE', 'SELECT a FROM t WHERE id = 1'],
@@ -36,7 +36,7 @@ test.each([
     'SELECT * FROM (SELECT 1) UNION ALL SELECT * FROM (SELECT 2) ORDER BY 1',
   ],
   ['SELECT * FROM t STRAIGHT_JOIN u ON t.id = u.id', 'SELECT * FROM t JOIN u ON t.id = u.id'],
-  // operators
+  // Operators.
   ['SELECT a FROM t WHERE a <=> NULL && b = "x"', `SELECT a FROM t WHERE a IS NULL AND b = 'x'`],
   ['SELECT a FROM t WHERE a DIV 2 = 7 MOD 2', 'SELECT a FROM t WHERE CAST((a / 2) AS INTEGER) = 7 % 2'],
   ['SELECT a/2 FROM t', 'SELECT a * 1.0 / 2 AS "a/2" FROM t'],
@@ -46,7 +46,7 @@ test.each([
     "SELECT a FROM t WHERE b COLLATE utf8mb4_general_ci = 'X'",
     "SELECT a FROM t WHERE obs_mysql_key_general(b COLLATE NOCASE) = obs_mysql_key_general('X')",
   ],
-  // functions; an item that was rewritten keeps the name MySQL shows
+  // Functions. A rewritten select item keeps the name that MySQL shows.
   ["SELECT CONCAT(a, '-', b) FROM t", `SELECT (a || '-' || b) AS "CONCAT(a, '-', b)" FROM t`],
   ['SELECT LEFT(b, 2) x FROM t', 'SELECT substr(b, 1, 2) AS x FROM t'],
   ['SELECT CHAR_LENGTH(b) FROM t', 'SELECT length(b) AS "CHAR_LENGTH(b)" FROM t'],
@@ -71,9 +71,9 @@ test.each([
     "SELECT TRIM(LEADING '0' FROM b) AS x, SUBSTRING(b FROM 2) AS y FROM t",
     "SELECT ltrim(b, '0') AS x, substr(b, 2) AS y FROM t",
   ],
-  // parameters follow their text
+  // Parameters move with the text that contains them.
   ['SELECT LOCATE(?, b) FROM t WHERE a = ?', 'SELECT instr(b, ?) AS "LOCATE(?, b)" FROM t WHERE a = ?'],
-  // insert
+  // INSERT statements.
   ['INSERT INTO t (a, b) VALUES (1, "x")', `INSERT INTO "t" ("a", "b") VALUES (1, 'x')`],
   ['INSERT t SET a = 1, b = DEFAULT', `INSERT INTO "t" ("a", "b") VALUES (1, ('x'))`],
   ['INSERT INTO t VALUES (0, DEFAULT, "b", NULL)', `INSERT INTO "t" VALUES (NULL, (5), 'b', NULL)`],
@@ -102,7 +102,7 @@ test.each([
     'INSERT INTO t (a) VALUES (1) ON CONFLICT DO NOTHING RETURNING id',
     'INSERT INTO "t" ("a") VALUES (1) ON CONFLICT DO NOTHING RETURNING id',
   ],
-  // update, delete
+  // UPDATE and DELETE statements.
   [
     'UPDATE `t` AS x SET x.a = a + 1, b = DEFAULT WHERE x.id = 1',
     `UPDATE "t" AS "x" SET "a" = a + 1, "b" = ('x') WHERE x.id = 1`,
@@ -112,7 +112,7 @@ test.each([
     `UPDATE "t" SET "a" = 1 WHERE b = 'x' ORDER BY id LIMIT 2`,
   ],
   ['DELETE QUICK FROM app.t WHERE a = 1 LIMIT 1', 'DELETE FROM "t" WHERE a = 1 LIMIT 1'],
-  // savepoints, explain
+  // Savepoints and EXPLAIN.
   ['ROLLBACK TO SAVEPOINT s1', 'ROLLBACK TO "s1"'],
   ['EXPLAIN SELECT `a` FROM t', 'EXPLAIN QUERY PLAN SELECT "a" FROM t'],
 ])('%s', async (mysql, sqlite) => {

@@ -30,20 +30,20 @@ test.each([
   ["WHERE doc->>'$.n' = 9", [2, 3]],
   ["ORDER BY doc->'$.n'", [2, 1, 3]],
   ["ORDER BY doc->>'$.n', id", [1, 2, 3]],
-  // dates and times
+  // Dates and times.
   ['WHERE d = at', [1]],
   ['WHERE INTERVAL 0.5 SECOND + at = d', [2]],
   ['WHERE d - d + 1 + d = 20240132', [1]],
   ['WHERE d IN (SELECT at FROM t)', [1]],
   ["WHERE spent > '99:00:00'", [1]],
   ['ORDER BY spent', [2, 3, 1]],
-  // text and numbers
+  // Text and numbers.
   ['WHERE s < 10', [2, 3]],
   ['WHERE s IN (SELECT id + 8 FROM t)', [1, 2]],
   ['WHERE id = 1 XOR id < 3', [2]],
   ['WHERE id <> ANY (SELECT 2)', [1, 3]],
   ['HAVING id > 2', [3]],
-  // collations
+  // Collations.
   ["WHERE ci = 'EMILE' ORDER BY id", [1, 2]],
   ["WHERE CONCAT(ci, '!') IN ('zoe!')", [3]],
   ["WHERE ci LIKE 'e%' ORDER BY id", [1, 2]],
