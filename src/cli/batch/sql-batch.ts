@@ -1,6 +1,8 @@
 /** `obstandby sql --all` and `--migration`: runs a script through the API, with a result for each tenant. */
-import { text as readText } from 'node:stream/consumers';
+import { isUtf8 } from 'node:buffer';
+import { buffer } from 'node:stream/consumers';
 import type { ScriptOutcome } from '../../api/data-operations.ts';
+import { decodeTextFile } from '../../base/text-file.ts';
 import { forEachTenant, type Selection } from './batch.ts';
 import type { CommandContext } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
@@ -11,7 +13,7 @@ export async function runOnTenants(
   selection: Selection,
   { execute, migration }: { readonly execute?: string; readonly migration?: string },
 ): Promise<number> {
-  const sql = execute ?? (process.stdin.isTTY ? '' : await readText(process.stdin));
+  const sql = execute ?? (process.stdin.isTTY ? '' : decodeScript(await buffer(process.stdin)));
   if (sql.trim() === '') throw usageError('give the statements with --execute or on standard input');
   const resultsOf = new Map<string, ScriptOutcome['results']>();
   const withRows: Output = {
@@ -26,6 +28,14 @@ export async function runOnTenants(
     if (!output.json) resultsOf.set(name, results);
     return { state: 'done', detail: `${changes} changed`, changes, results };
   });
+}
+
+export function decodeScript(bytes: Uint8Array): string {
+  const text = decodeTextFile(bytes);
+  if (text.includes('\uFFFD') && !isUtf8(bytes))
+    throw usageError('the script has bytes that are not valid text; save it as UTF-8');
+  // Only a line feed ends a comment, so without one the first comment would hide all later statements.
+  return text.includes('\n') ? text : text.replaceAll('\r', '\n');
 }
 
 /** One table for each query, with the rows of all tenants whose result has the same columns. */
