@@ -32,7 +32,7 @@ const fail = () => {
 test.for([
   ['an error', fail, { message: 'the server ended' }, 'failed'],
   ['a missed goal', () => 2, { ok: false }, 'missed its goals for seconds'],
-])(
+] as const)(
   'after %s the logs stay, the data goes, and a note names the place',
   async ([, measure, expected, said]) => {
     const { outcome, notes, left } = await run(files, measure);
