@@ -161,7 +161,7 @@ export const serverErrors = {
   },
   OBS_API_NO_SUCH_TOKEN: {
     message: "there is no token named '{name}'",
-    hint: 'obstandby token list shows the names.',
+    hint: 'obstandby token list shows the names. For the token of a libSQL client, add --tenant to both commands.',
   },
   OBS_API_TOKENS_FULL: {
     message: 'the cluster already has {max} tokens',
@@ -174,7 +174,7 @@ export const serverErrors = {
   OBS_API_UNREACHABLE: {
     kind: 'unavailable',
     message: 'cannot reach a server at {url}: {why}',
-    hint: 'Start it with obstandby server --config FILE, or check the --config or --server option.',
+    hint: 'Start it with obstandby server --config FILE, or check the --config or --server option. If it is still starting, run obstandby status --wait 30s.',
   },
   OBS_API_TLS: {
     message: 'cannot connect securely to {url}: {why}',

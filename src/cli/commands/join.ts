@@ -256,7 +256,10 @@ async function joinAsProxy(joining: Joining): Promise<undefined> {
       { ok: true, joined: true, sites: names, unencrypted: plain },
       `Wrote ${newFile} for ${names.join(', ')}. The file contains secrets. Later, obstandby proxy run in its directory starts this proxy too.`,
     );
-  } else output.note('The proxy already has a configuration, so the invitation is not used.');
+  } else
+    output.note(
+      'The proxy already has a configuration, so the invitation is not used. To use it, join in an empty directory.',
+    );
   return runProxyCommand(output, path === null ? {} : { config: path });
 }
 

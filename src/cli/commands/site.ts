@@ -32,7 +32,8 @@ export function addSiteCommands(program: CliCommand): void {
         { ok: true, dest: uri === '' ? null : publicLocation(uri) },
         uri === ''
           ? 'Default archive cleared. Tenants that archive continue to do so.'
-          : 'Default archive set. Archiving starts in the background; to watch it: obstandby status',
+          : 'Default archive set. Archiving starts in the background; to watch it: obstandby status\n' +
+              'A tenant that has an archive keeps it. To move that, use obstandby archive dest at each of its sites.',
       );
     });
 }

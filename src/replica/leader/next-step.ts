@@ -104,17 +104,17 @@ const locationOption = (source: SourceSituation | null): string =>
 export function nextStep(situation: TenantSituation): string | null {
   const { name, view, source, hasHeard, unarchived, followers } = situation;
   const { row, running, writesRefused } = view;
-  const addressOf = (site: string | undefined, address: string | null | undefined): string =>
-    address ?? followers.find(follower => follower.site === site)?.address ?? 'HOST:PORT';
+  const addressOf = (site: string | undefined, address: string | null | undefined): string | null =>
+    address ?? followers.find(follower => follower.site === site)?.address ?? null;
   if (row.fenced !== null) {
     const { by, suffix } = row.fenced;
     const lastCopy = `If the new primary is permanently lost and has no standby, keep this copy and promote it: obstandby failover ${name} --force`;
     if (suffix === null)
       return `Wait for site ${by.site} to report where its log diverged from this one. Check that it is running. ${lastCopy}`;
-    const from = addressOf(by.site, by.address);
+    const from = addressOf(by.site, by.address) ?? `site ${by.site}`;
     return (
       `This log has ${suffix.transactions} transactions that the primary at ${from} does not have. ` +
-      `Save them and follow that primary: obstandby reinstate ${name}. ${lastCopy}`
+      `Save them and follow that primary (--all does so for every tenant): obstandby reinstate ${name}. ${lastCopy}`
     );
   }
   // Writes stop in memory first; the row records the fence a moment later.
@@ -136,14 +136,15 @@ export function nextStep(situation: TenantSituation): string | null {
     if (unarchived === null) return null;
     if ((situation.pairedForMs ?? pairingAwaitedMs) < pairingAwaitedMs)
       return 'Wait: the pairing is starting the archive at this site.';
-    return `Set up archiving at this site: obstandby archive dest ${name} URI; obstandby archive start ${name}`;
+    return `Set up archiving at this site, unless its default archive is about to start: obstandby archive dest ${name} URI; obstandby archive start ${name}`;
   }
   const { sealed } = row;
   if (source !== null && sealed === null) return pullStep(situation, source) ?? unfencedStep(situation);
   // A restored copy is a separate tenant, which has no primary.
   if (sealed === null && !hasHeard && row.recoveryUntilScn !== scnUnlimited)
     return `This is a restored copy. Open it for writes: obstandby failover ${name}`;
-  const from = addressOf(sealed?.target?.site, sealed?.target?.address ?? row.primary?.address);
+  const from =
+    addressOf(sealed?.target?.site, sealed?.target?.address ?? row.primary?.address) ?? 'HOST:PORT';
   const user = userAt(situation, (sealed?.target ?? row.primary)?.site);
   const follow = `obstandby standby source ${name} ${sourceOptions(from, user)}${locationOption(source)}`;
   if (sealed === null)

@@ -62,7 +62,7 @@ test('a new primary without an archive says so where the one before had one', ()
   const view = viewOf(after('file:///archive'));
   expect(nextStep({ ...situation, view })).toBeNull();
   expect(nextStep({ ...situation, view, unarchived: { archive: 'file:///archive', since: lsn(500) } })).toBe(
-    'Set up archiving at this site: obstandby archive dest orders URI; obstandby archive start orders',
+    'Set up archiving at this site, unless its default archive is about to start: obstandby archive dest orders URI; obstandby archive start orders',
   );
   const paired = (pairedForMs: number) => nextStep({ ...situation, view, unarchived, pairedForMs });
   expect(paired(1_000)).toMatch(/^Wait: the pairing/);
@@ -83,6 +83,9 @@ test('a fenced site names the new primary by the address it pulled from, where t
   });
   expect(step).toContain('the primary at 10.0.0.1:2882');
   expect(step).not.toContain('HOST:PORT');
+  expect(nextStep({ ...situation, view: viewOf(row), followers: [] })).toContain(
+    `the primary at site ${rome.site}`,
+  );
 });
 
 test('a primary that has just learned of a newer epoch says to wait', () => {
