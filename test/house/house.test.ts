@@ -80,3 +80,9 @@ test('each error code is raised somewhere', () => {
     .join('\n');
   expect(Object.keys(catalogue).filter(code => !text.includes(`'${code}'`))).toEqual(retiredCodes);
 });
+
+test('the lockfile keeps npm ci from running node-gyp, which needs Python and make', () => {
+  const { packages } = JSON.parse(readSource('package-lock.json'));
+  const nextStep = 'npm drops this field when it rewrites the lockfile; add it again';
+  expect(packages['node_modules/better-sqlite3'], nextStep).toMatchObject({ gypfile: false });
+});
