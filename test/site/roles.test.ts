@@ -77,8 +77,7 @@ test('a leader that heard the one before it opens at once; after a restart of al
   expect(await weakly(led, 'SELECT 1')).toEqual([[1]]);
   // Who takes over from a leader that still asks has to ask too.
   const next = must(cluster.followersOf(led)[0], 'a follower');
-  await led.userTenant.log.transfer(next.id);
-  await cluster.until('a restart check of the next leader', () => {
+  await cluster.leadAt(next, () => {
     const { leadership } = next.userTenant;
     return leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING';
   });

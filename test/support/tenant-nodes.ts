@@ -403,12 +403,12 @@ export class TenantNodes {
   }
 
   /**
-   * The tenant takes writes at that node; a leadership that was handed over may come back, and is handed over
-   * again.
+   * Transfers leadership to the node until it is ready, by default for writes. One transfer may not be
+   * enough, because another node can win the election.
    */
-  async leadAt(node: TenantNode): Promise<void> {
+  async leadAt(node: TenantNode, isReady = () => node.isWritable): Promise<void> {
     const deadline = nodeClock.now() + deadlineMs;
-    while (!node.isWritable) {
+    while (!isReady()) {
       const leading = this.running.find(each => each.leads && each !== node);
       await leading?.userTenant.log.transfer(node.id).catch((error: unknown) => {
         if (!isObError(error)) throw error;
