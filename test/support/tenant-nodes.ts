@@ -409,6 +409,8 @@ export class TenantNodes {
   async leadAt(node: TenantNode, isReady = () => node.isWritable): Promise<void> {
     const deadline = nodeClock.now() + deadlineMs;
     while (!isReady()) {
+      const [fatal] = this.running.flatMap(each => each.fatal);
+      if (fatal !== undefined) throw fatal;
       const leading = this.running.find(each => each.leads && each !== node);
       await leading?.userTenant.log.transfer(node.id).catch((error: unknown) => {
         if (!isObError(error)) throw error;
