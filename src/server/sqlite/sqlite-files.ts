@@ -12,6 +12,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
 import { type DialectName, storeDialectSql } from '../../sql/native/tenant-dialect.ts';
+import { hiddenTables } from '../../tenant/hidden-tables.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
 import { copySource, headerOf } from './sqlite-source.ts';
@@ -124,13 +125,14 @@ function mustBeIntact(database: Database.Database): void {
   if (verdict !== 'ok') throw new Error(`integrity_check: ${verdict.replaceAll('\n', ' ')}`);
 }
 
-/** Returns how many there were. Their pages are overwritten, because they hold password verifiers. */
+/** Returns how many it dropped. Their pages are overwritten, because they hold password verifiers. */
 function dropServerTables(database: Database.Database): number {
   database.pragma('secure_delete = ON');
   const names = database
     .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")
     .pluck()
-    .all();
+    .all()
+    .filter(name => hiddenTables[name]?.export !== 'kept');
   for (const name of names) database.exec(`DROP TABLE ${doubleQuoted(name)}`);
   return names.length;
 }

@@ -4,23 +4,12 @@ import Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
 import { DeltaRanges } from '../../codec/page-delta.ts';
 import { varintBytesMax } from '../../codec/varint.ts';
+import { hiddenTables } from '../hidden-tables.ts';
 import { headerOffset } from '../pages/btree-format.ts';
 import type { Connection } from '../pages/connection.ts';
 import type { PageChecksums } from '../pages/page-checksums.ts';
 import { threadScratch } from '../pages/scratch.ts';
 import type { PageUse, PastPages } from '../worker-messages.ts';
-
-/** Credentials, settings and the outcomes of clients' requests do not go back in time. */
-const keptTables = [
-  '__obs_user',
-  '__obs_user_origin',
-  '__obs_request',
-  '__obs_size_limit',
-  '__obs_dialect',
-  '__obs_isolation',
-  '__obs_optimistic',
-  '__obs_refuse_differences',
-];
 
 const definitionOf = (database: Connection, table: string): string | undefined =>
   database.prepare<[string], string>('SELECT sql FROM sqlite_schema WHERE name = ?').pluck().get(table);
@@ -50,7 +39,8 @@ export class PastState {
       if (definitionOf(past, '__obs_user') === undefined)
         throw new ObError('OBS_REWIND_TIME', { why: 'the tenant did not exist yet' });
       past.exec('PRAGMA synchronous = OFF; PRAGMA secure_delete = ON; BEGIN');
-      for (const table of keptTables) copyTable(tenant, past, table);
+      for (const [table, { rewind }] of Object.entries(hiddenTables))
+        if (rewind === 'present') copyTable(tenant, past, table);
       keepCounters(tenant, past);
       // Every cache of the schema, on every replica, goes by this number, so it must never repeat.
       const version = Number(tenant.pragma('schema_version', { simple: true })) + 1;

@@ -1,0 +1,41 @@
+/**
+ * The one list of the tables that the server keeps in a user tenant's database, and of what happens to each
+ * when the data moves. A test fails if the source names a hidden table that is missing here.
+ */
+
+interface HiddenTable {
+  /** Which rows `tenant rewind` leaves: today's, or those of the past state. */
+  readonly rewind: 'present' | 'past';
+  /** Whether the file of `tenant export` has the table, and a tenant that adopts such a file. */
+  readonly export: 'kept' | 'removed';
+  /**
+   * Standbys and restores copy pages, so they have every table as it was. A site that is restored to an
+   * earlier time then rewrites the `renewed` ones (`server/restored-users.ts`).
+   */
+  readonly copy: 'kept' | 'renewed';
+}
+
+/** A revoked credential must stay revoked. */
+const credentials: HiddenTable = { rewind: 'present', export: 'removed', copy: 'renewed' };
+/** A setting of the tenant, or a record of something that a client or an operator has been told. */
+const ofTheTenant: HiddenTable = { rewind: 'present', export: 'removed', copy: 'kept' };
+/** It describes the schema or the rows, so it goes back with them. */
+const ofTheData: HiddenTable = { rewind: 'past', export: 'removed', copy: 'kept' };
+
+export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
+  __obs_user: credentials,
+  __obs_user_origin: credentials,
+  __obs_request: ofTheTenant,
+  __obs_size_limit: ofTheTenant,
+  __obs_dialect: ofTheTenant,
+  __obs_isolation: ofTheTenant,
+  __obs_optimistic: ofTheTenant,
+  __obs_refuse_differences: ofTheTenant,
+  __obs_migration: ofTheData,
+  __obs_database: ofTheData,
+  __obs_collation: ofTheData,
+  __obs_whole_doubles: ofTheData,
+  __obs_family: ofTheData,
+  // Only the temporary copy of a drill has it.
+  __obs_drill: ofTheData,
+};
