@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { isPresent } from '../support/requirement.ts';
 import { thisCheckout } from './deployment.ts';
 
-export const previousRelease = { version: '0.3.0', commit: '9c4ad10146d2e4d990fb32aa81bf20a7335465cd' };
+export const previousRelease = { version: '0.4.0', commit: 'a9a78a69f7542eaa57971e4a789f2008f579522a' };
 
 export const hasPreviousRelease = (): boolean =>
   isPresent(
