@@ -10,6 +10,7 @@ import { parse } from 'yaml';
 import { ApiClient } from '../../src/client/api-client.ts';
 import { reservePort } from '../../src/lab/free-port.ts';
 import { LocalProcess } from '../../src/lab/local-process.ts';
+import { FakeS3 } from '../support/fake-s3.ts';
 import { until } from '../support/wait.ts';
 
 export const thisCheckout = join(import.meta.dirname, '../..');
@@ -22,11 +23,14 @@ export const hasOperations = (release: string): boolean => release !== '0.1.0';
 /** The releases that have an observer, tenant groups, Unicode collations and FULLTEXT keys. */
 export const hasObserver = (release: string): boolean => hasOperations(release) && release !== '0.2.0';
 
+/** The releases that have cold tenants, a catalogue, inline manifests and named migrations. */
+export const hasColdTenants = (release: string): boolean => hasObserver(release) && release !== '0.3.0';
+
 export const password = 'fixture-password';
 export const clusterServers = ['cluster-1', 'cluster-2', 'cluster-3'];
 export const allServers = ['single', ...clusterServers];
 export const groupMembers = ['orders', 'payments'];
-const allProcesses = [...allServers, 'remote', 'observer'];
+const allProcesses = [...allServers, 'remote', 'observer', 'bucket'];
 
 const firstPort = 19_400;
 const listeners = ['sql', 'peer', 'http', 'cluster'] as const;
@@ -41,6 +45,17 @@ export async function reserveFixedPorts(): Promise<void> {
     await until(async () => {
       if (!(await reservePort(port))) throw new Error(`port ${port} is in use; the fixtures need it`);
     });
+}
+
+export const bucketLocation = `s3://fixture/site?endpoint=http://127.0.0.1:${portOf('bucket', 'http')}&access_id=test-key&access_key=${password}`;
+
+/** Serves `bucketLocation`, starting with these objects in base64. */
+export async function serveBucket(objects: Record<string, string> = {}): Promise<FakeS3> {
+  const bucket = new FakeS3();
+  bucket.buckets.add('fixture');
+  for (const [key, text] of Object.entries(objects)) bucket.objects.set(key, Buffer.from(text, 'base64'));
+  await bucket.listen(portOf('bucket', 'http'));
+  return bucket;
 }
 
 class ConfiguredProcess extends LocalProcess {

@@ -10,14 +10,17 @@ import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ApiClient } from '../../src/client/api-client.ts';
 import {
   allServers,
+  bucketLocation,
   clusterServers,
   Deployment,
   fixtures,
   groupMembers,
+  hasColdTenants,
   hasObserver,
   hasOperations,
   releases,
   reserveFixedPorts,
+  serveBucket,
   thisCheckout,
 } from './deployment.ts';
 import { until } from '../support/wait.ts';
@@ -196,5 +199,41 @@ describe.each(releases().filter(hasObserver))('release %s', release => {
 
     await until(() => sites.api('single').call('group-role-change', { name: 'shop', kind: 'switchover' }));
     for (const name of [...groupMembers, 'notes']) await append(sites, ['single'], name, 1001);
+  });
+});
+
+describe.each(releases().filter(hasColdTenants))('release %s', release => {
+  async function openWithBucket() {
+    const opened = await open(release, 'cold', []);
+    const bucket = await serveBucket(opened.expected.objects);
+    onTestFinished(() => bucket.close());
+    return opened;
+  }
+
+  test('cold tenants finish their stored role changes, and keep their migrations and limits', async () => {
+    const { sites, expected } = await openWithBucket();
+    await sites.start('remote');
+    await sites.start('single');
+    for (const name of Object.keys(expected.rows)) {
+      await expect(sites.query('single', `root@${name}`, 'DELETE FROM items')).rejects.toThrow();
+      const row = await append(sites, ['remote'], name, 1000);
+      await expectRows(sites, ['remote', 'single'], name, [...expected.rows[name], row]);
+    }
+    const remote = sites.api('remote');
+    expect(await remote.call('tenant-sql', expected.migration)).toMatchObject({ wasApplied: true });
+    expect(await remote.call('tenant-limit', { name: 'orders' })).toMatchObject({ bytes: 2 ** 30 });
+  });
+
+  test('a site is rebuilt from the catalogue and the inline manifests of its bucket', async () => {
+    const { sites, expected } = await openWithBucket();
+    rmSync(join(sites.directory, 'single'), { recursive: true });
+    await sites.start('single');
+    const api = sites.api('single');
+    await api.call('site-restore', { from: bucketLocation, takeOver: true, primaryDown: true });
+    const names = (await api.call('tenant-list', {})).map(({ name }) => name);
+    expect(names.sort()).toEqual(Object.keys(expected.rows).sort());
+    for (const name of names) await expectRows(sites, ['single'], name, expected.rows[name]);
+    await api.call('tenant-undrop', { name: 'gone' });
+    await expectRows(sites, ['single'], 'gone', expected.dropped);
   });
 });

@@ -21,6 +21,11 @@
  * From 0.3.0 on, `pair.tar.gz` has two paired sites and their observer. `single` was killed, and does not
  * know that a tenant group then failed over to `remote` automatically. `orders` has collations, a FULLTEXT
  * key and a libSQL token. `notes` gave up its synchronous mode before that, which left a waiver.
+ *
+ * From 0.4.0 on, `cold.tar.gz` has two paired sites with cold tenants, and the objects of their bucket with
+ * its catalogue and inline manifests. `stock` was handed over to `remote` while it was cold, and `gone` was
+ * dropped. `single` was then killed, and `remote` failed over: `notes` woke for that, and `orders` has only a
+ * stored order. `orders` also has a named migration and a size limit.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -31,19 +36,22 @@ import { stringify } from 'yaml';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import {
   allServers,
+  bucketLocation,
   clusterServers,
   Deployment,
   fixtures,
   groupMembers,
+  hasColdTenants,
   hasObserver,
   hasOperations,
   password,
   portOf,
   reserveFixedPorts,
+  serveBucket,
 } from './deployment.ts';
 import { surfaceOf } from './surface.ts';
 import { until } from '../support/wait.ts';
-import { untilFollowing } from '../../src/lab/paired-sites.ts';
+import { mustSucceed, untilFollowing } from '../../src/lab/paired-sites.ts';
 import { untilReady } from '../process/auto-failover/pair.ts';
 
 const [, , path, release] = process.argv;
@@ -61,17 +69,29 @@ try {
   await record('archive', ['single'], writeArchive);
   if (hasOperations(release)) await record('encrypted', ['single'], writeEncrypted);
   if (hasObserver(release)) await record('pair', ['single', 'remote', 'observer'], writePair);
+  if (hasColdTenants(release))
+    await record('cold', ['single', 'remote'], writeCold, {
+      tenant: { coolAfterMs: 3_000, closeAfterMs: 1_000 },
+      role: { inheritSettings: true },
+      archive: { inlineLog: 'new', standbyLagTargetMs: '60s' },
+    });
   writeFileSync(join(output, 'surface.txt'), `${(await surfaceOf(checkout)).join('\n')}\n`);
   cpSync(output, target, { recursive: true });
 } finally {
   rmSync(scratch, { recursive: true });
 }
 
-async function record(name: string, servers: string[], write: (sites: Deployment) => Promise<object>) {
+async function record(
+  name: string,
+  servers: string[],
+  write: (sites: Deployment) => Promise<object>,
+  settings: object = {},
+) {
   const directory = join(scratch, name);
   mkdirSync(directory);
   writeFileSync(join(directory, 'secret'), 'fixture'.repeat(8), { mode: 0o600 });
-  for (const server of servers) writeFileSync(join(directory, `${server}.yaml`), stringify(configOf(server)));
+  for (const server of servers)
+    writeFileSync(join(directory, `${server}.yaml`), stringify({ ...configOf(server), ...settings }));
   const sites = new Deployment(checkout, directory);
   try {
     await Promise.all(servers.map(server => sites.start(server)));
@@ -210,6 +230,49 @@ async function writePair(sites: Deployment): Promise<object> {
     waivers: sites.sysRows('remote', '__obs_waiver'),
     observer: await sites.observerStatus(),
   };
+}
+
+async function writeCold(sites: Deployment): Promise<object> {
+  const [single, remote] = [sites.api('single'), sites.api('remote')];
+  const bucket = await serveBucket();
+  try {
+    for (const api of [single, remote]) await api.call('archive-default', { dest: bucketLocation });
+    const migration = { name: 'orders', migration: 'cents', sql: 'UPDATE items SET price = price * 100' };
+    const rows: Record<string, unknown[]> = {};
+    for (const name of ['gone', 'stock', 'orders', 'notes']) {
+      await createTenant(sites, ['single'], name);
+      await until(async () => assert((await single.call('tenant-show', { name })).archive?.lastBackupTime));
+      await change(sites, ['single'], name, 100);
+      if (name === migration.name) {
+        await single.call('tenant-sql', migration);
+        await single.call('tenant-limit-set', { name, bytes: 2 ** 30 });
+      }
+      rows[name] = await settledRows(sites, ['single'], name, 100);
+    }
+    await single.call('tenant-drop', { name: 'gone', force: true });
+    await remote.call('standby-follow', await single.call('standby-credential', { site: 'remote' }));
+    const stored = (table: string, column: string) =>
+      sites.sysRows('remote', table).flatMap(row => JSON.parse(row[column]) ?? []);
+    await until(async () =>
+      assert.equal(stored('__obs_cold', 'record').filter(({ isPending }) => !isPending).length, 3),
+    );
+    mustSucceed(await remote.call('site-role-change', { kind: 'switchover', pattern: 'stock' }));
+    await sites.kill(['single']);
+    await remote.call('site-role-change', { kind: 'failover' });
+    const roleOf = (name: string) => stored('__obs_role', 'row').find(({ tenant }) => tenant === name);
+    await until(async () => assert(roleOf('orders').order.isArchived && roleOf('stock').unopened));
+    await sites.kill();
+    const objects = [...bucket.objects].map(([key, bytes]) => [key, Buffer.from(bytes).toString('base64')]);
+    for (const part of ['/inline-log', '/catalogue/', '/watermarks/cold-'])
+      assert(
+        objects.some(([key]) => key.includes(part)),
+        `the bucket lacks ${part}`,
+      );
+    const { gone: dropped, ...living } = rows;
+    return { rows: living, dropped, migration, objects: Object.fromEntries(objects) };
+  } finally {
+    await bucket.close();
+  }
 }
 
 async function writeEncrypted(sites: Deployment): Promise<object> {
