@@ -3,7 +3,15 @@ import { z } from 'zod';
 import { type Scn, scn } from '../base/scalars.ts';
 import { operation } from './operation-row.ts';
 
+export interface RewindRequest {
+  readonly untilScn: Scn;
+  /** Changes nothing if the tenant has already been rewound to this SCN, and that was not undone. */
+  readonly once?: boolean;
+}
+
 export interface RewindOutcome {
+  /** True if `once` found the rewind done. A leader before 0.5.0 ignores `once`, and leaves this out. */
+  readonly wasRewound?: boolean;
   /** A rewind to this SCN undoes the rewind. */
   readonly undoScn: Scn;
   readonly warnings: readonly string[];
@@ -35,7 +43,7 @@ export interface SqlOperations {
 }
 
 export interface DataOperations extends SqlOperations {
-  rewindTenant(name: string, options: { untilScn: Scn }): Promise<RewindOutcome>;
+  rewindTenant(name: string, request: RewindRequest): Promise<RewindOutcome>;
 }
 
 const name = z.string().min(1).max(64);
@@ -74,11 +82,12 @@ export const dataOperations = {
     route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
   }),
   'tenant-rewind': operation({
-    summary: 'Give a primary tenant the tables and rows that it had at an earlier time.',
-    input: z.strictObject({ name, untilScn: z.int().min(0) }),
+    summary:
+      'Give a primary tenant the tables and rows that it had at an earlier time; with `once`, unless that is done.',
+    input: z.strictObject({ name, untilScn: z.int().min(0), once: z.boolean().default(false) }),
     changes: true,
     method: 'rewindTenant',
-    parameters: input => [input.name, { untilScn: scn(input.untilScn) }],
+    parameters: input => [input.name, { untilScn: scn(input.untilScn), once: input.once }],
     route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
   }),
 };

@@ -4,7 +4,7 @@
  * issued again. On any other server they throw OBS_TENANT_NOT_LEADER, which names the leader.
  */
 
-import type { RewindOutcome, SqlOperations } from '../api/data-operations.ts';
+import type { RewindOutcome, RewindRequest, SqlOperations } from '../api/data-operations.ts';
 import type {
   ArchiveListing,
   BackupOutcome,
@@ -352,8 +352,8 @@ export class TenantHandlers implements LocalOperations {
     return expireTenantCells(this.#registry.get(name).replica, this.#host.clock);
   }
 
-  async rewindTenant(name: string, { untilScn }: { untilScn: Scn }): Promise<RewindOutcome> {
-    return rewindTenant(this.#host, this.rewinds, this.#registry.get(name), untilScn);
+  async rewindTenant(name: string, request: RewindRequest): Promise<RewindOutcome> {
+    return rewindTenant(this.#host, this.rewinds, this.#registry.get(name), request);
   }
 
   async restoreTest(name: string): Promise<RestoreTestOutcome> {

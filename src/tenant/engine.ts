@@ -237,6 +237,13 @@ export interface EngineState {
   readonly mayHaveFamilies: boolean;
 }
 
+export interface Rewound {
+  /** An SCN of the state that was replaced. */
+  readonly undoScn: Scn;
+  /** The tables that may generate an id again, because their last one is unknown. */
+  readonly lostCounters: readonly string[];
+}
+
 /** A hot snapshot: a fuzzy file copy, made consistent by the log from `startLsn` to at least `minimumLsn`. */
 export interface EngineSnapshot {
   readonly startLsn: Lsn;
@@ -298,10 +305,10 @@ export interface TenantEngine {
   /** While this engine leads, keep-alive entries advance the SCN until the returned function is called. */
   keepAwake(): () => void;
   /**
-   * Leader: commits the past state in the database file at `path`, which it modifies. Writes wait meanwhile.
-   * Returns an SCN of the state that it replaced.
+   * Leader: commits the state of `untilScn` from the database file at `path`, which it modifies. Writes wait
+   * meanwhile.
    */
-  rewindTo(path: string): Promise<Scn>;
+  rewindTo(path: string, untilScn: Scn): Promise<Rewound>;
   /** Copies committed pages into the database file and makes it durable. Returns the new checkpoint LSN. */
   checkpoint(): Promise<Lsn>;
   /** Until the returned function is called, only a request or a WAL at its limit starts a checkpoint. */

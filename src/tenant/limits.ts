@@ -147,6 +147,10 @@ export const fullDiskBytes = 1_048_576;
 export const rewindSliceBytes = 8_388_608;
 /** Bytes of the pages that the last entry changes. A worker writes them without a pause. */
 export const rewindPageBytesMax = 2_147_483_648;
+/** Rewinds that a tenant remembers, to recognize a repeated command. */
+export const rewindRecordsMax = 100;
+/** Dropped, truncated and renamed tables whose last id a tenant remembers. */
+export const counterNotesMax = 2_000;
 
 // --- the client library's request ids and column families ---
 /** Request slots of a tenant. Beyond this, an allocation evicts the least recently used one. */

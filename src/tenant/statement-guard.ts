@@ -147,9 +147,11 @@ function kindOf(first: string, next: NextToken, sql: string): StatementKind {
       return 'with';
     case 'insert':
     case 'replace':
+      return 'write';
     case 'update':
     case 'delete':
-      return 'write';
+      // It may create the table that keeps the old counters (`worker/id-counters.ts`).
+      return writesCounters(sql) ? 'schema' : 'write';
     case 'create':
       return guardCreate(next, sql);
     case 'alter':
@@ -180,6 +182,18 @@ function kindOf(first: string, next: NextToken, sql: string): StatementKind {
     default:
       return 'unknown';
   }
+}
+
+/** The tokens that may come before the table of an UPDATE or DELETE. */
+const beforeTarget = new Set('update delete or abort fail ignore replace rollback from main .'.split(' '));
+
+function writesCounters(sql: string): boolean {
+  if (!/sqlite_sequence/i.test(sql)) return false;
+  for (const token of sqliteTokens(sql)) {
+    const name = tokenName(sql, token);
+    if (!beforeTarget.has(name)) return name === 'sqlite_sequence';
+  }
+  return false;
 }
 
 function guardCreate(next: NextToken, sql: string): StatementKind {

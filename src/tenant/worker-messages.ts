@@ -22,6 +22,7 @@ import type {
   StatementDescription,
   StatementResult,
 } from './engine.ts';
+import type { RewindRecord } from './rewind-record.ts';
 import type { WorkerLoad } from './isolation/load-meter.ts';
 
 /** A tenant inside the pool; a closed engine's handle is not used again. */
@@ -217,7 +218,11 @@ export interface WorkerOperations {
   /** Verifies one slice of the pages from `first` on. */
   verifyPages: { request: { first: number }; answer: VerifiedPages };
   /** Steps that rewind to the file at `path`, on a leader with its writer held (`worker/past-state.ts`). */
-  preparePast: { request: { path: string }; answer: PageUse };
+  preparePast: {
+    request: { path: string; record: RewindRecord };
+    answer: { lostCounters: readonly string[] };
+  };
+  surveyPast: { request: { path: string }; answer: PageUse };
   comparePast: { request: { path: string; pages: readonly number[] }; answer: readonly number[] };
   writePast: { request: PastPages; answer: null };
   /** Answers when everything sent before has run. */

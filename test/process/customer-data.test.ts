@@ -94,6 +94,17 @@ describe('one server with two archived tenants', { tags: 'shard2' }, () => {
     expect(JSON.stringify(await site.api.call('event-list', {}))).not.toContain('private');
   });
 
+  test('a repeated rewind of all tenants keeps what the finished ones have committed since', async () => {
+    const time = ['--until-time', new Date().toISOString()];
+    const plans = async () => (await sql('orders', 'SELECT count(*) FROM plan')).results[0]?.rows;
+    await expectStates(['tenant', 'rewind', 'ord*', ...time], ['done']);
+    await sql('orders', "INSERT INTO plan VALUES ('new')");
+    await expectStates(['tenant', 'rewind', '--all', ...time], ['skipped', 'done']);
+    expect(await plans()).toEqual([[2]]);
+    await expectStates(['tenant', 'rewind', '--all', '--again', ...time], ['done', 'done']);
+    expect(await plans()).toEqual([[1]]);
+  });
+
   test('backups, checks and sizes cover every tenant', async () => {
     for (const command of ['backup', 'verify', 'archive verify', 'archive list', 'tenant limit --size 1MiB'])
       await expectStates([...command.split(' '), '--all'], ['done', 'done']);

@@ -206,3 +206,25 @@ test('a rewind needs a working archive and a time of the tenant, and can be undo
   expect(await ids()).toEqual(bad);
   expect(existsSync(join(node.host.dataDirectory, 'rewind'))).toBe(false);
 });
+
+test('a rewind that is asked for once keeps later commits, until it is undone', async () => {
+  await withInternalSession(node.userTenant.engine, {}, session =>
+    createInitialUsers(session, '', node.host.random),
+  );
+  await archiveTo(`file://${join(root, 'archive')}?create=true`);
+  await run(node, 'CREATE TABLE t AS SELECT 1 AS id');
+  const ids = () => run(node, 'SELECT id FROM t');
+  const [good, untilScn] = [await ids(), node.userTenant.log.state().end.scn];
+  const once = () => control.rewindTenant('shop', { untilScn, once: true });
+  await run(node, 'DELETE FROM t');
+  const [first, second] = await Promise.all([once(), once()]);
+  expect([first.wasRewound, second.wasRewound, second.undoScn]).toEqual([false, true, first.undoScn]);
+  await run(node, 'INSERT INTO t VALUES (2)');
+  const later = await ids();
+  expect([await once(), await ids()]).toEqual([second, later]);
+
+  const { warnings } = await control.rewindTenant('shop', { untilScn });
+  expect([warnings, await ids()]).toEqual([[expect.stringContaining('repeated the rewind')], good]);
+  await control.rewindTenant('shop', { untilScn: first.undoScn });
+  expect([(await once()).wasRewound, await ids()]).toEqual([false, good]);
+});

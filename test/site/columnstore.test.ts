@@ -92,7 +92,7 @@ test('a columnstore follows a rewind', async () => {
   await run(leader, 'DELETE FROM t WHERE a > 9');
   await run(leader, 'CREATE TABLE later AS SELECT 1 AS b');
   await expect.poll(() => query('SELECT count(*) FROM t, later')).toEqual([[9]]);
-  await engine.rewindTo(path);
+  await engine.rewindTo(path, engine.state().readableScn);
   await expect.poll(() => query('SELECT count(*) FROM t')).toEqual([[5000]]);
   expect(await store.verify()).toMatchObject({ tables: 1, different: [] });
 });

@@ -11,17 +11,19 @@ interface EachOptions {
   readonly lines?: RegExp;
   /** The errors that mean that there was nothing to do, so that a repeated command succeeds. */
   readonly skips?: readonly string[];
+  /** Whether the command's JSON says that there was nothing to do. */
+  readonly isSkipped?: (result: unknown) => boolean;
 }
 
 /** For many tenants, what `body` prints becomes the tenant's row, and its JSON the row's `result`. */
 export const onEachTenant =
   <Options>(
-    body: (context: CommandContext, name: string, options: Options) => Exit,
-    { lines = /./, skips = [] }: EachOptions = {},
+    body: (context: CommandContext, name: string, options: Options, isOneOfMany: boolean) => Exit,
+    { lines = /./, skips = [], isSkipped }: EachOptions = {},
   ) =>
   (context: CommandContext, given: string | undefined, options: Options & SelectionOptions): Exit => {
     const selection = selectionOf(given, options);
-    if (selection.kind === 'one') return body(context, selection.name, options);
+    if (selection.kind === 'one') return body(context, selection.name, options, false);
     let isSound = true;
     // A check that finds damage throws nothing, but the whole result must not say ok.
     const result: Output['result'] = (value, text) =>
@@ -41,8 +43,9 @@ export const onEachTenant =
           },
         };
         try {
-          const code = (await body({ ...context, output }, name, options)) ?? exitCodes.done;
+          const code = (await body({ ...context, output }, name, options, true)) ?? exitCodes.done;
           isSound &&= code === exitCodes.done;
+          if (isSkipped?.(row.result)) return { ...row, state: 'skipped' };
           return { ...row, state: code === exitCodes.done ? 'done' : 'incomplete' };
         } catch (error) {
           if (!isObError(error) || !skips.includes(error.code)) throw error;

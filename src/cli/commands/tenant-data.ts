@@ -1,10 +1,12 @@
 /** `obstandby tenant rewind|limit`: the commands on the content of a tenant's database. */
+import type { RewindOutcome } from '../../api/data-operations.ts';
+import { isObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { bytesText } from '../../base/quantities.ts';
 import { parseSize } from '../../base/size.ts';
 import { withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { withTarget } from '../command.ts';
+import { type CommandContext, withTarget } from '../command.ts';
 import { onEachTenant } from '../batch/each-tenant.ts';
 import { usageError } from '../exit-codes.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
@@ -13,23 +15,12 @@ export function addTenantData(tenant: CliCommand): void {
   withSelection(withTarget(tenant.command('rewind')))
     .option('--until-time <time>', 'return to the state at this time, e.g. 2026-12-18T15:13:00Z')
     .option('--until-scn <scn>', 'return to the state at this SCN')
+    .option('--once', 'skip a tenant that was already rewound to that time (default with a pattern or --all)')
+    .option('--again', 'rewind such a tenant again, removing its commits since (default with one name)')
     .description('Return the tables and rows of a tenant to an earlier time; a second rewind undoes it')
     .examples('tenant rewind orders --until-time 2026-12-18T15:13:00Z --config site-a.yaml')
     .runOnServer(
-      onEachTenant(async ({ api, output }, name, options: UntilOptions) => {
-        const untilScn = untilScnOf(options);
-        if (untilScn === undefined) throw usageError('specify --until-time or --until-scn');
-        const { undoScn, warnings } = await api.call('tenant-rewind', { name, untilScn });
-        const { untilTime, text } = untilReport(untilScn);
-        output.result(
-          { ok: true, tenant: name, untilScn, untilTime, undoScn, undoTime: momentText(undoScn), warnings },
-          [
-            `${name}: rewound to ${text}`,
-            ...warnings.map(warning => `Warning: ${warning}`),
-            `To undo: obstandby tenant rewind ${name} --until-scn ${undoScn}`,
-          ].join('\n'),
-        );
-      }),
+      onEachTenant(rewind, { isSkipped: result => (result as RewindOutcome).wasRewound === true }),
     );
 
   withSelection(withTarget(tenant.command('limit')))
@@ -47,6 +38,43 @@ export function addTenantData(tenant: CliCommand): void {
         );
       }),
     );
+}
+
+interface RewindOptions extends UntilOptions {
+  readonly once?: boolean;
+  readonly again?: boolean;
+}
+
+async function rewind(
+  { api, output }: CommandContext,
+  name: string,
+  options: RewindOptions,
+  isOneOfMany: boolean,
+): Promise<void> {
+  const untilScn = untilScnOf(options);
+  if (untilScn === undefined) throw usageError('specify --until-time or --until-scn');
+  if (options.once && options.again) throw usageError('specify --once or --again, not both');
+  const once = options.once ?? (isOneOfMany && !options.again);
+  const outcome = await api.call('tenant-rewind', { name, untilScn, once }).catch((error: unknown) => {
+    // Release 0.4.0 refuses the field.
+    if (!isObError(error, 'OBS_API_ARGUMENTS') || options.once) throw error;
+    return api.call('tenant-rewind', { name, untilScn });
+  });
+  const { undoScn, wasRewound = false } = outcome;
+  const warnings = [...outcome.warnings];
+  if (once && outcome.wasRewound === undefined)
+    warnings.push('its server runs an earlier release, so repeating this command would rewind it again');
+  const [{ untilTime, text }, undoTime] = [untilReport(untilScn), momentText(undoScn)];
+  output.result(
+    { ok: true, tenant: name, untilScn, untilTime, undoScn, undoTime, wasRewound, warnings },
+    [
+      wasRewound
+        ? `${name}: already rewound to that time, at ${undoTime}; --again would remove its commits since`
+        : `${name}: rewound to ${text}`,
+      ...warnings.map(warning => `Warning: ${warning}`),
+      `To undo: obstandby tenant rewind ${name} --until-scn ${undoScn}`,
+    ].join('\n'),
+  );
 }
 
 function limitOf(text: string): number | null {

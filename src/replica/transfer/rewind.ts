@@ -1,11 +1,13 @@
 /** `tenant rewind` restores an archived state to a temporary file, which the engine writes as new log. */
 import { join } from 'node:path';
-import type { RewindOutcome } from '../../api/data-operations.ts';
+import type { RewindOutcome, RewindRequest } from '../../api/data-operations.ts';
 import { abortable } from '../../base/abortable.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { archiveSealMs } from '../../base/limits.ts';
-import { type Scn, scn } from '../../base/scalars.ts';
+import { momentText } from '../../base/moment.ts';
+import { scn } from '../../base/scalars.ts';
 import { codeOf } from '../../platform/disk.ts';
+import { findRewind } from '../../tenant/rewind-record.ts';
 import type { TenantHost } from '../host.ts';
 import { exportReserveBytes } from '../limits.ts';
 import type { ScratchWork } from '../creation/scratch-work.ts';
@@ -16,7 +18,7 @@ export async function rewindTenant(
   host: TenantHost,
   scratch: ScratchWork,
   tenant: UserTenant,
-  until: Scn,
+  { untilScn: until, once }: RewindRequest,
 ): Promise<RewindOutcome> {
   const { name } = tenant.record;
   await tenant.replica.admit();
@@ -30,6 +32,9 @@ export async function rewindTenant(
   await tenant.archive.running();
   await tenant.archive.flushTo(end.lsn, archiveSealMs);
   return scratch.run(async (directory, closing) => {
+    // Rewinds take turns, so an interrupted command's rewind has ended by now.
+    const earlier = await findRewind(tenant.engine, until);
+    if (earlier !== null && once) return { wasRewound: true, undoScn: earlier.undoScn, warnings: [] };
     const path = join(directory, 'past.db');
     const { databasePages, pageBytes } = tenant.engine.state();
     const needed = databasePages * pageBytes + exportReserveBytes;
@@ -40,11 +45,19 @@ export async function rewindTenant(
       const why = isObError(error) ? undefined : codeOf(error);
       throw why === undefined ? error : new ObError('OBS_REWIND_FILE', { path, why }, error);
     });
-    const undoScn = await tenant.engine.rewindTo(path);
+    const { undoScn, lostCounters } = await tenant.engine.rewindTo(path, until);
     host.logger.info({ tenant: name, untilScn: until, undoScn }, 'tenant rewound');
     const warnings = warning === null ? [] : [warning];
+    if (earlier !== null)
+      warnings.push(
+        `this repeated the rewind of ${momentText(earlier.undoScn)}, and removed any commits since`,
+      );
+    if (lostCounters.length > 0)
+      warnings.push(
+        `the last id of these tables is unknown, so they may issue ids again until you raise their AUTO_INCREMENT: ${lostCounters.join(', ')}`,
+      );
     if (row.group)
       warnings.push(`${name} is in group ${row.group.name}: rewind its other members to the same time`);
-    return { undoScn, warnings };
+    return { wasRewound: false, undoScn, warnings };
   });
 }

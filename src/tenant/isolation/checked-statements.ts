@@ -94,7 +94,8 @@ export class StatementCost {
     this.#sql = sql;
     this.#isRead = kind === 'read';
     this.#passesOverTables = kind !== 'write' && passesOverTables.test(sql);
-    if (!mayHaveQuery.test(firstWord(sql)) || (kind === 'schema' && !/^\s*create\s+table\b/i.test(sql)))
+    const verb = firstWord(sql);
+    if (!mayHaveQuery.test(verb) || (verb === 'CREATE' && !/^\s*create\s+table\b/i.test(sql)))
       this.#loops = noLoops;
   }
 

@@ -9,6 +9,7 @@ import { ObError } from '../../base/errors.ts';
 import { entryBodyBytesMax } from '../../base/limits.ts';
 import type { LogAppender } from '../../base/log-access.ts';
 import type { Scn } from '../../base/scalars.ts';
+import type { Rewound } from '../engine.ts';
 import { rewindPageBytesMax, rewindSliceBytes } from '../limits.ts';
 import { relocatePages } from '../pages/relocation.ts';
 import type { OperationName, PageUse, StorageState, WorkerOperations } from '../worker-messages.ts';
@@ -25,13 +26,14 @@ interface Difference {
   readonly fits: boolean;
 }
 
-/** The caller holds the writer, and nothing is in flight. Returns an SCN of the state that was replaced. */
+/** The caller holds the writer, and nothing is in flight. */
 export async function writePastState(
   host: SessionHost,
   log: LogAppender,
   { pageBytes, databasePages }: StorageState,
   path: string,
-): Promise<Scn> {
+  untilScn: Scn,
+): Promise<Rewound> {
   const term = host.term();
   const step = <Name extends OperationName>(kind: Name, request: WorkerOperations[Name]['request']) => {
     host.beginCall(false);
@@ -42,7 +44,7 @@ export async function writePastState(
   };
   const slicePages = rewindSliceBytes / pageBytes;
   const compare = async (): Promise<Difference> => {
-    const used = await step('preparePast', { path });
+    const used = await step('surveyPast', { path });
     const [unused, inUse]: [number[], number[]] = [[], []];
     // The header of the entry needs less than a page.
     let entryBytes = pageBytes;
@@ -64,6 +66,10 @@ export async function writePastState(
     const fits = entryBytes <= entryBodyBytesMax && inUse.length * pageBytes <= rewindPageBytesMax;
     return { used, unused, inUse, fits };
   };
+  host.refuseWrites();
+  // An idle tenant's last commit may predate the archive's retention window, so the undo gets its own entry.
+  const { scn: undoScn } = log.append({ kind: 'keep-alive', body: [] });
+  const { lostCounters } = await step('preparePast', { path, record: { untilScn, undoScn } });
   const first = await compare();
   await makeRoom(path, pageBytes, first).catch((error: Error) => {
     throw new ObError('OBS_REWIND_FILE', { path, why: error.message }, error);
@@ -75,11 +81,8 @@ export async function writePastState(
     const size = Math.max(databasePages, pages.at(-1) ?? 0);
     await step('writePast', { path, pages, databasePages: size, transactions: 0 });
   }
-  host.refuseWrites();
-  // An idle tenant's last commit may predate the archive's retention window, so the undo gets its own entry.
-  const { scn } = log.append({ kind: 'keep-alive', body: [] });
   await step('writePast', { path, pages: inUse, databasePages: used.past.length - 1, transactions: 1 });
-  return scn;
+  return { undoScn, lostCounters };
 }
 
 /** Checks free disk space and, if the last entry would be too large, moves its pages to unused locations. */

@@ -21,6 +21,7 @@ import type {
   EngineSnapshot,
   EngineState,
   PageCheckOptions,
+  Rewound,
   SessionOptions,
   TenantEngine,
 } from '../engine.ts';
@@ -325,12 +326,12 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     return this.#ticker.keepAwake();
   }
 
-  async rewindTo(path: string): Promise<Scn> {
+  async rewindTo(path: string, untilScn: Scn): Promise<Rewound> {
     if (this.#storage.databasePages * this.#storage.pageBytes > rewindSliceBytes) await this.isolate(true);
     this.refuseWrites();
     const quiet = await this.#quiesce(this.limits.lockWaitMs);
     try {
-      return await writePastState(this, this.#log, this.#storage, path);
+      return await writePastState(this, this.#log, this.#storage, path, untilScn);
     } finally {
       this.modeChanges += 1;
       quiet.release();

@@ -9,7 +9,9 @@ import { headerOffset } from '../pages/btree-format.ts';
 import type { Connection } from '../pages/connection.ts';
 import type { PageChecksums } from '../pages/page-checksums.ts';
 import { threadScratch } from '../pages/scratch.ts';
+import { type RewindRecord, recordRewind } from '../rewind-record.ts';
 import type { PageUse, PastPages } from '../worker-messages.ts';
+import { lastNoteOf, raiseCounters, readCounters } from './id-counters.ts';
 
 const definitionOf = (database: Connection, table: string): string | undefined =>
   database.prepare<[string], string>('SELECT sql FROM sqlite_schema WHERE name = ?').pluck().get(table);
@@ -31,22 +33,33 @@ export class PastState {
   }
 
   /** Copies what a rewind keeps from the tenant into the file. */
-  prepare(): PageUse {
+  prepare(record: RewindRecord): { readonly lostCounters: readonly string[] } {
     const tenant = this.#tenant;
     const past = new Database(this.#path, { fileMustExist: true });
-    let roots: number[];
     try {
       if (definitionOf(past, '__obs_user') === undefined)
         throw new ObError('OBS_REWIND_TIME', { why: 'the tenant did not exist yet' });
       past.exec('PRAGMA synchronous = OFF; PRAGMA secure_delete = ON; BEGIN');
+      const lastNote = lastNoteOf(past);
       for (const [table, { rewind }] of Object.entries(hiddenTables))
         if (rewind === 'present') copyTable(tenant, past, table);
-      keepCounters(tenant, past);
+      const lostCounters = raiseCounters(past, readCounters(tenant), lastNote);
+      recordRewind(past, record);
       // Every cache of the schema, on every replica, goes by this number, so it must never repeat.
       const version = Number(tenant.pragma('schema_version', { simple: true })) + 1;
       past.unsafeMode(true).exec(`PRAGMA schema_version = ${version | 0}; COMMIT`);
       // Closing would not report a checkpoint that failed.
       past.pragma('wal_checkpoint(TRUNCATE)');
+      return { lostCounters };
+    } finally {
+      past.close();
+    }
+  }
+
+  pageUse(): PageUse {
+    const past = new Database(this.#path, { fileMustExist: true });
+    let roots: number[];
+    try {
       const sql = 'SELECT rootpage FROM sqlite_schema WHERE rootpage > 0';
       roots =
         past.pragma('auto_vacuum', { simple: true }) === 0 ? past.prepare<[], number>(sql).pluck().all() : [];
@@ -143,15 +156,4 @@ function copyTable(from: Connection, to: Connection, table: string): void {
   to.exec(definition);
   for (const row of rowsOf(from, table))
     to.prepare(`INSERT INTO ${table} VALUES (${row.map(() => '?').join()})`).run(row);
-}
-
-/** An issued id may be known outside the database, so AUTO_INCREMENT must not generate it again. */
-function keepCounters(from: Connection, to: Connection): void {
-  if ([from, to].some(database => definitionOf(database, 'sqlite_sequence') === undefined)) return;
-  const raise = to.prepare('UPDATE sqlite_sequence SET seq = max(seq, ?) WHERE name = ?');
-  const add = to.prepare(
-    "INSERT INTO sqlite_sequence SELECT name, ? FROM sqlite_schema WHERE name = ? AND sql LIKE '%AUTOINCREMENT%'",
-  );
-  for (const [table, last] of rowsOf(from, 'sqlite_sequence'))
-    if (raise.run(last, table).changes === 0) add.run(last, table);
 }

@@ -286,7 +286,9 @@ export class TenantRequestHandler {
       case 'verifyPages':
         return core.verifyPages(request.first);
       case 'preparePast':
-        return core.pastState(request.path).prepare();
+        return core.pastState(request.path).prepare(request.record);
+      case 'surveyPast':
+        return core.pastState(request.path).pageUse();
       case 'comparePast':
         return core.pastState(request.path).compare(request.pages);
       case 'writePast':

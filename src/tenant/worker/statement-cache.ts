@@ -33,6 +33,7 @@ import { VirtualTables } from './virtual-tables.ts';
 
 /** Writes that give a row id: only their results carry one, since the connection is shared. */
 const insertingWords = new Set(['INSERT', 'REPLACE', 'WITH']);
+const counterLosingWords = new Set(['DROP', 'ALTER', 'DELETE', 'UPDATE']);
 
 export class PreparedStatement {
   readonly sql: string;
@@ -43,6 +44,8 @@ export class PreparedStatement {
   readonly returnsRows: boolean;
   /** The statement may fail after writing, and SQLite would not roll that back. */
   readonly mayFailHalfDone: boolean;
+  /** The statement may lower, remove or rename an AUTO_INCREMENT counter. */
+  readonly mayLoseCounters: boolean;
   readonly #original: Database.Statement;
   /** The original, or a statement with interrupt checks if this run may be long. */
   #statement: Database.Statement;
@@ -93,8 +96,10 @@ export class PreparedStatement {
     this.#remembered = kind === 'write' && sql.includes(rememberingFunction) ? remembered : undefined;
     this.returnsRows = this.#statement.reader && !(this.#remembered !== undefined && this.#tellsFirstId());
     const writesRows = !this.readOnly && (kind === 'write' || kind === 'with');
+    this.mayLoseCounters = kind === 'schema' && counterLosingWords.has(verb);
     this.mayFailHalfDone =
-      !this.readOnly && (this.returnsRows || (writesRows && virtualTables.mayBeNamedIn(sql)));
+      !this.readOnly &&
+      (this.returnsRows || this.mayLoseCounters || (writesRows && virtualTables.mayBeNamedIn(sql)));
   }
 
   /** Called on the second use of the text. */

@@ -15,6 +15,7 @@ import { bindable } from './cells.ts';
 import { exactMark, type StatementResult } from '../engine.ts';
 import { beginStatement } from '../isolation/interrupt-check.ts';
 import { runOnce } from '../request-slots.ts';
+import { noteLostCounters, readCounters } from './id-counters.ts';
 import { withViolatedKey } from './key-violations.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
@@ -174,13 +175,29 @@ function runWhole(writer: SqlConnection, prepared: PreparedStatement, statement:
   }
   writer.exec('SAVEPOINT __obs_statement');
   try {
-    const result = prepared.run(bound, statement.rowsMax);
+    const result = runNotingCounters(writer, prepared, statement, bound);
     writer.exec('RELEASE __obs_statement');
     return result;
   } catch (error) {
     if (writer.inTransaction) writer.exec('ROLLBACK TO __obs_statement; RELEASE __obs_statement');
     throw error;
   }
+}
+
+/** The caller undoes the statement if this throws. */
+function runNotingCounters(
+  writer: SqlConnection,
+  prepared: PreparedStatement,
+  statement: Statement,
+  bound: readonly unknown[],
+): StatementResult {
+  if (!prepared.mayLoseCounters || statement.internal) return prepared.run(bound, statement.rowsMax);
+  const before = readCounters(writer.connection);
+  const result = prepared.run(bound, statement.rowsMax);
+  // A full tenant must be able to drop a table.
+  writer.sizeLimit.enforce({ ...statement, internal: true });
+  noteLostCounters(writer.connection, before);
+  return result;
 }
 
 function runInOwnTransaction(
@@ -192,10 +209,11 @@ function runInOwnTransaction(
   if (prepared.kind === 'alone') return runVacuum(writer, prepared);
   // SQLite's implicit transaction has the same effect and saves two calls.
   const { requestId } = statement;
-  if (!prepared.returnsRows && requestId === undefined) return prepared.run(bound, statement.rowsMax);
+  if (!prepared.returnsRows && !prepared.mayLoseCounters && requestId === undefined)
+    return prepared.run(bound, statement.rowsMax);
   writer.beginWrite();
   try {
-    const run = () => prepared.run(bound, statement.rowsMax);
+    const run = () => runNotingCounters(writer, prepared, statement, bound);
     const result = requestId === undefined ? run() : runOnce(writer, requestId, run);
     writer.commit();
     return result;

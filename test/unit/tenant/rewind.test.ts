@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { scn } from '../../../src/base/scalars.ts';
 import { copyApplied } from '../../../src/replica/transfer/database-copy.ts';
 import { turnOnAutoVacuum } from '../../../src/tenant/auto-vacuum.ts';
 import { relocatePages } from '../../../src/tenant/pages/relocation.ts';
@@ -80,12 +81,12 @@ test.each([
     const [good, goodFile] = [await contentOf(leader), await save()];
     await query(leader, ...mistake);
     const [bad, badFile] = [await contentOf(leader), await save()];
-    await leader.engine.rewindTo(goodFile);
+    await leader.engine.rewindTo(goodFile, scn(1));
     await expectEverywhere(good);
     await leader.engine.close();
     await leader.openEngine();
     await expectEverywhere(good);
-    await leader.engine.rewindTo(badFile);
+    await leader.engine.rewindTo(badFile, scn(1));
     await leader.engine.checkpoint();
     await expectEverywhere(bad);
     await query(leader, ...fill);
@@ -109,7 +110,7 @@ test('a rewind that stops at any of its entries leaves the old state, which take
         throw new ObError('OBS_LOG_ENTRY_TOO_LARGE', { bytes: 1, limit: 0 });
       return append(entry);
     });
-    const outcome = await outcomeOf(leader.engine.rewindTo(file));
+    const outcome = await outcomeOf(leader.engine.rewindTo(file, scn(1)));
     failing.mockRestore();
     if (outcome === 'done') break;
     expect(outcome).toBe('OBS_LOG_ENTRY_TOO_LARGE');
@@ -127,7 +128,7 @@ test('more overwritten data than one entry holds is refused with auto-vacuum', a
   const file = await save();
   await query(leader, ...inParts('UPDATE item SET body = randomblob(3000)'));
   const before = await contentOf(leader);
-  expect(await outcomeOf(leader.engine.rewindTo(file))).toBe('OBS_REWIND_TOO_LARGE');
+  expect(await outcomeOf(leader.engine.rewindTo(file, scn(1)))).toBe('OBS_REWIND_TOO_LARGE');
   await expectEverywhere(before);
 });
 
@@ -181,7 +182,7 @@ test('triggers and full-text indexes go back, and users and generated ids do not
   );
   await follower.follow(leader);
   expect(await query(follower, search)).toEqual(['item 501', 'item 502']);
-  await leader.engine.rewindTo(file);
+  await leader.engine.rewindTo(file, scn(1));
   await query(leader, 'INSERT INTO item (n) VALUES (1)');
   await follower.follow(leader);
   for (const site of [leader, follower])
@@ -194,7 +195,7 @@ test('an open snapshot keeps its rows, and cannot write on top of them', async (
   await query(leader, 'DELETE FROM item WHERE id > 490');
   const session = leader.engine.openSession();
   await session.begin('read', { upgradable: true });
-  await leader.engine.rewindTo(file);
+  await leader.engine.rewindTo(file, scn(1));
   expect(await rows(session, 'SELECT count(*) FROM item')).toEqual([[490]]);
   expect(await outcomeOf(session.begin('write'))).toBe('OBS_TENANT_SERIALIZATION');
   expect(await rows(session, 'SELECT count(*) FROM item')).toEqual([[500]]);
