@@ -105,7 +105,8 @@ export async function adoptAll(
   ];
   output.result({ ok: failed.length === 0, tenants, warnings }, lines.join('\n'));
   if (failed.length === 0) return exitCodes.done;
-  return failed.length < tenants.length ? exitCodes.incomplete : exitCodes.failed;
+  if (failed.length < tenants.length) return exitCodes.incomplete;
+  return failed.some(({ error }) => error?.kind === 'unknown') ? exitCodes.unknown : exitCodes.failed;
 }
 
 async function backupText({ api }: CommandContext): Promise<string[]> {

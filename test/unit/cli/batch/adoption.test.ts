@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
 import { adoptAll, tenantSettings } from '../../../../src/cli/batch/adoption.ts';
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -17,22 +18,37 @@ test('adoption without a password says who can log in', () => {
   expect(notes).toEqual([expect.stringContaining("anyone on the server's machine can log in")]);
 });
 
-test.each([
-  [null, [], 'They have no backups.'],
-  [null, [{ site: 'rome' }], 'To see whether they get backups'],
-  ['s3://backups', [], 'Their first backups to s3://backups'],
-])('the summary for the default archive %s and the pairings %j', async (defaultArchive, pairings, wanted) => {
+async function adoptShop(call) {
   const folder = mkdtempSync(join(tmpdir(), 'obstandby-adoption-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const file = join(folder, 'shop.sql');
   writeFileSync(file, 'CREATE TABLE orders (item);');
   const api = {
-    call: async operation => (operation === 'site-status' ? { defaultArchive, pairings } : []),
+    call,
     beginUpload: async () => ({ id: 'upload' }),
     uploadChunk: async () => {},
   };
   const output = { json: true, note: () => {}, result: vi.fn() };
   const files = [{ name: 'shop', file, relative: 'shop.sql' }];
-  await adoptAll({ api, output }, files, {}, { ifExists: 'compare', parallel: 1 });
-  expect(output.result.mock.calls[0][1]).toContain(wanted);
+  const exitCode = await adoptAll({ api, output }, files, {}, { ifExists: 'compare', parallel: 1 });
+  return { exitCode, text: output.result.mock.calls[0][1] };
+}
+
+test.each([
+  [null, [], 'They have no backups.'],
+  [null, [{ site: 'rome' }], 'To see whether they get backups'],
+  ['s3://backups', [], 'Their first backups to s3://backups'],
+])('the summary for the default archive %s and the pairings %j', async (defaultArchive, pairings, wanted) => {
+  const { text } = await adoptShop(async operation =>
+    operation === 'site-status' ? { defaultArchive, pairings } : [],
+  );
+  expect(text).toContain(wanted);
+});
+
+test('an adoption whose response was lost does not claim that nothing has changed', async () => {
+  const { exitCode } = await adoptShop(async verb => {
+    if (verb === 'tenant-adopt') throw new ObError('OBS_API_OUTCOME_UNKNOWN', { verb });
+    return [];
+  });
+  expect(exitCode).toBe(5);
 });
