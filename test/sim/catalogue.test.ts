@@ -3,7 +3,6 @@ import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { JobList } from '../../src/api/cluster/job-types.ts';
-import type { SiteInfo } from '../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
 import { writeRecords } from '../../src/archive/catalogue/objects.ts';
 import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
@@ -11,38 +10,20 @@ import { ObjectDirectory } from '../../src/archive/file/object-directory.ts';
 import { must } from '../../src/base/assert.ts';
 import { SiteExchange } from '../../src/ops/catalogue/site-exchange.ts';
 import { openHostStore } from '../../src/replica/sites/host-store.ts';
-import { type CommandResult, runCommand } from './clusters/cli.ts';
 import { executeAt } from './clusters/clients.ts';
 import { SimObserver } from './clusters/observer.ts';
 import type { Site } from './clusters/server.ts';
+import {
+  archivePath,
+  findings,
+  inheritAt,
+  namesAt,
+  play,
+  run,
+  show,
+  succeed,
+} from './clusters/site-commands.ts';
 import { SiteRoles } from './clusters/site-roles.ts';
-
-const play = (script: (world: SiteRoles) => Promise<void>, sizes: [number, number] = [1, 1]) =>
-  new SiteRoles({ tenants: 2, sizes }, async world => {
-    await world.scheduler.sleep(3_000);
-    await script(world);
-  }).run();
-
-const run = (site: Site, line: string): Promise<CommandResult> =>
-  runCommand(must(site.servers.find(({ serving }) => serving)?.serving, 'a server'), line.split(' '));
-
-async function succeed(site: Site, line: string): Promise<string> {
-  const { exitCode, output } = await run(site, line);
-  expect(exitCode, output).toBe(0);
-  return output;
-}
-
-function inheritAt(site: Site): void {
-  for (const { config } of site.servers) Object.assign(config.role, { inheritSettings: true });
-}
-
-const show = (world: SiteRoles, site: Site, name: string) =>
-  world.call<TenantInfo>(site, 'tenant-show', { name });
-const findings = async (world: SiteRoles, site: Site) =>
-  (await world.call<SiteInfo>(site, 'site-status')).findings;
-const namesAt = async (world: SiteRoles, site: Site) =>
-  (await world.call<TenantInfo[]>(site, 'tenant-list')).flatMap(({ name }) => (name === 'sys' ? [] : name));
-const archivePath = (world: SiteRoles): string => world.archive.location.replace('file://', '');
 
 /**
  * The paths at both sites and in the archive that belong to the tenant or name it, other than the sys
@@ -112,8 +93,12 @@ test('a site that was away learns from the archive what was dropped, replaced an
     expect(outcomes.map(({ tenant, state, error }) => `${tenant} ${error?.code ?? state}`).sort()).toEqual([
       'new done',
       't0 OBS_SITE_TENANT_DROPPED',
-      't1 done',
+      't1 OBS_SITE_TENANT_DROPPED',
     ]);
+    // Only the archive says that the earlier t1 was dropped, so its copy waits for the operator.
+    expect(outcomes.find(({ tenant }) => tenant === 't1')?.detail).toContain('tenant drop t1 --force');
+    await succeed(b, 'tenant drop t1 --force');
+    await succeed(b, 'failover t1*');
     expect(await show(world, b, 't1')).toMatchObject({ incarnation, role: 'PRIMARY' });
     await succeed(b, 'tenant undrop t0');
     expect(await world.missing(b, 't0')).toEqual([]);

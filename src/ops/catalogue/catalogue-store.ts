@@ -15,12 +15,14 @@ import { catalogueSchema } from '../../sys/catalogue-schema.ts';
 import type { SysRow, SysSession } from '../../sys/sys-session.ts';
 import { readTokens } from '../../sys/token-table.ts';
 import {
+  archivedEntry,
   type Copy,
   type Drop,
   droppedRecord,
   type Entry,
   endedIn,
   primaryEntry,
+  receivedEntry,
   type Settings,
   tenantOf,
   unseenDrop,
@@ -132,31 +134,16 @@ export class CatalogueStore {
     return this.update(() =>
       records.flatMap(record => {
         const before = this.entry(keyOf(record));
-        if (!supersedes(record, before?.record)) return [];
-        if (record.kind === 'token') return { ...before, record, origin };
-        const names = [tenantOf(before) ?? [], ...this.copiesOf(keyOf(record))]
-          .flat()
-          .map(({ name }) => name);
-        const isGone =
-          record.kind === 'erased' || (record.kind === 'tenant' && record.drop?.data === 'expired');
-        if (before?.record.kind === 'erased' && record.kind === 'tenant')
+        const entry =
+          via === 'archive'
+            ? archivedEntry(before, record, origin)
+            : receivedEntry(before, record, origin, this.copiesOf(keyOf(record)));
+        if (entry !== undefined && before?.record.kind === 'erased' && record.kind === 'tenant')
           this.#options.logger.error(
             { tenant: record.name, site: origin },
             'another site had opened an erased tenant; erase it there',
           );
-        const cleanup =
-          isGone && (names.length > 0 || before !== undefined)
-            ? (before?.cleanup ?? { names, archives: [], awaitsSites: false })
-            : undefined;
-        // An erasure is passed on to this site's own standby sites and archives.
-        return {
-          ...before,
-          record,
-          origin: record.kind === 'erased' ? null : origin,
-          readFor: via === 'archive' ? origin : undefined,
-          isHeld: false,
-          cleanup,
-        };
+        return entry ?? [];
       }),
     );
   }
@@ -175,9 +162,9 @@ export class CatalogueStore {
     this.links.set(pairing, link);
   }
 
-  /** The role manager refuses to open a copy with this mark. */
+  /** The role manager opens a copy with this mark only by force, and then above the epoch that has ended. */
   async mark(copy: Copy, droppedIn: number | null): Promise<void> {
-    if (copy.droppedIn !== droppedIn) await this.#changeRow(copy, droppedIn, 0);
+    if (copy.droppedIn !== droppedIn) await this.#changeRow(copy, droppedIn, droppedIn ?? 0);
   }
 
   /** Lets a copy be opened, above the epoch of its record, which its archive may not show. */

@@ -4,7 +4,7 @@ import { keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
 import { ObError } from '../../base/errors.ts';
 import { earliestWall } from '../../platform/clock.ts';
 import { Attempts } from './attempts.ts';
-import { dropTimeOf, type Entry, fateOf, keepMsOf, tenantOf } from './entries.ts';
+import { dropTimeOf, type Entry, fateOf, isUnconfirmed, keepMsOf, tenantOf } from './entries.ts';
 import { type Erasure, isPending, removeCopy } from './erasure.ts';
 import { expiryGraceMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
@@ -82,6 +82,7 @@ export class Chores {
     const then = (work: Promise<unknown>): Promise<void> => work.then(() => store.update());
     if (record.kind === 'token')
       return record.isRevoked && entry.isHeld ? () => then(tokens.revoke(record.name)) : null;
+    if (isUnconfirmed(entry)) return null;
     // A copy may have been in the making when its tenant was erased.
     const isLeft = record.kind === 'erased' && store.copiesOf(key).some(({ epoch }) => epoch < record.epoch);
     if (entry.cleanup !== undefined || isLeft) return () => this.#clean(entry);
@@ -146,7 +147,9 @@ export class Chores {
       const tokens = theirs().flatMap(({ record }) => (record.kind === 'token' ? record : []));
       if (inheritsSettings()) notes.push(...(await applyToSite(this.#ports, store.site(id), tokens)));
       await store.update(() =>
-        theirs().flatMap(entry => (tenantOf(entry)?.drop ? { ...entry, origin: null } : [])),
+        theirs().flatMap(entry =>
+          tenantOf(entry)?.drop && !isUnconfirmed(entry) ? { ...entry, origin: null } : [],
+        ),
       );
     }
     for (const note of notes)

@@ -1,12 +1,13 @@
 /**
  * What a site knows of each record of its catalogue, and what follows from that for its own tenants. Pure.
  *
- * Must never record a drop of anything but the primary, or remove a copy of a newer epoch than the drop's.
+ * Must never record a drop of anything but the primary, remove a copy of a newer epoch than the drop's, or
+ * delete anything because of a record that was only read in an archive.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
-import type { CatalogueRecord, TenantRecord } from '../../archive/catalogue/records.ts';
+import { type CatalogueRecord, supersedes, type TenantRecord } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
@@ -45,6 +46,8 @@ export interface Entry {
   readonly origin: string | null;
   /** The pairing in whose archive the record was read. */
   readonly readFor?: string | undefined;
+  /** The record of an erasure has no name. Until it is confirmed, this one finds the tenant's saved files. */
+  readonly formerName?: string | undefined;
   /** The tenant was primary here, or the token was accepted here, when the rows were last read. */
   readonly isHeld?: boolean;
   /** The archives that this site has written the tenant to, with their credentials. */
@@ -60,6 +63,72 @@ export interface Entry {
 
 export const tenantOf = (entry: Entry | undefined): TenantRecord | undefined =>
   entry?.record.kind === 'tenant' ? entry.record : undefined;
+
+export const nameOf = (entry: Entry | undefined): string | undefined =>
+  tenantOf(entry)?.name ?? entry?.formerName;
+
+/**
+ * Anyone with the keys of a bucket can write a record there. Until a paired site sends the same, the record
+ * closes copies, but deletes nothing and is not passed on.
+ */
+export const isUnconfirmed = (entry: Entry | undefined): boolean =>
+  entry?.readFor !== undefined && entry.origin !== null;
+
+/** Only the entry of a primary gets a placement, and it keeps that. */
+export const wasPrimaryHere = (entry: Entry | undefined): boolean => entry?.placement !== undefined;
+
+/** The entry for a record in the archive of the pairing `origin`. Undefined if it changes nothing. */
+export function archivedEntry(
+  before: Entry | undefined,
+  record: CatalogueRecord,
+  origin: string,
+): Entry | undefined {
+  if (!supersedes(record, before?.record)) return undefined;
+  if (record.kind === 'token') return { ...before, record, origin };
+  // A deletion that was properly ordered continues.
+  if (before?.cleanup !== undefined && isGone(record)) return undefined;
+  return {
+    ...before,
+    record,
+    origin,
+    readFor: origin,
+    formerName: nameOf(before),
+    isHeld: false,
+    cleanup: undefined,
+  };
+}
+
+/** The entry for a record that the paired site `origin` has sent. Undefined if it changes nothing. */
+export function receivedEntry(
+  before: Entry | undefined,
+  record: CatalogueRecord,
+  origin: string,
+  copies: readonly Copy[],
+): Entry | undefined {
+  if (before !== undefined && !supersedes(record, before.record) && !confirms(record, before))
+    return undefined;
+  if (record.kind === 'token') return { ...before, record, origin };
+  const names = [nameOf(before) ?? [], copies.map(({ name }) => name)].flat();
+  const hasWork = isGone(record) && (names.length > 0 || before !== undefined);
+  return {
+    ...before,
+    record,
+    // An erasure is passed on to this site's own standby sites and archives.
+    origin: record.kind === 'erased' ? null : origin,
+    readFor: undefined,
+    isHeld: false,
+    formerName: undefined,
+    cleanup: hasWork ? (before?.cleanup ?? { names, archives: [], awaitsSites: false }) : undefined,
+  };
+}
+
+/** A higher epoch in an unconfirmed drop or erasure must not shield a copy from a real erasure. */
+const confirms = (record: CatalogueRecord, before: Entry): boolean =>
+  isUnconfirmed(before) &&
+  (!supersedes(before.record, record) || (record.kind === 'erased' && endedIn(before.record) !== null));
+
+const isGone = (record: CatalogueRecord): boolean =>
+  record.kind === 'erased' || (record.kind === 'tenant' && record.drop?.data === 'expired');
 
 /** Puts `location` last, in place of the same one with other credentials. */
 export const withLocation = (all: readonly string[], location: string): string[] => [
@@ -119,6 +188,9 @@ export function endedIn(record: CatalogueRecord): number | null {
   return record.kind === 'tenant' && record.drop !== null ? record.epoch : null;
 }
 
+export const isEndedBy = (record: CatalogueRecord, { epoch }: Pick<Copy, 'epoch'>): boolean =>
+  epoch <= (endedIn(record) ?? -1);
+
 /**
  * What becomes of a copy here of a dropped tenant. A standby stays while it may be the only complete copy,
  * and so does a fenced primary, which may have commits that the dropped history lacks.
@@ -153,6 +225,10 @@ export function missingAt(
   // A rebuilt site may be paired under the name of a lost one.
   const living = theirs.filter(each => each.drop === null && each.site === (id ?? each.site));
   // The site that issued the credential follows once the other has taken one of its tenants over.
-  if (!isFollower && !living.some(({ incarnation }) => isHere(incarnation))) return [];
-  return living.filter(({ incarnation, name }) => !isHere(incarnation) && matchesGlob(pattern, name));
+  const follows = isFollower || living.some(({ incarnation }) => isHere(incarnation));
+  const former = new Set(entries.filter(wasPrimaryHere).map(nameOf));
+  return living.filter(
+    ({ incarnation, name }) =>
+      (follows || former.has(name)) && !isHere(incarnation) && matchesGlob(pattern, name),
+  );
 }

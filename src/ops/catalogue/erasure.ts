@@ -15,7 +15,7 @@ import { sleep } from '../../platform/clock.ts';
 import { isSiteUser } from '../site/credential.ts';
 import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { failureOf } from './attempts.ts';
-import { type Copy, type Entry, endedIn, tenantOf, withLocation } from './entries.ts';
+import { type Copy, type Entry, endedIn, nameOf, tenantOf, withLocation } from './entries.ts';
 import { erasePollMs, publishWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 import type { SiteExchange } from './site-exchange.ts';
@@ -141,7 +141,7 @@ export class Erasure {
     const keys = [
       ...unlisted.filter(key => tenantOf(store.entry(key)) === undefined),
       ...store.entries.flatMap(entry =>
-        tenantOf(entry)?.name === name || entry.cleanup?.names.includes(name) ? keyOf(entry.record) : [],
+        nameOf(entry) === name || entry.cleanup?.names.includes(name) ? keyOf(entry.record) : [],
       ),
       ...store.copies.flatMap(copy => (copy.name === name ? copy.incarnation : [])),
     ];
@@ -203,7 +203,15 @@ export class Erasure {
       before?.record.kind === 'erased' && before.record.epoch === epoch
         ? before.record
         : ({ kind: 'erased', incarnation, epoch } as const);
-    return { ...before, record, origin: null, readFor: undefined, isHeld: false, cleanup };
+    return {
+      ...before,
+      record,
+      origin: null,
+      readFor: undefined,
+      formerName: undefined,
+      isHeld: false,
+      cleanup,
+    };
   }
 
   /** The standbys that no pairing has created do not get the catalogue. */

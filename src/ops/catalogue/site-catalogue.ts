@@ -7,7 +7,7 @@ import {
 } from '../../api/site/catalogue-types.ts';
 import type { RoleChangeOutcome, SiteFinding, SiteRoleChange } from '../../api/site/site-types.ts';
 import { type ActionResult, matchesGlob, runBatch } from '../../api/tenant-batch.ts';
-import type { Catalogue, TenantRecord } from '../../archive/catalogue/records.ts';
+import { type Catalogue, keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { within } from '../../platform/clock.ts';
@@ -25,11 +25,14 @@ import {
   dropTimeOf,
   endedIn,
   missingAt,
+  nameOf,
   tenantOf,
   unseenDrop,
+  wasPrimaryHere,
   withLocation,
 } from './entries.ts';
 import { Erasure } from './erasure.ts';
+import { unconfirmedFindings } from './findings.ts';
 import { catalogueTickMs, publishWaitMs, refreshWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 import { applyParameters, applyToSite, applyToTenant, noteOn } from './settings.ts';
@@ -107,6 +110,7 @@ export class SiteCatalogue {
   }
 
   get findings(): SiteFinding[] {
+    const { store } = this.#ports;
     const missing =
       this.#silent.size === 0 ? [] : this.#missing().filter(({ site }) => this.#silent.has(site));
     // The archivers report a location that is unavailable.
@@ -122,6 +126,7 @@ export class SiteCatalogue {
         problem: `the catalogue cannot be archived: ${error.message}`,
         nextStep: 'Delete that object. The site then writes its records again.',
       })),
+      ...store.entries.flatMap(entry => unconfirmedFindings(entry, store.copiesOf(keyOf(entry.record)))),
       ...this.#chores.findings,
     ];
   }
@@ -201,9 +206,16 @@ export class SiteCatalogue {
     }
   }
 
-  /** A stale site may still list a dropped tenant as its primary. That must get no standby here. */
-  withoutEnded(listed: readonly RemoteTenant[]): RemoteTenant[] {
-    return listed.map(each => (this.#hasEnded(each) ? { ...each, role: null } : each));
+  /**
+   * Adds what the catalogue knows of another site's tenants. A stale site may still list a dropped tenant as
+   * its primary, which must get no standby here.
+   */
+  withHistory(listed: readonly RemoteTenant[]): RemoteTenant[] {
+    // A restore brings a tenant back with another incarnation, so the name decides.
+    const former = new Set(this.#ports.store.entries.filter(wasPrimaryHere).map(nameOf));
+    return listed.map(each =>
+      this.#hasEnded(each) ? { ...each, role: null } : { ...each, wasHere: former.has(each.name) },
+    );
   }
 
   /** The tenants of a followed archive, without the dropped and the replaced. */
@@ -380,7 +392,7 @@ export class SiteCatalogue {
     if (kind !== 'failover' || archive === undefined) return missingOutcome(missing);
     if (isTaken || record.group !== null) {
       const why = isTaken
-        ? 'another tenant has its name here; drop that one and repeat the command'
+        ? `another tenant has its name here; if that is not needed, run obstandby tenant drop ${name} --force and repeat the command`
         : `it belongs to group ${record.group}; see obstandby group restore`;
       return { state: 'incomplete', detail: `left out: it is only in ${archive}, and ${why}` };
     }

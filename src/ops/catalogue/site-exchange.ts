@@ -139,8 +139,8 @@ export class SiteExchange {
     for (const { record, number, readFor } of changed.sort((one, other) => one.number - other.number)) {
       if (bytes > pageBytesMax) break;
       bytes += JSON.stringify(record).length;
-      // A writer of a site's archive must not be able to erase that site's primaries through this one.
-      if (record.kind !== 'erased' || readFor !== site) records.push(record);
+      // Release 0.4.0 stored an erasure that it had only read in an archive as this site's own.
+      if (record.kind !== 'erased' || readFor === undefined) records.push(record);
       upTo = number;
     }
     const erasing = entries.flatMap(({ record, cleanup }) =>

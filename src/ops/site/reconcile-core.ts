@@ -18,6 +18,8 @@ export interface RemoteTenant {
   readonly role: 'PRIMARY' | 'STANDBY' | null;
   /** Its archive has other tenants of the same name. */
   readonly isNameReused?: boolean;
+  /** It was once primary at this site, so it gets a standby whichever site issued the credential. */
+  readonly wasHere?: boolean;
   readonly obstacle?: Obstacle | undefined;
   /** The id and the name of the site that reports the obstacle. */
   readonly at?: { readonly id: string; readonly site: string };
@@ -77,7 +79,7 @@ function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: r
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
   const tasks: Task[] = [];
   const findings: SiteFinding[] = [];
-  for (const { name, incarnation, role, isNameReused } of listed.filter(each =>
+  for (const { name, incarnation, role, isNameReused, wasHere } of listed.filter(each =>
     matchesGlob(pairing.pattern, each.name),
   )) {
     const own = here.get(name);
@@ -85,7 +87,7 @@ function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: r
     if (!isSource) continue;
     if (own === undefined) {
       // It may have a standby here under another name.
-      if (follows && !shared.has(incarnation))
+      if ((follows || wasHere) && !shared.has(incarnation))
         tasks.push({
           kind: 'create-standby',
           name,

@@ -143,7 +143,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#policies = new PolicyKeeper(options);
     this.#reconciler = new Reconciler({
       ...options,
-      list: async pairing => this.catalogue.withoutEnded(await this.#observe(pairing)),
+      list: async pairing => this.catalogue.withHistory(await this.#observe(pairing)),
       local: options.ports.tenants,
       changes: () => this.catalogue.changes,
       onObserved: async observation => {
