@@ -21,6 +21,10 @@ export interface ScriptRequest {
   readonly sql: string;
   /** With a name, the script runs in one transaction, and only if the tenant has not applied it yet. */
   readonly migration: string | null;
+  /** `try` rolls the migration back after its checks. `mark` records it without running it. */
+  readonly action?: 'run' | 'try' | 'mark';
+  /** The default is the tenant's. */
+  readonly dialect?: 'mysql' | 'sqlite' | undefined;
 }
 
 export interface ScriptOutcome {
@@ -35,7 +39,12 @@ export interface ScriptOutcome {
 }
 
 export interface SqlOperations {
-  runScript(name: string, request: ScriptRequest): Promise<ScriptOutcome>;
+  runScript(name: string, request: Pick<ScriptRequest, 'sql' | 'migration'>): Promise<ScriptOutcome>;
+  /** A method of its own, because a leader of release 0.4.0 would ignore the options and commit a trial. */
+  runScriptWithOptions(name: string, request: ScriptRequest): Promise<ScriptOutcome>;
+  migrations(
+    name: string,
+  ): Promise<{ readonly migrations: readonly string[]; readonly dialect: 'mysql' | 'sqlite' }>;
   /** 0 bytes stand for no limit. */
   sizeLimit(name: string): Promise<{ readonly bytes: number; readonly isDefault: boolean }>;
   /** Null returns to the server's limit. */
@@ -51,19 +60,44 @@ const name = z.string().min(1).max(64);
 const script = z
   .string()
   .refine(sql => new TextEncoder().encode(JSON.stringify(sql)).length <= 524_288, 'must be at most 512 KiB');
+const migration = z.string().min(1).max(255).nullable().default(null);
 
 export const dataOperations = {
   'tenant-sql': operation({
     summary: 'Run a script on a tenant as its root user; a named migration is applied exactly once.',
-    input: z.strictObject({
-      name,
-      sql: script,
-      migration: z.string().min(1).max(255).nullable().default(null),
-    }),
+    input: z.strictObject({ name, sql: script, migration }),
     changes: true,
     method: 'runScript',
     parameters: ({ name, ...request }) => [name, request],
     route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+  }),
+  'tenant-script': operation({
+    summary:
+      'Run a script as tenant-sql does, in a given dialect; or try a migration, or mark it as applied.',
+    input: z
+      .strictObject({
+        name,
+        sql: script,
+        migration,
+        action: z.enum(['run', 'try', 'mark']).default('run'),
+        dialect: z.enum(['mysql', 'sqlite']).optional(),
+      })
+      .refine(
+        input => input.action === 'run' || input.migration !== null,
+        'try and mark require a migration',
+      ),
+    changes: true,
+    method: 'runScriptWithOptions',
+    parameters: ({ name, ...request }) => [name, request],
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+  }),
+  'tenant-migrations': operation({
+    summary: 'List the named migrations that a tenant has applied, and show its dialect.',
+    input: z.strictObject({ name }),
+    changes: false,
+    method: 'migrations',
+    parameters: input => [input.name],
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
   }),
   'tenant-limit': operation({
     summary: 'Show the size limit of a tenant.',

@@ -60,6 +60,8 @@ export function firstToken(sql: string): string | undefined {
 
 interface Script {
   readonly statements: string[];
+  /** The offset after each semicolon that ends a statement, also an empty one. */
+  readonly ends: number[];
   readonly rest: string;
 }
 
@@ -78,6 +80,7 @@ const charactersPerStep = 65_536;
 export function* splitInSteps(sql: string): Generator<undefined, Script> {
   let pauseAt = charactersPerStep;
   const statements: string[] = [];
+  const ends: number[] = [];
   let [from, count, isTrigger] = [0, 0, false];
   let [first, beforeLast, last] = ['', '', ''];
   for (const { text, end } of sqliteTokens(sql)) {
@@ -87,6 +90,7 @@ export function* splitInSteps(sql: string): Generator<undefined, Script> {
     }
     if (text === ';' && (!isTrigger || (beforeLast === ';' && last === 'end'))) {
       if (count > 0) statements.push(sql.slice(from, end - 1));
+      ends.push(end);
       [from, count, isTrigger] = [end, 0, false];
       continue;
     }
@@ -96,7 +100,7 @@ export function* splitInSteps(sql: string): Generator<undefined, Script> {
     [beforeLast, last] = [last, text];
     count += 1;
   }
-  return { statements, rest: sql.slice(from) };
+  return { statements, ends, rest: sql.slice(from) };
 }
 
 export const doubleQuoted = (name: string): string => `"${name.replaceAll('"', '""')}"`;

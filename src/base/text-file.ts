@@ -1,9 +1,10 @@
 /** Decodes a text file that a person wrote, in any encoding that common editors and shells save. */
 
-/** UTF-8, or UTF-16 with a byte order mark. The mark is not part of the text. */
-export function decodeTextFile(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  if (first === 0xff && second === 0xfe) return new TextDecoder('utf-16le').decode(bytes);
-  if (first === 0xfe && second === 0xff) return new TextDecoder('utf-16be').decode(bytes);
-  return new TextDecoder().decode(bytes);
+/** UTF-8, unless the bytes start with a byte order mark of UTF-16. */
+export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
+  if (first === 0xff && second === 0xfe) return 'utf-16le';
+  return first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
 }
+
+/** A byte order mark is not part of the text. */
+export const decodeTextFile = (bytes: Uint8Array): string => new TextDecoder(encodingOf(bytes)).decode(bytes);

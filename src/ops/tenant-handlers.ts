@@ -166,6 +166,9 @@ export class TenantHandlers implements LocalOperations {
   // --- SQL ---
 
   readonly runScript: SqlOperations['runScript'] = (...all) => this.#sql().runScript(...all);
+  readonly runScriptWithOptions: SqlOperations['runScriptWithOptions'] = (...all) =>
+    this.#sql().runScriptWithOptions(...all);
+  readonly migrations: SqlOperations['migrations'] = name => this.#sql().migrations(name);
   readonly sizeLimit: SqlOperations['sizeLimit'] = name => this.#sql().sizeLimit(name);
   readonly setSizeLimit: SqlOperations['setSizeLimit'] = (...all) => this.#sql().setSizeLimit(...all);
 

@@ -2,6 +2,8 @@
 import type { SqlOperations } from '../api/data-operations.ts';
 import { ObError } from '../base/errors.ts';
 import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
+import { readTenantDialect } from '../sql/native/tenant-dialect.ts';
+import { readMigrations } from '../sql/scripts/migration-record.ts';
 import { runScript } from '../sql/scripts/run-script.ts';
 import type { SessionHost } from '../sql/session-host.ts';
 import { readSizeLimit, storeSizeLimit } from '../sql/size-limit.ts';
@@ -17,8 +19,15 @@ export function sqlOperations(
     await tenant.admit();
     return tenant;
   };
+  const run: SqlOperations['runScript'] = async (name, request) =>
+    runScript(host, await admitted(name), request);
   return {
-    runScript: async (name, request) => runScript(host, await admitted(name), request),
+    runScript: run,
+    runScriptWithOptions: run,
+    async migrations(name) {
+      const { engine } = await admitted(name);
+      return { migrations: await readMigrations(engine), dialect: (await readTenantDialect(engine)).dialect };
+    },
     async sizeLimit(name) {
       const own = await readSizeLimit((await admitted(name)).engine);
       return { bytes: own ?? sizeBytesMax, isDefault: own === null };

@@ -17,15 +17,15 @@ const sessionValues = new Set(['@@', 'database', 'connection_id']);
 const tokenPattern =
   /--[^\n]*|\/\*[^]*?(?:\*\/|$)|e'(?:[^'\\]+|\\[^]|'')*'?|'[^']*'?|"[^"]*"?|(\$(?:[a-z_]\w*)?\$)[^]*?(?:\1|$)|[\w$]+|@@|\S/gi;
 
-function* tokensOf(text: string): Generator<RegExpExecArray> {
+export function* duckdbTokens(text: string): Generator<RegExpExecArray> {
   for (const token of text.matchAll(tokenPattern)) if (!/^(--|\/\*)/.test(token[0])) yield token;
 }
 
 export function isAboutSession(text: string): boolean {
   const wordOf = (token?: RegExpExecArray): string => token?.[0].toLowerCase() ?? '';
-  const [verb, first] = tokensOf(text);
+  const [verb, first] = duckdbTokens(text);
   if (wordOf(verb) !== 'select') return verb === undefined || sessionVerbs.has(wordOf(verb));
-  return sessionValues.has(wordOf(first)) && !Array.from(tokensOf(text), wordOf).includes('from');
+  return sessionValues.has(wordOf(first)) && !Array.from(duckdbTokens(text), wordOf).includes('from');
 }
 
 export class ColumnstoreDialect implements Dialect {
@@ -40,7 +40,7 @@ export class ColumnstoreDialect implements Dialect {
     if (mayBeMisread(text, mode)) return [text];
     const statements: string[] = [];
     let [start, isEmpty] = [0, true];
-    for (const { 0: token, index } of tokensOf(text)) {
+    for (const { 0: token, index } of duckdbTokens(text)) {
       if (token === ';' && !isEmpty) statements.push(text.slice(start, index));
       isEmpty = token === ';';
       if (isEmpty) start = index + 1;
@@ -51,7 +51,7 @@ export class ColumnstoreDialect implements Dialect {
   }
 
   countParameters(text: string): number {
-    return [...tokensOf(text)].filter(([token]) => token === '?').length;
+    return [...duckdbTokens(text)].filter(([token]) => token === '?').length;
   }
 
   translate(text: string, context: DialectContext): readonly Plan[] {

@@ -100,3 +100,7 @@ export const viewIdleMs = 60_000;
 export const rememberedUsersMax = 16;
 /** The rows that a script returns for one tenant, as JSON. */
 export const scriptResultBytesMax = 1_048_576;
+/** The characters of a script that the main thread reads in one turn of the event loop. */
+export const scriptPartLength = 65_536;
+/** The foreign keys, or the triggers, of a tenant whose migration is checked. */
+export const auditedObjectsMax = 100_000;

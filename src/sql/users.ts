@@ -20,6 +20,7 @@ import {
   userNameLengthMax,
   usersMax,
 } from './limits.ts';
+import { storeDialectSql } from './native/tenant-dialect.ts';
 import { holds, type PrivilegeSet, parsePrivileges, privilegesText } from './privileges.ts';
 import { initializeWholeDoubles } from './whole-doubles.ts';
 
@@ -85,6 +86,7 @@ export async function createInitialUsers(
   session: EngineSession,
   rootPassword: string,
   random: Random,
+  isAdopted = false,
 ): Promise<void> {
   const credentials = await credentialsOf(rootPassword, random);
   await inWriteTransaction(session, async () => {
@@ -92,6 +94,9 @@ export async function createInitialUsers(
     if ((await findUser(session, rootUser)) !== undefined) return;
     // In the same commit, so that no copy of a new tenant can be taken for one of an earlier release.
     await initializeWholeDoubles(session, 'real');
+    // The command stores the dialect before it uploads a file, but other callers of the API do not.
+    if (isAdopted && !(await hasTable(session, '__obs_dialect')))
+      for (const sql of storeDialectSql('sqlite')) await run(session, sql, []);
     await storeUser(session, {
       ...credentials,
       name: rootUser,

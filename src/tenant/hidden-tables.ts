@@ -32,7 +32,8 @@ export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_isolation: ofTheTenant,
   __obs_optimistic: ofTheTenant,
   __obs_refuse_differences: ofTheTenant,
-  __obs_migration: ofTheData,
+  // A tenant that is made from an export must not apply its migrations again.
+  __obs_migration: { ...ofTheData, export: 'kept' },
   __obs_rewind: ofTheData,
   __obs_database: ofTheData,
   __obs_collation: ofTheData,

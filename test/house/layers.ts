@@ -59,5 +59,5 @@ export const layers: Readonly<Record<string, Layer>> = {
   server: { imports: [...serverSide, 'client', 'proxy', 'libsql'] },
   dashboard: { imports: ['base', 'api', 'client'] },
   lab: { imports: [...serverSide, 'server', 'client'] },
-  cli: { imports: ['base', 'api', 'client', 'lab', 'server'] },
+  cli: { imports: ['base', 'mysql', 'sql', 'api', 'client', 'lab', 'server'] },
 };

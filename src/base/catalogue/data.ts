@@ -6,13 +6,23 @@ export const dataErrors = {
     message: 'the script ends inside a transaction, which was rolled back',
     hint: 'End the script with COMMIT.',
   },
+  OBS_SCRIPT_TEXT: { message: 'line {line} of the script has {what}', hint: '{nextStep}' },
+  OBS_SCRIPT_DIALECTS: {
+    message:
+      "the script has {what}, which tenant '{mysql}' would read as MySQL does and tenant '{sqlite}' as SQLite does",
+    hint: 'Nothing was changed. Name the dialect of the script with --dialect sqlite or --dialect mysql.',
+  },
+  OBS_MIGRATION_DOWN_SECTION: {
+    message: 'the migration has a down section, whose statements would undo it',
+    hint: 'Nothing was changed. Give only the statements of the up section.',
+  },
   OBS_MIGRATION_CHANGED: {
     message: "tenant '{tenant}' has already applied a migration '{migration}' with another text",
     hint: 'Nothing was changed. Use the original text, and give further changes a new name.',
   },
   OBS_MIGRATION_FOREIGN_KEY: {
-    message: 'the migration violates a foreign key, or needs one to cascade',
-    hint: 'Nothing was changed. Cascades do not run in a migration that alters a table or turns foreign keys off; if a statement needs them, give it a migration of its own.',
+    message: 'the migration violates a foreign key, or needs one to cascade: {why}',
+    hint: 'Nothing was changed. Cascades do not run in a migration that alters or rebuilds a table or turns foreign keys off; if a statement needs them, give it a migration of its own.',
   },
   OBS_TENANT_SIZE_LIMIT: {
     message: 'The database is full: the statement would take it beyond its size limit of {limit}',

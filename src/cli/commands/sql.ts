@@ -1,83 +1,22 @@
 /** `obstandby sql`: a small SQL shell, so that the first steps need no MySQL client. */
-import { createInterface } from 'node:readline';
-import type { Connection } from 'mysql2/promise';
+import { Option } from 'commander';
 import { isWildcardHost, type NetAddress, netAddress, parseAddress } from '../../base/address.ts';
-import { ObError } from '../../base/errors.ts';
-import { firstToken, splitScript } from '../../base/sqlite-script.ts';
 import { openMysqlSocket } from '../../client/mysql-socket.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import { type SelectionOptions, selectionOf, withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { type Output, table } from '../output.ts';
-import { runOnTenants } from '../batch/sql-batch.ts';
+import { runOnTenants, type ScriptOptions } from '../batch/sql-batch.ts';
 import { connectTarget, trustAuthorities } from '../options/target.ts';
+import { scriptInput } from '../script-input.ts';
+import { SqlShell, throwSqlError } from '../sql-shell.ts';
 
-interface SqlOptions extends CommonOptions, SelectionOptions {
-  readonly migration?: string;
-  readonly execute?: string;
+interface SqlOptions extends CommonOptions, SelectionOptions, ScriptOptions {
   readonly address?: string;
   readonly tls?: boolean;
   readonly user: string;
   readonly passwordFile?: string;
-}
-
-type Value = string | number | Buffer | null;
-
-const cellText = (value: Value): string =>
-  Buffer.isBuffer(value) ? `x'${value.toString('hex')}'` : String(value ?? 'NULL');
-
-function report(error: unknown, output: Output): void {
-  const { errno, message } = error as { errno?: number; message: string };
-  output.error(new ObError('OBS_CLI_SQL', { number: errno, why: message }, error));
-}
-
-async function run(connection: Connection, sql: string, output: Output): Promise<boolean> {
-  try {
-    const [result, fields] = await connection.query({ sql, rowsAsArray: true });
-    if (Array.isArray(result)) {
-      const [columns, rows] = [fields.map(({ name }) => name), result as unknown as Value[][]];
-      output.result(
-        { columns, rows },
-        table(
-          columns,
-          rows.map(row => row.map(cellText)),
-        ),
-      );
-    } else output.result({ changes: result.affectedRows }, `OK, ${result.affectedRows} changed`);
-    return true;
-  } catch (error) {
-    report(error, output);
-    return false;
-  }
-}
-
-/** A script stops at its first error; a terminal goes on. Returns the exit code. */
-async function shell(
-  connection: Connection,
-  prompt: string,
-  script: string | undefined,
-  output: Output,
-): Promise<number> {
-  const isTerminal = script === undefined && process.stdin.isTTY === true;
-  const lines =
-    script === undefined
-      ? createInterface({ input: process.stdin, prompt, ...(isTerminal ? { output: process.stderr } : {}) })
-      : undefined;
-  let pending = '';
-  if (isTerminal) lines?.prompt();
-  for await (const line of lines ?? [script]) {
-    if (pending.trim() === '' && /^\s*\.?(quit|exit);?\s*$/.test(line ?? '')) break;
-    const { statements, rest } = splitScript(`${pending}${line}\n`);
-    pending = rest;
-    for (const sql of statements)
-      if (!(await run(connection, sql, output)) && !isTerminal) return exitCodes.failed;
-    lines?.setPrompt(pending.trim() === '' ? prompt : '...> ');
-    if (isTerminal) lines?.prompt();
-  }
-  const isDone = firstToken(pending) === undefined || (await run(connection, pending, output));
-  return isDone ? exitCodes.done : exitCodes.failed;
 }
 
 /** The given address, or the tenant's leader. The connection uses TLS if the API does, or with `--tls`. */
@@ -110,6 +49,14 @@ export function addSql(program: CliCommand): void {
       '--migration <name>',
       'run the statements in one transaction, unless the tenant has applied this name',
     )
+    .option('--plan', 'with --migration: run and check it, then roll it back')
+    .option('--mark-applied', 'with --migration: record it as applied without running it')
+    .addOption(
+      new Option('--dialect <name>', "SQL dialect of the statements (default: each tenant's)").choices([
+        'mysql',
+        'sqlite',
+      ]),
+    )
     .option('--address <host:port>', 'SQL address of a server or a proxy (default: the leader)')
     .option('--tls', 'use TLS (default: if the API does)')
     .option('--no-tls', 'do not use TLS')
@@ -122,6 +69,9 @@ export function addSql(program: CliCommand): void {
     )
     .run(async (output, given: string | undefined, options: SqlOptions) => {
       const selection = selectionOf(given, options);
+      const actions = [options.plan, options.markApplied].filter(Boolean).length;
+      if (actions > (options.migration === undefined ? 0 : 1))
+        throw usageError('--plan and --mark-applied require --migration, and exclude each other');
       if (selection.kind === 'many' || options.migration !== undefined) {
         if (options.user !== 'root' || options.address !== undefined)
           throw usageError(
@@ -142,12 +92,16 @@ export function addSql(program: CliCommand): void {
         dateStrings: true,
         jsonStrings: true,
         supportBigNumbers: true,
-      }).catch((error: unknown) => report(error, output));
-      if (connection === undefined) return exitCodes.failed;
+      }).catch(throwSqlError);
       // The next statement reports a lost connection.
       connection.on('error', () => {});
       try {
-        return await shell(connection, `${name}> `, options.execute, output);
+        if (options.dialect !== undefined)
+          await connection.query(`SET ob_sql_dialect = '${options.dialect}'`).catch(throwSqlError);
+        const shell = new SqlShell(connection, output);
+        if (options.execute === undefined && process.stdin.isTTY) await shell.runTerminal(`${name}> `);
+        else await shell.runScript(scriptInput(options.execute));
+        return exitCodes.done;
       } finally {
         connection.destroy();
       }

@@ -14,6 +14,7 @@ import { table } from '../output.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
+import { addTenantMigrations } from './tenant-migrations.ts';
 import { addRemoval, listDropped } from './tenant-removal.ts';
 
 interface CreateOptions extends CommonOptions, TenantPlacement {
@@ -109,6 +110,7 @@ export function addTenant(program: CliCommand): void {
 
   addExport(tenant);
   addTenantData(tenant);
+  addTenantMigrations(tenant);
 
   withSelection(withTarget(tenant.command('alter')))
     .option(

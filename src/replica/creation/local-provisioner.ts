@@ -26,10 +26,19 @@ export interface LocalProvisionerOptions {
   readonly registry: TenantRegistry;
   readonly staging: Staging;
   /**
-   * Creates a new tenant's users and stores its default collation. Supplied by the SQL front-end, which owns
-   * both.
+   * Creates a new tenant's users and stores its default collation and dialect. Supplied by the SQL
+   * front-end, which owns them.
    */
-  readonly createUsers: (engine: TenantEngine, rootPassword: string, collation?: string) => Promise<void>;
+  readonly createUsers: (
+    engine: TenantEngine,
+    rootPassword: string,
+    defaults: TenantDefaults,
+  ) => Promise<void>;
+}
+
+export interface TenantDefaults {
+  readonly collation?: string | undefined;
+  readonly isAdopted?: boolean;
 }
 
 /** What a copy follows, where it comes from, and how far it goes. */
@@ -48,21 +57,21 @@ export class LocalProvisioner implements Provisioner {
 
   async finish(id: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void> {
     this.#options.host.pool.budget?.admitTenant();
-    await this.#initialize(id, rootPassword, autoVacuum, collation);
+    await this.#initialize(id, rootPassword, autoVacuum, { collation });
   }
 
   async #initialize(
     id: TenantId,
     rootPassword: string,
     autoVacuum: boolean,
-    collation?: string,
+    defaults: TenantDefaults,
   ): Promise<void> {
     const { host, registry, createUsers } = this.#options;
     const userTenant = registry.replica(id)?.userTenant;
     if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await untilWritable(host, userTenant);
     if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
-    await createUsers(userTenant.engine, rootPassword, collation);
+    await createUsers(userTenant.engine, rootPassword, defaults);
     // After this checkpoint the files show that a log existed, so a missing log is reported, not recreated.
     await userTenant.engine.checkpoint();
   }
@@ -149,7 +158,7 @@ export class LocalProvisioner implements Provisioner {
       return { incarnation, pageBytes };
     });
     await userTenant.whenLed();
-    await this.#initialize(record.id, rootPassword, false);
+    await this.#initialize(record.id, rootPassword, false, { isAdopted: true });
     return { incarnation, pageBytes: userTenant.record.pageBytes };
   }
 

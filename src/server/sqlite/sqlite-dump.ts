@@ -4,7 +4,10 @@
  */
 import { createReadStream } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import { firstToken, splitScript } from '../../base/sqlite-script.ts';
+import { isObError } from '../../base/errors.ts';
+import { firstToken } from '../../base/sqlite-script.ts';
+import { decodeScript } from '../../sql/scripts/script-decoder.ts';
+import { ScriptReader } from '../../sql/scripts/script-reader.ts';
 
 const openLenient = (path: string): DatabaseSync =>
   new DatabaseSync(path, { enableDoubleQuotedStringLiterals: true, defensive: false });
@@ -26,8 +29,7 @@ export async function loadDump(source: string, path: string): Promise<void> {
   let count = 0;
   let lastVerb = '';
   const run = (sql: string): void => {
-    const verb = firstToken(sql);
-    if (verb === undefined) return;
+    const verb = firstToken(sql) ?? '';
     count += 1;
     lastVerb = verb;
     try {
@@ -39,13 +41,7 @@ export async function loadDump(source: string, path: string): Promise<void> {
   };
   try {
     database.exec('PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF');
-    let pending = '';
-    for await (const text of textOf(source)) {
-      const { statements, rest } = splitScript(pending + text);
-      for (const statement of statements) run(statement);
-      pending = rest;
-    }
-    run(pending);
+    for await (const statements of statementsOf(source)) for (const statement of statements) run(statement);
     if (database.isTransaction) throw new Error('the dump is truncated: it has no final COMMIT');
     if (lastVerb === 'rollback')
       throw new Error('it ends with ROLLBACK, as the dump of a damaged database does');
@@ -55,16 +51,15 @@ export async function loadDump(source: string, path: string): Promise<void> {
   }
 }
 
-async function* textOf(path: string): AsyncGenerator<string> {
-  const decoder = new TextDecoder('utf-8', { fatal: true });
-  const decode = (bytes?: Buffer): string => {
-    try {
-      return decoder.decode(bytes, { stream: bytes !== undefined });
-    } catch {
-      throw new Error('it is neither a SQLite database nor SQL in UTF-8; it may be encrypted');
-    }
-  };
-  for await (const bytes of createReadStream(path, { highWaterMark: 1_048_576 }))
-    yield decode(bytes as Buffer);
-  yield decode();
+async function* statementsOf(path: string): AsyncGenerator<readonly string[]> {
+  const reader = new ScriptReader(() => ({ dialect: 'sqlite' }));
+  try {
+    for await (const text of decodeScript(createReadStream(path, { highWaterMark: 1_048_576 })))
+      yield [...reader.read(text)];
+    yield [...reader.end()];
+  } catch (error) {
+    if (!isObError(error)) throw error;
+    const notText = 'it is neither a SQLite database nor SQL in UTF-8; it may be encrypted';
+    throw new Error(error.code === 'OBS_SCRIPT_TEXT' ? error.message : notText, { cause: error });
+  }
 }

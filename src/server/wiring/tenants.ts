@@ -40,7 +40,7 @@ import { guideOp, serveGuide } from '../../replica/follower/leader-poll.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
 import { checkpointInMinority } from '../../replica/storage/minority-checkpoints.ts';
 import { PollScheduler } from '../../replica/follower/poll-scheduler.ts';
-import { LocalProvisioner } from '../../replica/creation/local-provisioner.ts';
+import { LocalProvisioner, type TenantDefaults } from '../../replica/creation/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../../replica/storage/rebuild.ts';
 import { ReplicaSet } from '../../replica/lifecycle/replica-set.ts';
 import { SiteLease } from '../../replica/sites/site-lease.ts';
@@ -574,11 +574,15 @@ async function hasUsers(engine: TenantEngine): Promise<boolean> {
   }
 }
 
-async function makeUsers(engine: TenantEngine, rootPassword: string, collation?: string): Promise<void> {
-  if (collation !== undefined) await storeTenantCollation(engine, collation);
+async function makeUsers(
+  engine: TenantEngine,
+  password: string,
+  defaults: TenantDefaults = {},
+): Promise<void> {
+  if (defaults.collation !== undefined) await storeTenantCollation(engine, defaults.collation);
   const session = engine.openSession({ internal: true });
   try {
-    await createInitialUsers(session, rootPassword, nodeRandom);
+    await createInitialUsers(session, password, nodeRandom, defaults.isAdopted);
   } finally {
     await session.close();
   }

@@ -33,6 +33,13 @@ const lastRowid = ['made'] as const;
 
 const wordsOf = (text: string): string[] => Array.from(sqliteTokens(text), token => token.text);
 
+/** MySQL's lexer would refuse a comment without a space after its dashes, such as drizzle-kit writes. */
+function withoutLeadingComments(text: string): string {
+  for (const { start } of sqliteTokens(text, 0, true))
+    if (!/^(--|\/\*[^!+])/.test(text.slice(start, start + 3))) return text.slice(start);
+  return text;
+}
+
 /**
  * The first SET of mysqldump, and the one at the top of its output. Both sessions continue in the MySQL
  * dialect: under NO_BACKSLASH_ESCAPES the program would cut values at a zero byte, and leave backslashes for
@@ -77,7 +84,7 @@ export class NativeDialect implements Dialect {
     if (words[0] === 'pragma') return pragmaPlans(text, words, context);
     const plan = planOf(text, words, context);
     if (plan !== null) return [plan];
-    const plans = this.#mysql.translate(text, context);
+    const plans = this.#mysql.translate(withoutLeadingComments(text), context);
     return dumpOpening.test(text) ? plans.map(withMysqlDialect) : plans;
   }
 }

@@ -3,51 +3,66 @@
  * transactions are savepoints, so neither COMMIT nor the implicit commit of a schema statement makes anything
  * visible.
  *
- * SQLite cannot switch foreign keys inside a transaction, and ALTER TABLE needs them off. Such work runs
- * again with them off throughout. The statements that wanted them on are then checked afterwards, and their
- * cascades do not run.
+ * SQLite cannot switch foreign keys inside a transaction, and rebuilding a table needs them off. Such work
+ * runs again with them off throughout. The statements that wanted them on are then audited instead.
  */
+import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
 import type { EngineSession, StatementRequest, StatementResult, TenantEngine } from '../../tenant/engine.ts';
-import { firstWord, startsAsRead } from '../../tenant/statement-guard.ts';
+import { firstWord } from '../../tenant/statement-guard.ts';
+import { deferForeignKeysBit } from '../../tenant/write-pragmas.ts';
+import { auditedObjectsMax } from '../limits.ts';
+import { ForeignKeyAudit } from './foreign-key-audit.ts';
 
-const orphans = 'pragma_foreign_key_check';
-/** The foreign keys that act on a delete from a table whose name is in a statement's text. */
-const cascadesFrom = `sqlite_schema AS t, pragma_foreign_key_list(t.name) AS f
-  WHERE t.type = 'table' AND f.on_delete <> 'NO ACTION' AND instr(lower(?), lower(f."table"))`;
+type Work<Result> = (enclosed: TenantEngine, transaction: EnclosingTransaction) => Promise<Result>;
+type Ending = 'commit' | 'rollback';
 
-/** Commits when `work` resolves. It may run twice, after a rollback. */
-export async function inEnclosingTransaction<Result>(
-  engine: TenantEngine,
-  work: (enclosed: TenantEngine) => Promise<Result>,
-): Promise<Result> {
-  for (let hasKeys = true; ; hasKeys = false) {
-    const transaction = new EnclosingTransaction(engine, hasKeys);
-    try {
-      return await transaction.run(work);
-    } catch (error) {
-      if (!transaction.needsKeysOff) throw error;
-    }
-  }
-}
+const rowVerbs = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE', 'WITH']);
 
-class EnclosingTransaction {
-  needsKeysOff = false;
+export class EnclosingTransaction {
   readonly #engine: TenantEngine;
   readonly #outer: EngineSession;
+  readonly #audit = new ForeignKeyAudit((sql, ...parameters) => this.#run(sql, parameters));
+  readonly #ending: Ending;
   readonly #hasKeys: boolean;
+  #needsKeysOff = false;
+  /** The audit then lasts to the end, whatever the script has said about foreign keys. */
+  #hasDroppedParent = false;
   #pragmas = 0;
   #sessions = 0;
-  /** The number of rows without a parent before the statements that are not checked yet. */
-  #orphans: number | undefined;
 
-  constructor(engine: TenantEngine, hasKeys: boolean) {
+  /** The transaction has this `ending` when `work` resolves. `work` may run twice, after a rollback. */
+  static async around<Result>(engine: TenantEngine, ending: Ending, work: Work<Result>): Promise<Result> {
+    const first = new EnclosingTransaction(engine, ending, true);
+    try {
+      return await first.#attempt(work);
+    } catch (error) {
+      if (!first.#needsKeysOff) throw error;
+      return new EnclosingTransaction(engine, ending, false).#attempt(work);
+    }
+  }
+
+  private constructor(engine: TenantEngine, ending: Ending, hasKeys: boolean) {
     this.#engine = engine;
     this.#outer = engine.openSession({ pragmas: () => this.#pragmas });
+    this.#ending = ending;
     this.#hasKeys = hasKeys;
   }
 
-  async run<Result>(work: (enclosed: TenantEngine) => Promise<Result>): Promise<Result> {
+  /** If they are on, the next statement fails, and the work starts again. */
+  turnKeysOff(): void {
+    this.#needsKeysOff = this.#hasKeys;
+  }
+
+  /** With foreign keys on, SQLite deletes a table's rows before it drops it, and the deletes cascade. */
+  async beforeDrop(table: string): Promise<void> {
+    if (this.#hasDroppedParent || !(await this.#audit.isParent(table))) return;
+    this.#hasDroppedParent = true;
+    if (this.#hasKeys) this.turnKeysOff();
+    else await this.#audit.start();
+  }
+
+  async #attempt<Result>(work: Work<Result>): Promise<Result> {
     const enclosed = new Proxy(this.#engine, {
       get: (engine, key): unknown => {
         if (key === 'openSession') return this.#openSession;
@@ -58,9 +73,9 @@ class EnclosingTransaction {
     try {
       await this.#outer.setForeignKeys(this.#hasKeys);
       await this.#outer.begin('write');
-      const result = await work(enclosed);
-      await this.#checkKeys();
-      await this.#open.commit();
+      const result = await work(enclosed, this);
+      await this.#audit.finish();
+      await this.#open[this.#ending]();
       return result;
     } finally {
       await this.#outer.close();
@@ -69,7 +84,7 @@ class EnclosingTransaction {
 
   /** Once the transaction has ended, a statement would commit by itself. */
   get #open(): EngineSession {
-    if (!this.needsKeysOff && (this.#outer.inTransaction || this.#outer.owesNotice)) return this.#outer;
+    if (!this.#needsKeysOff && (this.#outer.inTransaction || this.#outer.owesNotice)) return this.#outer;
     throw new ObError('OBS_TENANT_TRANSACTION_ENDED', { why: 'a statement of the migration rolled it back' });
   }
 
@@ -84,15 +99,17 @@ class EnclosingTransaction {
     };
     // A rollback error would hide the original one, and the next statement reports the transaction's end.
     const rollback = async (): Promise<void> =>
-      this.#outer.inTransaction && !this.needsKeysOff ? end('ROLLBACK TO', 'RELEASE') : end();
+      this.#outer.inTransaction && !this.#needsKeysOff ? end('ROLLBACK TO', 'RELEASE') : end();
     return {
       get inTransaction() {
         return isOpen;
       },
       owesNotice: false,
       execute: request => {
-        this.#pragmas = pragmas?.() ?? this.#pragmas;
-        return this.#execute({ ...request, internal }, wantsKeys && !internal);
+        // SQLite forgets the violations that it has deferred when `defer_foreign_keys` is turned off.
+        this.#pragmas = (pragmas?.() ?? this.#pragmas) | (this.#pragmas & deferForeignKeysBit);
+        // No other session can change the schema, but the audit's triggers change its version.
+        return this.#execute({ ...request, internal, plannedFor: undefined }, wantsKeys);
       },
       executeWhole: () => Promise.resolve(undefined),
       describe: sql => this.#outer.describe(sql),
@@ -104,7 +121,7 @@ class EnclosingTransaction {
       rollback,
       setForeignKeys: async on => {
         wantsKeys = on;
-        this.needsKeysOff ||= this.#hasKeys && !on;
+        if (!on) this.turnKeysOff();
       },
       interrupt: reason => this.#outer.interrupt(reason),
       close: rollback,
@@ -112,33 +129,22 @@ class EnclosingTransaction {
   };
 
   async #execute(request: StatementRequest, wantsKeys: boolean): Promise<StatementResult> {
+    const run = (): Promise<StatementResult> => this.#open.execute(request);
     const verb = firstWord(request.sql);
-    if (this.#hasKeys || (startsAsRead(request.sql) && verb !== 'WITH')) return this.#open.execute(request);
-    // REPLACE leaves no orphan by which a missed cascade would show.
-    const replaces =
-      wantsKeys && (verb === 'REPLACE' || /\b(INSERT|UPDATE)\s+OR\s+REPLACE\b/i.test(request.sql));
-    if (replaces && (await this.#count(cascadesFrom, request.sql)) > 0)
-      throw new ObError('OBS_MIGRATION_FOREIGN_KEY');
-    // A check reads every table that has a foreign key, so consecutive inserts share one.
-    if (!wantsKeys || verb !== 'INSERT') await this.#checkKeys();
-    if (wantsKeys && verb !== 'CREATE') this.#orphans ??= await this.#count(orphans);
-    const result = await this.#open.execute(request);
-    if (verb !== 'INSERT' && result.kind === 'done') await this.#checkKeys();
-    return result;
+    const mayViolate = rowVerbs.has(verb) || verb === 'ALTER' || verb === 'DROP';
+    if (!mayViolate || request.internal === true || request.readOnly === true) return run();
+    if (!wantsKeys) {
+      if (!this.#hasDroppedParent) await this.#audit.finish();
+      return run();
+    }
+    // SQLite checks deferred keys only at a commit, and without naming the table.
+    const defers = (this.#pragmas & deferForeignKeysBit) !== 0;
+    if (!this.#hasKeys || defers || this.#ending === 'rollback') await this.#audit.start();
+    return this.#hasKeys || !rowVerbs.has(verb) ? run() : this.#audit.refusingCascades(request.sql, run);
   }
 
-  async #checkKeys(): Promise<void> {
-    if (this.#orphans === undefined) return;
-    if ((await this.#count(orphans)) > this.#orphans) throw new ObError('OBS_MIGRATION_FOREIGN_KEY');
-    this.#orphans = undefined;
-  }
-
-  async #count(rows: string, ...parameters: string[]): Promise<number> {
-    const result = await this.#run(`SELECT count(*) FROM ${rows}`, parameters);
-    return result.kind === 'rows' ? Number(result.rows[0]?.[0]) : 0;
-  }
-
-  #run(sql: string, parameters: string[] = []): Promise<StatementResult> {
-    return this.#open.execute({ sql, parameters, rowsMax: 1, internal: true });
+  async #run(sql: string, parameters: string[] = []): Promise<readonly (readonly Cell[])[]> {
+    const result = await this.#open.execute({ sql, parameters, rowsMax: auditedObjectsMax, internal: true });
+    return result.kind === 'rows' ? result.rows : [];
   }
 }

@@ -3,30 +3,38 @@
  * with its row in the hidden table `__obs_migration`, so it is applied exactly once, also across a failover,
  * a restore or a rewind.
  */
-import { hash } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import type { ScriptOutcome, ScriptRequest } from '../../api/data-operations.ts';
 import type { Cell } from '../../base/cell.ts';
 import { ObError } from '../../base/errors.ts';
-import { firstToken } from '../../base/sqlite-script.ts';
 import { toLocal } from '../../builtins/values/time-zones.ts';
 import { shownRows } from '../../mysql/result-set.ts';
 import type { TenantAccess } from '../directory.ts';
-import { firstRow, withInternalSession } from '../internal-session.ts';
-import { scriptResultBytesMax } from '../limits.ts';
+import { scriptPartLength, scriptResultBytesMax, statementsPerTurn } from '../limits.ts';
+import { misreadValue } from '../native/client-escapes.ts';
+import { dialectVariable } from '../native/tenant-dialect.ts';
 import { Session } from '../session.ts';
 import type { SessionHost } from '../session-host.ts';
 import { tableShapesOf } from '../table-shapes.ts';
 import { rootUser } from '../users.ts';
-import { inEnclosingTransaction } from './enclosing-transaction.ts';
+import { EnclosingTransaction } from './enclosing-transaction.ts';
+import { hasApplied, recordMigration } from './migration-record.ts';
+import { MigrationStatements } from './migration-statements.ts';
+import { ScriptReader } from './script-reader.ts';
+
+const alreadyApplied: ScriptOutcome = { wasApplied: true, changes: 0, results: [] };
 
 export async function runScript(
   host: SessionHost,
   tenant: TenantAccess,
-  { sql, migration }: ScriptRequest,
+  request: ScriptRequest,
 ): Promise<ScriptOutcome> {
-  if (migration === null) return runStatements(host, tenant, sql);
-  // An editor or a checkout may change the line ends.
-  const digest = hash('sha256', sql.replaceAll('\r\n', '\n').trim());
+  const { sql, migration, action = 'run' } = request;
+  if (migration === null) return runStatements(host, tenant, request);
+  const recorded = action === 'mark' && sql.trim() === '' ? null : sql;
+  // A standby gets the migration from its primary.
+  const isStandby = !tenant.writable() && tenant.info().role === 'STANDBY';
+  if (isStandby && (await hasApplied(tenant, migration, recorded))) return alreadyApplied;
   const refuse = (): never => {
     throw new ObError('OBS_SQL_NOT_SUPPORTED', { what: 'administration statements in a migration' });
   };
@@ -37,25 +45,24 @@ export async function runScript(
     sessions: () => [],
     connection: refuse,
   };
+  const ending = action === 'try' ? 'rollback' : 'commit';
   return tableShapesOf(tenant.engine).change(() =>
-    inEnclosingTransaction(tenant.engine, async engine => {
-      const [applied] = await withInternalSession(engine, {}, async session => {
-        await firstRow(
-          session,
-          'CREATE TABLE IF NOT EXISTS __obs_migration (name TEXT PRIMARY KEY, digest TEXT) WITHOUT ROWID',
-        );
-        const found = await firstRow(session, 'SELECT digest FROM __obs_migration WHERE name = ?', migration);
-        await firstRow(session, 'INSERT OR IGNORE INTO __obs_migration VALUES (?, ?)', migration, digest);
-        return found;
-      });
-      if (applied === undefined) return runStatements(enclosedHost, { ...tenant, engine }, sql);
-      if (applied !== digest) throw new ObError('OBS_MIGRATION_CHANGED', { migration, tenant: tenant.name });
-      return { wasApplied: true, changes: 0, results: [] };
+    EnclosingTransaction.around(tenant.engine, ending, async (engine, transaction) => {
+      const enclosed = { ...tenant, engine };
+      if (await hasApplied(enclosed, migration, recorded)) return alreadyApplied;
+      await recordMigration(engine, migration, recorded);
+      if (action === 'mark') return { wasApplied: false, changes: 0, results: [] };
+      return runStatements(enclosedHost, enclosed, request, new MigrationStatements(transaction));
     }),
   );
 }
 
-async function runStatements(host: SessionHost, tenant: TenantAccess, sql: string): Promise<ScriptOutcome> {
+async function runStatements(
+  host: SessionHost,
+  tenant: TenantAccess,
+  { sql, dialect }: ScriptRequest,
+  migration?: MigrationStatements,
+): Promise<ScriptOutcome> {
   const session = new Session(host, {
     tenant,
     user: rootUser,
@@ -67,11 +74,12 @@ async function runStatements(host: SessionHost, tenant: TenantAccess, sql: strin
   try {
     await session.useTenantDefaults();
     await session.connectTo(tenant.name);
+    if (dialect !== undefined)
+      await session.parts.assign({ scope: 'session', name: dialectVariable, value: dialect });
     const results: ScriptOutcome['results'][number][] = [];
     let [changes, bytes] = [0, 0];
-    for (const text of await session.translator.split({ text: sql, textIsBytes: false })) {
-      if (firstToken(text) === undefined && !text.includes('/*!')) continue;
-      const answer = await session.run({ text, textIsBytes: false }, []);
+    for await (const text of statementsOf(sql, session)) {
+      const answer = await (migration?.run(session, text) ?? session.run({ text, textIsBytes: false }, []));
       if (answer.kind === 'ok') {
         changes += answer.changes;
         continue;
@@ -88,10 +96,29 @@ async function runStatements(host: SessionHost, tenant: TenantAccess, sql: strin
       results.push({ columns: answer.columns.map(({ name }) => name), rows });
     }
     if (session.inTransaction) throw new ObError('OBS_SCRIPT_UNFINISHED');
+    migration?.finish();
     return { wasApplied: false, changes, results };
   } finally {
     await session.close();
   }
+}
+
+/** It pauses for other work, because reading and statements such as SET use only the main thread. */
+async function* statementsOf(sql: string, session: Session): AsyncGenerator<string> {
+  // A caller of the API may have escaped values by MySQL's rules, which shows only in the whole text.
+  const what =
+    session.settings.dialect === 'sqlite' ? misreadValue(sql, session.owner.clientName) : undefined;
+  if (what !== undefined) throw new ObError('OBS_SQL_NOT_SUPPORTED', { what });
+  const reader = new ScriptReader(() => session.settings);
+  let count = 0;
+  for (let at = 0; at < sql.length; at += scriptPartLength) {
+    if (at > 0) await setImmediate();
+    for (const statement of reader.read(sql.slice(at, at + scriptPartLength))) {
+      yield statement;
+      if (++count % statementsPerTurn === 0) await setImmediate();
+    }
+  }
+  yield* reader.end();
 }
 
 function jsonCell(cell: Cell): string | number | null {

@@ -11,6 +11,8 @@ import { dialectTokensMax } from '../../limits.ts';
 import type { LexicalMode } from '../../plan.ts';
 import { statementEnds } from './compound.ts';
 
+type LexerMode = Pick<LexicalMode, 'noBackslashEscapes' | 'ansiQuotes' | 'textIsBytes'>;
+
 type TokenKind =
   /** A keyword or bare identifier. `lower` is its lower-case text. */
   | 'word'
@@ -91,7 +93,7 @@ const unescaped = (character: string): string => escapes.get(character) ?? chara
 
 class Lexer {
   readonly #text: string;
-  readonly #mode: LexicalMode;
+  readonly #mode: LexerMode;
   #at = 0;
   #spaced = false;
   #depthOfVersioned = 0;
@@ -102,7 +104,7 @@ class Lexer {
   error: LexError | null = null;
   weak = false;
 
-  constructor(text: string, mode: LexicalMode) {
+  constructor(text: string, mode: LexerMode) {
     this.#text = text;
     this.#mode = mode;
   }
@@ -434,7 +436,7 @@ class Lexer {
 }
 
 /** Returns the tokens without comments. Never throws: invalid text gives `error` and the tokens before it. */
-export function lex(text: string, mode: LexicalMode): LexResult {
+export function lex(text: string, mode: LexerMode): LexResult {
   const lexer = new Lexer(text, mode);
   lexer.run();
   const semicolons = statementEnds(lexer.tokens, lexer.semicolons);

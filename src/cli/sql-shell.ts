@@ -1,0 +1,101 @@
+/** Runs a script, or what a person types, on one SQL connection, and prints the results. */
+import { createInterface } from 'node:readline';
+import type { Connection } from 'mysql2/promise';
+import { isObError, ObError } from '../base/errors.ts';
+import { firstToken } from '../base/sqlite-script.ts';
+import { status } from '../mysql/wire-constants.ts';
+import { parseSessionDialect } from '../sql/native/tenant-dialect.ts';
+import { mayChangeMode, type ScriptMode, ScriptReader } from '../sql/scripts/script-reader.ts';
+import { type Output, table } from './output.ts';
+import { undamaged } from './script-input.ts';
+
+type Value = string | number | Buffer | null;
+
+const cellText = (value: Value): string =>
+  Buffer.isBuffer(value) ? `x'${value.toString('hex')}'` : String(value ?? 'NULL');
+
+/** Matches text whose first line ends the shell. */
+const quitLine = /^\s*\.?(quit|exit)[ \t]*[\r\n]/;
+
+export function throwSqlError(error: unknown): never {
+  const { errno, message } = error as { errno?: number; message: string };
+  throw new ObError('OBS_CLI_SQL', { number: errno, why: message }, error);
+}
+
+export class SqlShell {
+  readonly #connection: Connection;
+  readonly #output: Output;
+  #mode: ScriptMode = { dialect: 'mysql' };
+  #reader = new ScriptReader(() => this.#mode);
+  #hasUncommittedChanges = false;
+
+  constructor(connection: Connection, output: Output) {
+    this.#connection = connection;
+    this.#output = output;
+  }
+
+  /** Stops at the first error, and throws it. */
+  async runScript(parts: AsyncIterable<string>): Promise<void> {
+    await this.#readMode();
+    let goesOn = true;
+    for await (const part of parts) {
+      goesOn = await this.#runAll(this.#reader.read(part));
+      if (!goesOn) break;
+    }
+    if (goesOn) await this.#runAll(this.#reader.end());
+    if (this.#hasUncommittedChanges) throw new ObError('OBS_SCRIPT_UNFINISHED');
+  }
+
+  /** An error is printed, and discards the rest of its line. */
+  async runTerminal(prompt: string): Promise<void> {
+    await this.#readMode();
+    using lines = createInterface({ input: process.stdin, output: process.stderr, prompt });
+    lines.prompt();
+    for await (const line of lines) {
+      try {
+        if (!(await this.#runAll(this.#reader.read(`${undamaged(line)}\n`)))) return;
+      } catch (error) {
+        if (!isObError(error)) throw error;
+        this.#output.error(error);
+        this.#reader = new ScriptReader(() => this.#mode);
+      }
+      lines.setPrompt(this.#reader.pending.trim() === '' ? prompt : '...> ');
+      lines.prompt();
+    }
+    await this.#runAll(this.#reader.end());
+  }
+
+  /** Returns false at `quit`. */
+  async #runAll(statements: Iterable<string>): Promise<boolean> {
+    for (const sql of statements) {
+      if (quitLine.test(`${sql}\n`)) return false;
+      await this.#run(sql);
+    }
+    return !quitLine.test(this.#reader.pending);
+  }
+
+  async #run(sql: string): Promise<void> {
+    const [result, fields] = await this.#connection.query({ sql, rowsAsArray: true }).catch(throwSqlError);
+    if (Array.isArray(result)) {
+      const [columns, rows] = [fields.map(({ name }) => name), result as unknown as Value[][]];
+      const cells = rows.map(row => row.map(cellText));
+      return this.#output.result({ columns, rows }, table(columns, cells));
+    }
+    const { affectedRows: changes, serverStatus } = result;
+    this.#output.result({ changes }, `OK, ${changes} changed`);
+    this.#hasUncommittedChanges ||= changes > 0 || /^(create|alter|drop)$/.test(firstToken(sql) ?? '');
+    this.#hasUncommittedChanges &&= (serverStatus & status.inTransaction) !== 0;
+    if (changes === 0 && mayChangeMode(sql)) await this.#readMode();
+  }
+
+  async #readMode(): Promise<void> {
+    const sql = 'SELECT @@ob_sql_dialect, @@sql_mode LIMIT 1';
+    const [rows] = await this.#connection.query({ sql, rowsAsArray: true }).catch(throwSqlError);
+    const [[dialect, sqlMode]] = rows as unknown as [[string, string]];
+    this.#mode = {
+      dialect: parseSessionDialect(dialect),
+      noBackslashEscapes: /\bNO_BACKSLASH_ESCAPES\b/i.test(sqlMode),
+      ansiQuotes: /\bANSI(_QUOTES)?\b/i.test(sqlMode),
+    };
+  }
+}

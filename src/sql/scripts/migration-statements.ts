@@ -1,0 +1,53 @@
+/** Runs the statements of a migration, with the allowances that SQLite's migration tools need. */
+import { ObError } from '../../base/errors.ts';
+import { sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
+import type { Session, StatementAnswer } from '../session.ts';
+import type { EnclosingTransaction } from './enclosing-transaction.ts';
+
+/** `DROP TABLE IF EXISTS main.name` is the longest start of a statement that matters here. */
+const headTokensMax = 7;
+/** The files of goose, dbmate and sql-migrate also have the statements that undo them, after this comment. */
+const downMarker = /^--[ \t]*(\+goose down|migrate:down|\+migrate down)\b/im;
+
+export class MigrationStatements {
+  readonly #transaction: EnclosingTransaction;
+  readonly #temporaryTables = new Set<string>();
+
+  constructor(transaction: EnclosingTransaction) {
+    this.#transaction = transaction;
+  }
+
+  async run(session: Session, text: string): Promise<StatementAnswer> {
+    const run = (sql: string): Promise<StatementAnswer> => session.run({ text: sql, textIsBytes: false }, []);
+    const tokens = [...sqliteTokens(text)].slice(0, headTokensMax);
+    if (downMarker.test(text.slice(0, tokens[0]?.start))) throw new ObError('OBS_MIGRATION_DOWN_SECTION');
+    if (session.settings.dialect !== 'sqlite') return run(text);
+    const names = tokens.map(token => tokenName(text, token));
+    const head = tokens.map(token => token.text).join(' ');
+    // Rails rebuilds through a temporary table. Nobody else sees an ordinary one inside this transaction.
+    if (/^create temp(orary)? table \S+ (\(|as) /.test(head)) {
+      this.#temporaryTables.add(names[3] ?? '');
+      return run(`CREATE ${text.slice(tokens[2]?.start)}`);
+    }
+    if (head.startsWith('drop table ')) {
+      const table = names.at(-1) ?? '';
+      this.#temporaryTables.delete(table);
+      await this.#transaction.beforeDrop(table);
+    }
+    const answer = await run(text);
+    // The warning says that keys stay on after a write. The script's author expects no cascades, though.
+    if (names[0] === 'pragma' && names.includes('foreign_keys') && session.warningCount > 0)
+      this.#transaction.turnKeysOff();
+    return answer;
+  }
+
+  /** Call after the last statement. */
+  finish(): void {
+    const [table] = this.#temporaryTables;
+    if (table === undefined) return;
+    throw new ObError('OBS_SQL_FORBIDDEN', {
+      what: `keeping the temporary table '${table}'`,
+      instead: 'Drop it before the end of the migration.',
+    });
+  }
+}

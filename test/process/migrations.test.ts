@@ -1,0 +1,97 @@
+/** The commands for migrations, on tenants of both dialects, a restored copy and a standby. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import Database from 'better-sqlite3';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { adopt, exportTenant } from '../../src/cli/transfer.ts';
+import type { LocalSite } from '../../src/lab/local-site.ts';
+import { obstandby } from '../support/command.ts';
+import { endAll, password, startSite, temporaryDirectory } from '../support/lone-site.ts';
+
+const directory = temporaryDirectory();
+const schema = "CREATE TABLE person (city TEXT); INSERT INTO person VALUES ('Rome')";
+const countries = { migration: 'countries', sql: "UPDATE person SET city = city || ', Italy'" };
+let site: LocalSite;
+
+const cityOf = async (name: string) =>
+  (await site.api.call('tenant-sql', { name, sql: 'SELECT city FROM person' })).results[0].rows[0][0];
+
+/** The exit code, and each tenant's error code or state. */
+async function sql(...words: string[]) {
+  const { exitCode, body } = await obstandby(site, 'sql', ...words);
+  const { tenants } = body as { tenants: { tenant: string; state: string; error?: { code: string } }[] };
+  return {
+    exitCode,
+    ...Object.fromEntries(tenants.map(each => [each.tenant, each.error?.code ?? each.state])),
+  };
+}
+const migrate = (...words: string[]) =>
+  sql(...words, '--migration', countries.migration, '-e', countries.sql);
+const everywhere = (state: string, exitCode = 0) => ({
+  exitCode,
+  created: state,
+  uploaded: state,
+  copy: 'skipped',
+});
+
+describe('a created tenant, its restored copy and an uploaded file', { tags: 'shard2' }, () => {
+  beforeAll(async () => {
+    site = await startSite({ tenants: ['created'] });
+    const [name, archive] = ['created', `file://${directory}/archive`];
+    await site.api.call('tenant-sql', { name, sql: schema });
+    await site.api.call('archive-dest', { name, dest: `LOCATION=${archive}?create=true` });
+    await site.api.call('archive-start', { name });
+    await site.api.call('backup', { name });
+    await site.api.call('restore', { name: 'copy', from: `${archive}?tenant=created` });
+    const path = join(directory, 'upload.db');
+    new Database(path).exec(`PRAGMA journal_mode = WAL; ${schema}`).close();
+    const bytes = readFileSync(path);
+    const upload = await site.api.beginUpload(bytes.length);
+    await site.api.uploadChunk(upload.id, 0, bytes);
+    await site.api.call('tenant-adopt', { name: 'uploaded', upload });
+  });
+  afterAll(endAll);
+
+  test('a text that the dialects read differently runs only in a named one', async () => {
+    expect(await migrate('--all')).toEqual(everywhere('OBS_SCRIPT_DIALECTS', 1));
+    expect(await migrate('--all', '--dialect', 'sqlite', '--plan')).toEqual(everywhere('planned'));
+    expect(await cityOf('created')).toBe('Rome');
+    expect(await migrate('--all', '--dialect', 'sqlite')).toEqual(everywhere('done'));
+    expect(await migrate('--all')).toEqual(everywhere('skipped'));
+    expect([await cityOf('created'), await cityOf('uploaded')]).toEqual(['Rome, Italy', 'Rome, Italy']);
+  });
+
+  test('a write passes over the restored copy, unless the command names it', async () => {
+    expect(await sql('--all', '-e', 'BEGIN; UPDATE person SET city = city; COMMIT')).toEqual(
+      everywhere('done'),
+    );
+    expect(await migrate('copy')).toEqual({ exitCode: 1, copy: 'OBS_TENANT_READ_ONLY' });
+  });
+
+  test('the list shows marks, and the record that came with an exported file', async () => {
+    await sql('uploaded', '--migration', 'by-hand', '--mark-applied', '-e', 'DELETE FROM person');
+    const path = join(directory, 'template.db');
+    await exportTenant(site.api, 'uploaded', undefined, path);
+    await adopt(site.api, path, { name: 'customer', rootPassword: password, dialect: 'sqlite' }, () => {});
+    await site.api.call('tenant-sql', { name: 'customer', ...countries });
+    expect(await cityOf('customer')).toBe('Rome, Italy');
+    const listed = [
+      { tenant: 'copy', dialect: 'mysql', migrations: [] },
+      { tenant: 'created', dialect: 'mysql', migrations: ['countries'] },
+      { tenant: 'customer', dialect: 'sqlite', migrations: ['by-hand', 'countries'] },
+      { tenant: 'uploaded', dialect: 'sqlite', migrations: ['by-hand', 'countries'] },
+    ];
+    expect((await obstandby(site, 'tenant', 'migrations', '--all')).body).toMatchObject({ tenants: listed });
+  });
+
+  test('a standby has applied what its primary has, and nothing else', async () => {
+    const source = `LOCATION=file://${directory}/archive?tenant=created`;
+    await site.api.call('backup', { name: 'created' });
+    const other = await startSite({ name: 'site-b' });
+    await other.api.call('standby-create', { name: 'created', source });
+    const apply = (migration: string) =>
+      other.api.call('tenant-sql', { name: 'created', ...countries, migration });
+    await expect.poll(() => apply('countries'), { timeout: 30_000 }).toMatchObject({ wasApplied: true });
+    await expect(apply('later')).rejects.toMatchObject({ code: 'OBS_TENANT_READ_ONLY' });
+  });
+});

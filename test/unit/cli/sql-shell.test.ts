@@ -1,0 +1,73 @@
+/** The shell and the API read a script alike. */
+import { createConnection } from 'mysql2/promise';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { createOutput } from '../../../src/cli/output.ts';
+import { scriptInput } from '../../../src/cli/script-input.ts';
+import { SqlShell } from '../../../src/cli/sql-shell.ts';
+import { runScript } from '../../../src/sql/scripts/run-script.ts';
+import { rootPassword } from '../../support/front-end.ts';
+import { outcomeOf } from '../../support/tenant-site.ts';
+import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
+
+let server: WholeFrontEnd;
+const api = (sql: string) => runScript(server.frontEnd, server.tenant, { sql, migration: null });
+const stored = async () => (await api('SELECT body FROM note')).results[0].rows.flat();
+const insert = (value: string) => `INSERT INTO note VALUES (${value});`;
+
+async function shell(sql: string): Promise<void> {
+  const connection = await createConnection({
+    host: '127.0.0.1',
+    port: server.port,
+    user: 'root@acme',
+    password: rootPassword,
+    connectAttributes: { _client_name: 'obstandby' },
+  });
+  try {
+    await new SqlShell(connection, { ...createOutput(true), result: () => {} }).runScript(scriptInput(sql));
+  } finally {
+    connection.destroy();
+  }
+}
+
+beforeAll(async () => {
+  server = await startWholeFrontEnd();
+  await api('CREATE TABLE note (body TEXT)');
+});
+beforeEach(() => api('DELETE FROM note'));
+afterAll(() => server.stop());
+
+describe.each([
+  ['the shell', shell],
+  ['the API', api],
+])('%s', (_, run) => {
+  test.each([
+    [`${insert("'it\\'s; here'")} # SELECT 1; DELETE FROM note;\n`, ["it's; here"]],
+    [insert("'a\r\nb\rc\u2028\nquit\n'"), ['a\r\nb\rc\u2028\nquit\n']],
+    [`-- one\r${insert("'a\rb'")}\r`, ['a\rb']],
+    [`SET sql_mode = 'NO_BACKSLASH_ESCAPES'; ${insert("'C:\\'")} ${insert("';'")}`, ['C:\\', ';']],
+    [
+      `SET ob_sql_dialect = 'sqlite'; ${insert("'a' || 'b'")} --x; DELETE FROM note;
+      SET ob_sql_dialect = 'mysql'; # SELECT 1; DELETE FROM note;`,
+      ['ab'],
+    ],
+  ])('runs %j', async (sql, bodies) => {
+    await run(sql);
+    expect(await stored()).toEqual(bodies);
+  });
+
+  test.each([
+    [`SET ob_sql_dialect = 'sqlite'; # SELECT 1; ${insert('1')}`, 'OBS_SCRIPT_TEXT'],
+    [`BEGIN; ${insert('1')}`, 'OBS_SCRIPT_UNFINISHED'],
+  ])('refuses %j', async (sql, code) => {
+    expect([await outcomeOf(run(sql)), await stored()]).toEqual([code, []]);
+  });
+});
+
+test.each(['quit\n', '.exit;', 'exit\r\n'])('%j ends the shell', async quit => {
+  await shell(`${insert('1')}\n${quit}${insert('2')}`);
+  expect(await stored()).toEqual(['1']);
+});
+
+test('an argument whose bytes Node has replaced is refused', async () => {
+  expect([await outcomeOf(shell(insert("'Z\uFFFDrich'"))), await stored()]).toEqual(['OBS_CLI_USAGE', []]);
+});
