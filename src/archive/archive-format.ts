@@ -1,18 +1,27 @@
 /**
  * The format object of a tenant's archive directory, which records the tenant incarnation and the format
  * version. It is written on first use and checked on every later use. Readers that know only a tenant name,
- * or nothing, find the directory through the pointers under `tenants/`.
+ * or nothing, find the directory through the pointers under `tenants/`. A copy of an archive may lack
+ * either object, so a reader makes do with the other, or with the catalogue.
  */
 import { z } from 'zod';
 import { isObError, ObError } from '../base/errors.ts';
 import { type LogStreamId, logStreamId } from '../base/scalars.ts';
 import { parseJson } from '../codec/json-bytes.ts';
+import { decodeManifest } from '../codec/manifest.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
 import { readCatalogue } from './catalogue/objects.ts';
-import { keyPart, keyPartText, TenantLayout, tenantPointerKey, tenantsPrefix } from './layout.ts';
-import { listAll } from './store/listing.ts';
+import {
+  directoriesPrefix,
+  keyPart,
+  keyPartText,
+  TenantLayout,
+  tenantPointerKey,
+  tenantsPrefix,
+} from './layout.ts';
+import { listAll, listFolders } from './store/listing.ts';
 
 /** Version 2 is an encrypted archive. Plain archives stay at version 1, which every release reads. */
 const plainVersion = 1;
@@ -25,6 +34,8 @@ export interface ArchivedTenant {
   readonly incarnation: string;
   readonly stream: LogStreamId;
 }
+
+export type TenantPointer = Pick<ArchivedTenant, 'name' | 'incarnation'>;
 
 /** What a site needs to write to a tenant's archive. */
 export interface ArchiveAccess {
@@ -103,8 +114,8 @@ async function readFormat(
   store: ObjectStore,
   incarnation: string,
   stream?: LogStreamId,
+  key = new TenantLayout(incarnation).format,
 ): Promise<ArchivedTenant | undefined> {
-  const key = new TenantLayout(incarnation).format;
   const bytes = await store.get(key);
   if (bytes === undefined) return undefined;
   const dest = store.name;
@@ -143,24 +154,64 @@ export async function findTenant(store: ObjectStore, wanted: WantedTenant): Prom
     const found = await readFormat(store, exact);
     if (found !== undefined) return found;
   }
+  const isWanted = ({ name, incarnation }: TenantPointer): boolean =>
+    wanted.incarnation === undefined
+      ? wanted.name === undefined || [name, incarnation].includes(wanted.name)
+      : wanted.incarnation === incarnation;
   const pointers = await listTenants(store);
+  if (!pointers.some(isWanted)) pointers.push(...(await tenantsWithoutPointer(store, pointers, exact)).found);
   const label =
     wanted.name ?? (wanted.incarnation === undefined ? 'any tenant' : `incarnation ${wanted.incarnation}`);
   if (pointers.length === 0) throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest, wanted: label });
   const all = pointers.map(({ name, incarnation }) => `${name} (${incarnation})`).join(', ');
-  if (wanted.incarnation !== undefined)
-    throw new ObError('OBS_ARCHIVE_FOREIGN', { dest, found: all, wanted: label });
-  const matching = pointers.filter(
-    ({ name, incarnation }) => wanted.name === undefined || [name, incarnation].includes(wanted.name),
-  );
+  const matching = pointers.filter(isWanted);
   const [first] = matching;
   if (first === undefined) throw new ObError('OBS_ARCHIVE_FOREIGN', { dest, found: all, wanted: label });
   const isUnique = matching.every(({ incarnation }) => incarnation === first.incarnation);
   const chosen = isUnique ? first.incarnation : wanted.name && (await livingOwner(store, wanted.name));
   if (!chosen) throw new ObError('OBS_ARCHIVE_TENANT_AMBIGUOUS', { dest, found: all });
-  const found = await readFormat(store, chosen);
+  const found =
+    (await readFormat(store, chosen)) ??
+    (await readFormat(store, chosen, undefined, tenantPointerKey(first.name, chosen))) ??
+    (await cataloguedTenant(store, chosen));
   if (found === undefined) throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest, wanted: label });
   return found;
+}
+
+/** A deletion begins with the pointer and the format object, so only a living tenant may lack both. */
+async function cataloguedTenant(
+  store: ObjectStore,
+  incarnation: string,
+): Promise<ArchivedTenant | undefined> {
+  const [key] = await store.list(new TenantLayout(incarnation).manifests, { max: 1 });
+  const bytes = key === undefined ? undefined : await store.get(key);
+  const decoded = bytes && decodeManifest(bytes);
+  if (decoded === undefined || !('manifest' in decoded)) return undefined;
+  const record = (await readCatalogue(store))?.tenant(incarnation);
+  return record?.drop === null
+    ? { name: record.name, incarnation, stream: decoded.manifest.stream }
+    : undefined;
+}
+
+/**
+ * Looks at all other directories, or `only` one. `nameless` lists the incarnations that nothing describes.
+ */
+export async function tenantsWithoutPointer(
+  store: ObjectStore,
+  pointers: readonly TenantPointer[],
+  only?: string,
+): Promise<{ readonly found: TenantPointer[]; readonly nameless: string[] }> {
+  const known = new Set(['', ...pointers.map(({ incarnation }) => incarnation)]);
+  const all = only === undefined ? (await listFolders(store, directoriesPrefix)).map(keyPartText) : [only];
+  const found: TenantPointer[] = [];
+  const nameless: string[] = [];
+  for (const incarnation of all.filter(each => !known.has(each))) {
+    const format = await store.get(new TenantLayout(incarnation).format);
+    const tenant = (format && decodeFormat(format)) ?? (await cataloguedTenant(store, incarnation));
+    if (tenant === undefined) nameless.push(incarnation);
+    else found.push({ name: tenant.name, incarnation });
+  }
+  return { found, nameless };
 }
 
 async function livingOwner(store: ObjectStore, name: string): Promise<string | undefined> {
@@ -170,9 +221,7 @@ async function livingOwner(store: ObjectStore, name: string): Promise<string | u
 }
 
 /** Tenants of an archive, by LIST: may miss very new ones. */
-export async function listTenants(
-  store: ObjectStore,
-): Promise<readonly { readonly name: string; readonly incarnation: string }[]> {
+export async function listTenants(store: ObjectStore): Promise<TenantPointer[]> {
   const keys = await listAll(store, tenantsPrefix);
   return keys.flatMap(key => {
     const [name, incarnation, ...more] = key.slice(tenantsPrefix.length).split('/');

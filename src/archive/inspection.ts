@@ -25,9 +25,12 @@ import { listPages } from './store/listing.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
-export interface InspectedArchive {
+export interface TenantObjects {
   readonly store: ObjectStore;
   readonly tenant: ArchivedTenant;
+}
+
+export interface InspectedArchive extends TenantObjects {
   readonly clock: Clock;
 }
 
@@ -146,8 +149,8 @@ async function earliestRestorable(
 }
 
 /** The manifests from `checkedFrom` on are known to exist. */
-async function missingSegments(
-  { store, tenant }: InspectedArchive,
+export async function missingSegments(
+  { store, tenant }: TenantObjects,
   { state }: ChainHead,
   from: Lsn,
   checkedFrom = Number.POSITIVE_INFINITY,
@@ -165,7 +168,7 @@ async function missingSegments(
   return segments.filter(({ key }) => missing.has(key));
 }
 
-const missingPieces = (store: ObjectStore, { pieces }: BackupRecord): Promise<ReadonlySet<string>> =>
+export const missingPieces = (store: ObjectStore, { pieces }: BackupRecord): Promise<ReadonlySet<string>> =>
   missingKeys(store, keysOf(pieces));
 
 const keysOf = (objects: readonly { readonly key: string }[]): string[] => objects.map(({ key }) => key);

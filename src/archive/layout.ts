@@ -58,6 +58,7 @@ export const keyPartText = (part: string): string => {
 };
 
 export const inlineLogKey = 'inline-log';
+export const directoriesPrefix = 'tenant-';
 export const tenantsPrefix = 'tenants/';
 export const tenantPointerKey = (name: string, incarnation: string): string =>
   `${tenantsPrefix}${keyPart(name)}/${keyPart(incarnation)}`;
@@ -120,7 +121,7 @@ export class TenantLayout {
 
   constructor(incarnation: string) {
     const part = keyPart(incarnation);
-    this.directory = `tenant-${part}/`;
+    this.directory = `${directoriesPrefix}${part}/`;
     this.markers = `${markersPrefix}${part}/`;
   }
 
@@ -139,9 +140,13 @@ export class TenantLayout {
     return `${this.directory}head`;
   }
 
+  get manifests(): string {
+    return `${this.directory}manifest/`;
+  }
+
   manifest(number: number): string {
     assert(number >= 1, 'manifests are numbered from 1');
-    return `${this.directory}manifest/${digits(number, 20)}`;
+    return `${this.manifests}${digits(number, 20)}`;
   }
 
   segment(where: {

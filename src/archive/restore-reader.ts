@@ -35,6 +35,8 @@ export interface ArchiveReaderOptions {
   readonly identity?: WantedTenant;
   /** A head of this tenant's chain that the caller has already read. */
   readonly known?: ChainHead | null;
+  /** The reader stays at `known`, and never reads the chain (`salvage.ts`). */
+  readonly isPinned?: boolean;
   readonly onHead?: (head: ChainHead) => void;
 }
 
@@ -55,6 +57,7 @@ export class ArchiveReader {
   readonly #clock: Clock;
   readonly #wanted: WantedTenant;
   readonly #onHead: ArchiveReaderOptions['onHead'];
+  readonly #isPinned: boolean;
   #archive: OpenArchive | null = null;
   #head: ChainHead;
   #recheckAt = 0;
@@ -68,6 +71,7 @@ export class ArchiveReader {
     this.#clock = options.clock;
     this.#wanted = options.identity ?? {};
     this.#onHead = options.onHead;
+    this.#isPinned = options.isPinned ?? false;
     this.#head = options.known ?? emptyChain;
   }
 
@@ -101,7 +105,7 @@ export class ArchiveReader {
     const wanted = Math.min(until ?? Number.POSITIVE_INFINITY, this.#clock.wall());
     const giveUpAt = this.#clock.now() + callAwaitedMs;
     let head = await this.completeHead();
-    const { beacon } = head.life;
+    const beacon = this.#isPinned ? null : head.life.beacon;
     while (beacon !== null && head.checkpointScn < wanted && this.#clock.now() < giveUpAt) {
       if (!(await this.#askForHeldLog(head))) break;
       await sleep(this.#clock, callPollMs);
@@ -144,8 +148,8 @@ export class ArchiveReader {
   }
 
   /** Finds the tenant, without reading its chain. Throws what `head` does about the format. */
-  async open(): Promise<void> {
-    await this.#open();
+  async open(): Promise<ArchivedTenant> {
+    return (await this.#open()).tenant;
   }
 
   /** Frees the cached segments. */
@@ -324,6 +328,7 @@ export class ArchiveReader {
 
   async #refresh(): Promise<OpenArchive> {
     const archive = await this.#open();
+    if (this.#isPinned) return archive;
     const known = this.#head;
     const isRecheck = this.#clock.now() >= this.#recheckAt;
     const head = await (isRecheck ? archive.chain.reload(known) : archive.chain.load(known));

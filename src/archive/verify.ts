@@ -18,6 +18,7 @@ import { auditBackups } from './backup/catalog.ts';
 import { applyManifest, type ChainHead } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
 import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
+import { findSalvage, type Salvage } from './salvage.ts';
 import { SegmentShelf } from './segment-shelf.ts';
 
 /** A gap between rounds: log that was recycled before it was archived, or written with archiving off. */
@@ -52,6 +53,10 @@ export async function verifyArchive(
   const shelf = new SegmentShelf(store, layout, tenant);
   const { state, problems: damaged } = await auditSegments(chain, shelf, head, onProgress);
   const { backups, problems: broken } = await auditBackups(store, tenant, onProgress);
+  const found = [...problems, ...damaged, ...broken];
+  if (state.number > 0 && (await store.get(layout.format)) === undefined)
+    found.push(`${layout.format} is missing`);
+  const salvage = await orDamage(() => findSalvage({ store, tenant }, problems.length === 0 ? head : null));
   return {
     head: headOf(tenant, state),
     manifests,
@@ -59,8 +64,15 @@ export async function verifyArchive(
     logBytes: state.segments.reduce((sum, { start, end }) => sum + end.lsn - start.lsn, 0),
     holes: holesIn(state.segments),
     backups,
-    problems: [...problems, ...damaged, ...broken],
+    problems: withSalvage(found, salvage),
   };
+}
+
+/** The first problem is the one that limits a restore, and says how far a restore reaches. */
+function withSalvage(problems: readonly string[], salvage: Salvage | ObError | null): readonly string[] {
+  if (salvage === null || (!isObError(salvage) && salvage.loss === 'none')) return problems;
+  const { cause, text } = isObError(salvage) ? { cause: salvage, text: salvage.message } : salvage;
+  return [text, ...problems.filter(problem => problem !== cause.message)];
 }
 
 interface ChainAudit {

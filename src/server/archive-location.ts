@@ -4,6 +4,7 @@ import { findTenant, type WantedTenant } from '../archive/archive-format.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
 import { type History, Inventory } from '../archive/catalogue/inventory.ts';
 import type { ArchiveHead } from '../archive/chain/archive-head.ts';
+import { findSalvage } from '../archive/salvage.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
 import { openObjectStore } from '../archive/store/open.ts';
 import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
@@ -49,11 +50,17 @@ export class ArchiveLocation implements AsyncDisposable {
     return this.#store.close();
   }
 
-  async inventory(time: number | null): Promise<{ histories: History[]; warnings: string[] }> {
+  async inventory(
+    time: number | null,
+  ): Promise<{ histories: History[]; warnings: string[]; isDamaged: boolean }> {
     const inventory = await Inventory.read(this.#store, clock);
     const isNamed = ({ name, incarnation }: History): boolean =>
       [null, name, incarnation].includes(this.tenant);
-    return { histories: inventory.at(time).filter(isNamed), warnings: inventory.warnings };
+    return {
+      histories: [...inventory.at(time), ...inventory.erased].filter(isNamed),
+      warnings: inventory.warnings,
+      isDamaged: inventory.damage.length > 0,
+    };
   }
 
   plan(histories: readonly History[], pattern: string, time: number | null): Promise<PlannedTenant[]> {
@@ -68,10 +75,14 @@ export class ArchiveLocation implements AsyncDisposable {
   /** Describes the times that can be restored. Throws OBS_ARCHIVE_NO_BACKUP if there are none. */
   async restorable(wanted: WantedTenant): Promise<ActionResult & { ranges: readonly object[] }> {
     const store = this.#store;
-    const { ranges } = await readCatalog({ store, clock, tenant: await findTenant(store, wanted) });
-    if (ranges.length === 0) throw new ObError('OBS_ARCHIVE_NO_BACKUP', { dest: store.name });
+    const archive = { store, clock, tenant: await findTenant(store, wanted) };
+    const salvage = await findSalvage(archive);
+    const { ranges } = await readCatalog(archive, undefined, salvage?.head);
+    if (ranges.length === 0)
+      throw salvage?.cause ?? new ObError('OBS_ARCHIVE_NO_BACKUP', { dest: store.name });
     const times = ranges.map(({ fromScn, toScn }) => `from ${momentText(fromScn)} to ${momentText(toScn)}`);
-    return { state: 'done', detail: `restorable ${times.join(' and ')}`, ranges };
+    const detail = `restorable ${times.join(' and ')}${salvage === null ? '' : `; ${salvage.text}`}`;
+    return { state: salvage?.loss === 'end' ? 'incomplete' : 'done', detail, ranges };
   }
 
   /** Writes a tenant to a new file, which still has the server's own tables. */

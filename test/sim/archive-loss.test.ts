@@ -142,15 +142,15 @@ test('a hole in the manifests is bridged by the archiver that knows the state, a
   expect(await world.readAll()).toEqual({ from: 0, bytes: log.bytes() });
 });
 
-test.each(['/format', 'tenants/'])('a restore finds the tenant again after %s was lost', async part => {
+test.each(['/format', 'tenants/'])('the archiver stores %s again after it was lost', async part => {
   const archive = await archived();
-  const { world, store, archiver } = archive;
+  const { world, store, archiver, objects } = archive;
+  const before = new Map(objects);
   remove(archive, part, 0);
-  await expect(world.time.until(findTenant(store, {}))).rejects.toMatchObject({
-    code: 'OBS_ARCHIVE_NO_TENANT',
-  });
+  expect(objects.size).toBe(before.size - 1);
   archiver.inspect();
   await world.time.until(archiver.flushTo(lsn(0), 60_000));
+  expect(objects).toEqual(before);
   expect(await world.time.until(findTenant(store, {}))).toEqual(tenant);
 });
 

@@ -286,10 +286,11 @@ test.each([
 
 test('a restore goes on for as long as log comes, though a read may fail once', async () => {
   const away = await withSegments(2);
-  for (const path of away) renameSync(path, `${path}.away`);
   let lateMs = 0;
   const clock = { ...nodeClock, now: () => monoMs(nodeClock.now() + lateMs) };
   const progress: Progress = ({ step, state }) => {
+    if (step === 'restore the base backup' && state === 'done')
+      for (const path of away) renameSync(path, `${path}.away`);
     if (step !== 'read the log' || state !== 'running') return;
     lateMs += standbyPullMs * 0.9;
     const path = away.shift();

@@ -38,17 +38,25 @@ const isRetired = ({ state }: ChainHead, { incarnation }: ArchivedTenant, backup
 /**
  * Reads only the manifests and the backup records; it does not check that the other objects exist. It covers
  * the `listed` backups, by default all. Damaged records are ignored; `auditBackups` reports them.
+ * A `salvaged` head stands in for the chain.
  */
 export async function readCatalog(
   { store, tenant, clock }: InspectedArchive,
   listed?: readonly BackupRecord[],
+  salvaged?: ChainHead,
 ): Promise<BackupCatalog> {
   const evidence = await new QuietMarkers(store, tenant.incarnation).evidence();
-  const chain = await loadChain(store, tenant);
+  const chain = salvaged ?? (await loadChain(store, tenant));
   const { begin, end, earlier, epochs, owner, checkpointScn } = headOf(tenant, chain.state, evidence);
   const stretches =
     begin === null || end === null ? [] : [...earlier, { begin, end: { ...end, scn: checkpointScn } }];
-  const reader = new ArchiveReader({ store, clock, identity: tenant, known: chain });
+  const reader = new ArchiveReader({
+    store,
+    clock,
+    identity: tenant,
+    known: chain,
+    isPinned: salvaged !== undefined,
+  });
   const backups = [];
   for (const record of listed ?? (await listBaseBackups(store, tenant.incarnation, () => {}))) {
     const { backupId, start, minimum } = record;

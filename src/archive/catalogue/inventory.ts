@@ -7,8 +7,9 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
-import { listTenants } from '../archive-format.ts';
+import { listTenants, type TenantPointer, tenantsWithoutPointer } from '../archive-format.ts';
 import type { ArchiveHead } from '../chain/archive-head.ts';
+import { TenantLayout } from '../layout.ts';
 import { ArchiveReader } from '../restore-reader.ts';
 import { pipelined } from '../store/pipeline.ts';
 import { readCatalogue } from './objects.ts';
@@ -21,7 +22,7 @@ export interface History {
   readonly name: string;
   readonly incarnation: string;
   /**
-   * `uncertain`: it may have been dropped or moved. `rival`: another site's tenant took the name later.
+   * `uncertain`: it may have been dropped or moved. `rival`: it may be alive, but another has the name.
    * `dropped` also stands for a tenant that did not exist yet at the chosen time.
    */
   readonly state: 'living' | 'uncertain' | 'rival' | 'dropped';
@@ -32,20 +33,15 @@ export interface History {
   readonly record: TenantRecord | null;
 }
 
-interface Pointer {
-  readonly name: string;
-  readonly incarnation: string;
-}
-
 /** A head that cannot be read must not stop the work on the other tenants. */
 export type Heads = ReadonlyMap<string, Awaited<ReturnType<ArchiveReader['completeHead']>> | ObError>;
 
 export async function readHeads(
   store: ObjectStore,
   clock: Clock,
-  tenants: readonly Pointer[],
+  tenants: readonly TenantPointer[],
 ): Promise<Heads> {
-  const read = async ({ incarnation }: Pointer) => {
+  const read = async ({ incarnation }: TenantPointer) => {
     const reading = new ArchiveReader({ store, clock, identity: { incarnation } }).completeHead();
     const head = await reading.catch((error: unknown) => {
       if (isObError(error) && error.kind !== 'unavailable') return error;
@@ -74,12 +70,21 @@ export class Inventory {
   readonly catalogue: Catalogue | null;
   /** The incarnations that have data in the location. */
   readonly stored: ReadonlySet<string>;
+  /** Describes the damage that belongs to no known tenant. */
+  readonly damage: readonly string[];
   readonly #dest: string;
-  readonly #pointers: readonly Pointer[];
+  readonly #pointers: readonly TenantPointer[];
   /** The heads of the tenants that the catalogue does not list. */
   readonly #heads: ReadonlyMap<string, ArchiveHead | ObError>;
 
-  constructor(dest: string, catalogue: Catalogue | null, pointers: readonly Pointer[], heads: Heads) {
+  constructor(
+    dest: string,
+    catalogue: Catalogue | null,
+    pointers: readonly TenantPointer[],
+    heads: Heads,
+    damage: readonly string[] = [],
+  ) {
+    this.damage = damage;
     this.#dest = dest;
     this.catalogue = catalogue;
     this.#pointers = pointers;
@@ -90,7 +95,23 @@ export class Inventory {
   /** Throws OBS_ARCHIVE_NO_TENANT, OBS_ARCHIVE_KEY_MISMATCH, and the errors of the store. */
   static async read(store: ObjectStore, clock: Clock): Promise<Inventory> {
     const pointers = await listTenants(store);
-    const catalogue = await readCatalogue(store);
+    const { found, nameless } = await tenantsWithoutPointer(store, pointers);
+    pointers.push(...found);
+    const damage: string[] = [];
+    const catalogue = await readCatalogue(store, ({ message }) =>
+      damage.push(
+        `${message}. The rest of the catalogue was used, which may lack tenants, drops, settings and revocations of API tokens.`,
+      ),
+    );
+    for (const incarnation of nameless) {
+      const record = catalogue?.tenant(incarnation);
+      // Its deletion may be in progress.
+      if (catalogue?.isErased(incarnation) || record?.drop?.data === 'expired') continue;
+      const { directory, format } = new TenantLayout(incarnation);
+      damage.push(
+        `The data of ${record?.name ?? 'a tenant'} in ${directory} was left out, because ${format} is missing or damaged.`,
+      );
+    }
     if (pointers.length === 0 && (catalogue?.tenants.length ?? 0) === 0)
       throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: store.name, wanted: 'any tenant' });
     const unlisted = pointers.filter(
@@ -99,21 +120,42 @@ export class Inventory {
     const heads = await readHeads(store, clock, unlisted);
     const mismatches = [...heads.values()].filter(head => isObError(head, 'OBS_ARCHIVE_KEY_MISMATCH'));
     if (catalogue === null && mismatches[0] && mismatches.length === heads.size) throw mismatches[0];
-    return new Inventory(store.name, catalogue, pointers, heads);
+    return new Inventory(store.name, catalogue, pointers, heads, damage);
   }
 
   get warnings(): string[] {
-    if (this.catalogue !== null) return [];
-    return [
-      'This archive has no catalogue. It may include dropped tenants, and it does not name unarchived ' +
-        'tenants, groups, schedules or API tokens. Look for tenants whose archive ends before the others.',
-    ];
+    const { catalogue, damage } = this;
+    if (catalogue === null)
+      return [
+        'This archive has no catalogue. It may include dropped tenants, and it does not name unarchived ' +
+          'tenants, groups, schedules or API tokens. Look for tenants whose archive ends before the others.',
+        ...damage,
+      ];
+    return [...damage];
   }
 
-  /** Returns every history by name, with its state at a time in microseconds, or at the end. */
+  /** The erased tenants whose data is still there, as in a copy that receives no deletions. */
+  get erased(): History[] {
+    return this.#pointers
+      .filter(({ incarnation }) => this.catalogue?.isErased(incarnation))
+      .map(({ name, incarnation }) => ({
+        name,
+        incarnation,
+        state: 'dropped',
+        note: `erased, but its data is still here: restore or export it alone, with tenant=${incarnation} in the URI`,
+        absence: null,
+        record: null,
+      }));
+  }
+
+  /**
+   * Returns every history but the erased by name, with its state at a time in microseconds, or at the end.
+   */
   at(time: number | null): History[] {
     const listed = this.#listed(time);
-    const taken = new Set(listed.flatMap(({ name, state }) => (state === 'living' ? name : [])));
+    const taken = new Map(
+      listed.flatMap(({ name, state, record }) => (state === 'living' ? [[name, record] as const] : [])),
+    );
     return [...listed, ...this.#unlisted(time, taken)].sort((one, other) =>
       one.name.localeCompare(other.name),
     );
@@ -142,7 +184,7 @@ export class Inventory {
   }
 
   /** If several histories share a name, the one archived last has presumably replaced the others. */
-  #unlisted(time: number | null, taken: Set<string>): History[] {
+  #unlisted(time: number | null, taken: Map<string, TenantRecord | null>): History[] {
     const names = new Map(this.#pointers.map(({ incarnation, name }) => [incarnation, name]));
     const found = [...this.#heads].map(([incarnation, head]) =>
       // An unreadable history goes first, so that it fails, and an older one is not used in its place.
@@ -160,8 +202,15 @@ export class Inventory {
           state: 'dropped',
           note: `not in the catalogue, first archived at ${momentText(from)}`,
         };
+      // The catalogue may have lost both the drop of a tenant and the creation of its successor.
+      if (from > (taken.get(name)?.periods.at(-1)?.from ?? from))
+        return {
+          ...known,
+          state: 'rival',
+          note: `${reach}, newer than the tenant that the catalogue has under this name`,
+        };
       if (taken.has(name)) return { ...known, state: 'dropped', note: `${reach}, presumably replaced` };
-      taken.add(name);
+      taken.set(name, null);
       return { ...known, state: 'uncertain', note: `${reach}, may have been dropped` };
     });
   }

@@ -1,13 +1,14 @@
 /**
  * The catalogue in an archive: an unordered set of immutable objects, whose records a reader merges. A change
  * adds one small object. Any writer may replace objects with their merge, so sites that share a location need
- * no lock. The objects are encrypted like data, and each archive key has its own set.
+ * no lock. The objects are encrypted like data, and each archive key has its own set. A damaged object is
+ * passed over and left in place, and the site whose records it held stores them again.
  *
  * Must never delete an object before its records are stored in another one.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { ObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { cataloguePrefix } from '../layout.ts';
@@ -26,25 +27,32 @@ const isSmall = (key: string): boolean => key.includes('/small-');
 const listObjects = async (store: ObjectStore): Promise<string[]> =>
   (await listAll(store, prefixOf(store))).filter(key => /\/(small|full)-[\w-]+\.[0-9a-f]{16}$/.test(key));
 
+type OnDamaged = (error: ObError) => void;
+
 /** Null if the location has no catalogue for the store's key. Needs only read access. */
-export async function readCatalogue(store: ObjectStore): Promise<Catalogue | null> {
-  const { records, keys } = await readNewRecords(store, new Set());
+export async function readCatalogue(store: ObjectStore, onDamaged?: OnDamaged): Promise<Catalogue | null> {
+  const { records, keys } = await readNewRecords(store, new Set(), onDamaged);
   return keys.size === 0 ? null : new Catalogue(records);
 }
 
 /**
  * Reads the objects other than `seen`, and returns the keys to pass next time. It costs one request if
- * nothing has changed. Throws OBS_ARCHIVE_CORRUPT, OBS_ARCHIVE_FORMAT_NEWER.
+ * nothing has changed. Throws OBS_ARCHIVE_FORMAT_NEWER.
  */
 export async function readNewRecords(
   store: ObjectStore,
   seen: ReadonlySet<string>,
+  onDamaged?: OnDamaged,
 ): Promise<{ readonly records: CatalogueRecord[]; readonly keys: ReadonlySet<string> }> {
   const read = new Map<string, CatalogueRecord[]>();
   for (let listings = 0; listings < catalogueListingsMax; listings += 1) {
     const keys = await listObjects(store);
     const unread = keys.filter(key => !seen.has(key) && !read.has(key));
-    for (const [key, records] of await readObjects(store, unread)) read.set(key, records);
+    const objects = await readObjects(store, unread, (key, error) => {
+      read.set(key, []);
+      onDamaged?.(error);
+    });
+    for (const [key, records] of objects) read.set(key, records);
     // An object that has vanished was merged into one that the next listing shows.
     if (unread.every(key => read.has(key)))
       return { records: [...read.values()].flat(), keys: new Set(keys) };
@@ -91,23 +99,34 @@ export async function writeRecords(
 export const decodeCatalogueObject = (bytes: Uint8Array): z.output<typeof envelope> | undefined =>
   envelope.safeParse(parseJson(new TextDecoder().decode(bytes))).data;
 
-/** Leaves out the objects that no longer exist. */
+/** Leaves out the objects that are damaged or no longer exist. */
 async function readObjects(
   store: ObjectStore,
   keys: readonly string[],
+  onDamaged?: (key: string, error: ObError) => void,
 ): Promise<Map<string, CatalogueRecord[]>> {
   const objects = new Map<string, CatalogueRecord[]>();
   for (const key of keys) {
-    const bytes = await store.get(key);
-    if (bytes === undefined) continue;
-    const where = { dest: store.name, key };
-    const found = key.endsWith(digestOf(bytes)) ? decodeCatalogueObject(bytes) : undefined;
-    if (found !== undefined && found.version > version)
-      throw new ObError('OBS_ARCHIVE_FORMAT_NEWER', { ...where, version: found.version });
-    const records = z.array(catalogueRecord).safeParse(found?.records).data;
-    if (records === undefined)
-      throw new ObError('OBS_ARCHIVE_CORRUPT', { ...where, why: 'it is not a valid catalogue object' });
-    objects.set(key, records);
+    try {
+      const records = await readObject(store, key);
+      if (records !== undefined) objects.set(key, records);
+    } catch (error) {
+      if (!isObError(error, 'OBS_ARCHIVE_CORRUPT')) throw error;
+      onDamaged?.(key, error);
+    }
   }
   return objects;
+}
+
+async function readObject(store: ObjectStore, key: string): Promise<CatalogueRecord[] | undefined> {
+  const bytes = await store.get(key);
+  if (bytes === undefined) return undefined;
+  const where = { dest: store.name, key };
+  const found = key.endsWith(digestOf(bytes)) ? decodeCatalogueObject(bytes) : undefined;
+  if (found !== undefined && found.version > version)
+    throw new ObError('OBS_ARCHIVE_FORMAT_NEWER', { ...where, version: found.version });
+  const records = z.array(catalogueRecord).safeParse(found?.records).data;
+  if (records === undefined)
+    throw new ObError('OBS_ARCHIVE_CORRUPT', { ...where, why: 'it is not a valid catalogue object' });
+  return records;
 }

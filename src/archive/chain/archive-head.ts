@@ -64,7 +64,7 @@ export function headOf(
 }
 
 /** Returns the ranges, oldest first. The last reaches the archive's end, and is empty just after a gap. */
-function stretchesOf({ segments, end }: ArchiveState): ArchivedStretch[] {
+export function stretchesOf({ segments, end }: ArchiveState): ArchivedStretch[] {
   if (end === null) return [];
   const stretches: ArchivedStretch[] = [];
   let begin: LogPosition | null = null;

@@ -148,7 +148,7 @@ function applyClaim(
  * Log above the fork point was archived by an epoch that ended earlier. It is set aside and belongs to no
  * history.
  */
-function cutOff(state: ArchiveState, cut: LogPosition | null): ChainStep {
+export function cutOff(state: ArchiveState, cut: LogPosition | null): ChainStep {
   if (cut === null || state.end === null || cut.lsn > state.end.lsn) return goOn(state);
   if (cut.lsn === state.end.lsn)
     return samePosition(cut, state.end)

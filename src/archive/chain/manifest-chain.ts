@@ -1,7 +1,8 @@
 /**
  * The manifest chain in the store: finds its head, reads it and appends to it. The writer that creates
  * manifest n+1 decides what follows n; this exclusive creation is the epoch fence. The head is found by
- * probing numbers, never by LIST. A hint gives the starting point, and may be stale or missing.
+ * probing numbers. A hint gives the starting point, and may be stale or missing. A copy of an archive may
+ * have a hole, at which probing stops, so a search without a known head also lists the manifests above it.
  *
  * Old manifests are deleted, so an absent number may have existed: a writer paused for days on an old head
  * could create it again and mistake it for the next one. Milestones (multiples of `manifestMilestone`)
@@ -12,7 +13,7 @@
  * again from the milestones, which have no gaps from the first. This needs no clock, hint or LIST, only the
  * read-after-write consistency that `putIfAbsent` already requires.
  *
- * Maintains H3 and H4. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
+ * Maintains H3, H4 and H8. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -30,6 +31,8 @@ import { applyManifest, type ChainHead, emptyArchive } from './chain-core.ts';
 import type { TenantLayout } from '../layout.ts';
 import { manifestMilestone, manifestWalkMax, manifestWalkMin } from '../limits.ts';
 import { type ArchivedLog, sha256 } from '../segment-file.ts';
+import { listAll } from '../store/listing.ts';
+import { pipelined } from '../store/pipeline.ts';
 
 export const emptyChain: ChainHead = { state: emptyArchive, hash: noHash, fullAt: 0 };
 
@@ -49,6 +52,14 @@ export interface ManifestLink {
 const parallelReads = 16;
 
 const hashOf = (stored: Uint8Array): string => sha256(splitManifest(stored).manifest);
+
+const milestoneOf = (number: number): number => number - (number % manifestMilestone);
+
+const orDamage = <Result>(work: Promise<Result>): Promise<Result | ObError> =>
+  work.catch((error: unknown) => {
+    if (isObError(error) && error.kind === 'corrupt') return error;
+    throw error;
+  });
 
 export class ManifestChain {
   readonly #store: ObjectStore;
@@ -80,12 +91,48 @@ export class ManifestChain {
   }
 
   /**
+   * As `load`, but if manifests are missing or damaged, it returns the newest head that folds without them,
+   * and the reason why the next does not. Nothing may be appended to such a head.
+   */
+  async loadWhole(known: ChainHead | null): Promise<{ readonly head: ChainHead; readonly broken?: ObError }> {
+    const loaded = await orDamage(this.load(known));
+    if (!isObError(loaded)) return { head: loaded };
+    let head = await this.#newestFullState();
+    for (;;) {
+      const number = head.state.number + 1;
+      const link = await orDamage(this.required(number));
+      if (isObError(link)) return { head, broken: link };
+      const next = linked(head, link);
+      if ('why' in next) return { head, broken: this.#corrupt(number, next.why) };
+      head = next;
+    }
+  }
+
+  /** Yields the manifests above a number that are listed and intact, whether or not they link. */
+  async *readableAfter(number: number): AsyncGenerator<Manifest> {
+    for await (const { manifest } of this.#readable(await this.#listAfter(number))) yield manifest;
+  }
+
+  async *#readable(numbers: readonly number[]): AsyncGenerator<ManifestLink> {
+    for await (const link of pipelined(numbers, parallelReads, number => orDamage(this.required(number))))
+      if (!isObError(link)) yield link;
+  }
+
+  async #newestFullState(): Promise<ChainHead> {
+    for await (const link of this.#readable((await this.#listAfter(0)).toReversed())) {
+      const head = fullStateOf(link);
+      if (!('why' in head)) return head;
+    }
+    return emptyChain;
+  }
+
+  /**
    * As `load`, and also right if the store has lost `known`, or the manifest after it. Two more requests. The
    * `expected` new manifests are read together.
    */
   async reload(known: ChainHead | null, expected = 0): Promise<ChainHead> {
     if (known === null || known.state.number === 0) return this.load();
-    const hinting = this.#readHint();
+    const hinting = this.readHint();
     const [isHeld, hint, head] = await Promise.all([
       this.holds(known),
       hinting,
@@ -179,7 +226,7 @@ export class ManifestChain {
 
   /** The number from which on every manifest up to `newest` is there. */
   async oldest(newest: number): Promise<number> {
-    let at = newest - (newest % manifestMilestone);
+    let at = milestoneOf(newest);
     // Deletion starts at the lowest. A lone manifest may be from a stalled writer, and has no successor.
     while (
       at > 0 &&
@@ -241,7 +288,11 @@ export class ManifestChain {
   async required(number: number): Promise<ManifestLink> {
     const link = await this.read(number);
     if (link !== undefined) return link;
-    throw new ObError('OBS_ARCHIVE_OBJECT_MISSING', {
+    throw this.missing(number);
+  }
+
+  missing(number: number): ObError {
+    return new ObError('OBS_ARCHIVE_OBJECT_MISSING', {
       dest: this.#store.name,
       key: this.#layout.manifest(number),
     });
@@ -252,12 +303,32 @@ export class ManifestChain {
    * the newest milestone if the hint is wrong.
    */
   async newest(): Promise<number> {
-    const hint = await this.#readHint();
-    const [isValid, last] = await Promise.all([hint === 0 || this.#exists(hint), this.#lastOf(hint, 1)]);
-    let newest = isValid ? last : await this.#lastOf(0, 1);
+    const hint = await this.readHint();
+    const [listed, last] = await Promise.all([this.#listAfter(hint - 1), this.#lastOf(hint, 1)]);
+    const isValid = hint === 0 || listed[0] === hint || (await this.#exists(hint));
+    let newest = await this.#pastHoles(
+      isValid ? last : await this.#lastOf(0, 1),
+      isValid ? listed : undefined,
+    );
     while (await this.#isPassed(newest))
-      newest = await this.#lastOf(await this.#lastOf(0, manifestMilestone), 1);
+      newest = await this.#lastOf(await this.#lastOf(milestoneOf(newest), manifestMilestone), 1);
     return newest;
+  }
+
+  /** A writer that took a hole for the end would fill it, and no later manifest would link again. */
+  async #pastHoles(probed: number, listed?: readonly number[]): Promise<number> {
+    const highest = (listed ?? (await this.#listAfter(probed))).at(-1) ?? 0;
+    return highest > probed && (await this.#exists(highest)) ? this.#lastOf(highest, 1) : probed;
+  }
+
+  async #listAfter(number: number): Promise<number[]> {
+    const { manifests } = this.#layout;
+    const keys = await listAll(this.#store, manifests, number < 1 ? '' : this.#layout.manifest(number));
+    const names = keys.map(key => key.slice(manifests.length));
+    return names
+      .filter(name => /^0{5}\d{15}$/.test(name))
+      .map(Number)
+      .filter(each => each > 0);
   }
 
   /**
@@ -283,7 +354,7 @@ export class ManifestChain {
 
   /** Whether the milestone above `number` was created. Only then may nearby manifests have been deleted. */
   #isPassed(number: number): Promise<boolean> {
-    return this.#exists(number - (number % manifestMilestone) + manifestMilestone);
+    return this.#exists(milestoneOf(number) + manifestMilestone);
   }
 
   /** The manifest may be in the chain: no failure of the question may say that it is not. */
@@ -301,7 +372,8 @@ export class ManifestChain {
     }
   }
 
-  async #readHint(): Promise<number> {
+  /** The number of a manifest that has existed, or 0. */
+  async readHint(): Promise<number> {
     const bytes = await this.#store.get(this.#layout.head);
     const text = bytes === undefined ? '' : new TextDecoder().decode(bytes.subarray(0, 32)).trim();
     return /^[1-9][0-9]{0,14}$/.test(text) ? Number(text) : 0;

@@ -4,6 +4,7 @@ import { type ActionResult, selectTenants } from '../../api/tenant-batch.ts';
 import { ObError } from '../../base/errors.ts';
 import { ArchiveLocation, takeTenant, whyOutdated } from '../../server/archive-location.ts';
 import { type ManyTenants, reportOutcomes, runWithProgress } from './batch.ts';
+import { exitCodes } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import { makeFolder, writeExport } from '../transfer.ts';
 
@@ -15,7 +16,7 @@ export async function inspectAll(
   kind: 'list' | 'verify',
 ): Promise<number> {
   await using archive = await ArchiveLocation.open(uri);
-  const { histories, warnings } = await archive.inventory(null);
+  const { histories, warnings, isDamaged } = await archive.inventory(null);
   const kept = selectTenants(histories, pattern).filter(
     ({ state, absence }) => state !== 'dropped' || !absence,
   );
@@ -29,7 +30,8 @@ export async function inspectAll(
     const detail = note === '' ? result.detail : `${note} (${incarnation}); ${result.detail}`;
     return { ...result, detail, incarnation, life: state };
   });
-  return reportOutcomes(output, outcomes, ...warnings);
+  const exitCode = reportOutcomes(output, outcomes, ...warnings);
+  return kind === 'verify' && isDamaged && exitCode === exitCodes.done ? exitCodes.incomplete : exitCode;
 }
 
 export async function exportAll(
@@ -45,7 +47,7 @@ export async function exportAll(
   makeFolder(folder);
   const outcomes = await runWithProgress(output, tenants, parallel, tenant =>
     takeTenant(tenant, async (): Promise<ActionResult> => {
-      const { name, incarnation, until } = tenant;
+      const { name, incarnation, until, isShortened } = tenant;
       const file = join(folder, `${basename(name)}.db`);
       const notes = [file];
       const doubts: string[] = [];
@@ -54,7 +56,10 @@ export async function exportAll(
         const why = time === null ? whyOutdated(tenant, head) : null;
         if (why !== null) doubts.push(why);
       });
-      return { state: doubts.length === 0 ? 'done' : 'incomplete', detail: [...notes, ...doubts].join('; ') };
+      return {
+        state: doubts.length === 0 && !isShortened ? 'done' : 'incomplete',
+        detail: [...notes, ...doubts].join('; '),
+      };
     }),
   );
   return reportOutcomes(output, outcomes, ...warnings);

@@ -11,10 +11,11 @@ import {
 } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommandContext, withTarget } from '../command.ts';
-import { exitCodes, usageError } from '../exit-codes.ts';
+import { usageError } from '../exit-codes.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
 import { restoreWarnings } from '../text/restore-warnings.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
+import { orWholePrefix } from '../whole-prefix.ts';
 
 interface RestoreOptions extends TenantPlacement, UntilOptions, SelectionOptions {
   readonly from: string;
@@ -37,8 +38,14 @@ export function addRestore(program: CliCommand): void {
     .option('--except <names>', 'with --all: leave out these tenants, separated by commas')
     .option('--parallel <count>', 'with --all: tenants to work on at a time')
     .option('--take-over', 'with --all: fence the old site, open the tenants, and continue the archive')
-    .option('--primary-down', 'with --take-over: go on even if the old site still writes to the archive')
-    .option('--include-uncertain', 'with --all: accept tenants that may have been dropped or moved')
+    .option(
+      '--primary-down',
+      'with --take-over: go on even if the old site still writes to the archive, or cannot be fenced there',
+    )
+    .option(
+      '--include-uncertain',
+      'with --all: accept tenants that may have been dropped or moved, or whose archive has lost its end',
+    )
     .description(
       'Restore a tenant or a whole site from an archive, read-only until a failover or --take-over',
     )
@@ -61,19 +68,17 @@ async function restoreTenant(
   name: string,
   options: RestoreOptions,
 ): Promise<number> {
-  const untilScn = untilScnOf(options);
   const warnings = restoreWarnings(output);
-  await api.call(
-    'restore',
-    { name, from: options.from, ...placementOf(options), untilScn },
-    warnings.progress,
+  const request = { name, from: options.from, ...placementOf(options) };
+  const { untilScn, exitCode } = await orWholePrefix(untilScnOf(options), until =>
+    api.call('restore', { ...request, untilScn: until }, warnings.progress),
   );
   const bound = untilScn === undefined ? undefined : untilReport(untilScn);
   output.result(
     { ok: true, tenant: name, untilScn, untilTime: bound?.untilTime, ...warnings.fields() },
     `Tenant ${name} restored as a standby${bound === undefined ? '' : `, up to ${bound.text}`}. To make it writable: obstandby failover ${name}`,
   );
-  return exitCodes.done;
+  return exitCode;
 }
 
 async function restoreSite(

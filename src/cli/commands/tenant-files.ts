@@ -10,6 +10,7 @@ import { type CommandContext, type CommonOptions, withTarget } from '../command.
 import { exitCodes } from '../exit-codes.ts';
 import { connectTarget } from '../options/target.ts';
 import { type UntilOptions, untilScnOf } from '../options/times.ts';
+import { orWholePrefix } from '../whole-prefix.ts';
 
 interface ExportOptions extends CommonOptions, UntilOptions, SelectionOptions {
   readonly to: string;
@@ -77,12 +78,15 @@ export function addExport(tenant: CliCommand): void {
       }
       const { name } = selection;
       const { to: file } = options;
-      const warnings = await exportTenant(options.from ?? connectTarget(options), name, untilScn, file);
+      const source = options.from ?? connectTarget(options);
+      const { result: warnings, exitCode } = await orWholePrefix(untilScn, until =>
+        exportTenant(source, name, until, file),
+      );
       const bytes = statSync(file).size;
       output.result(
         { ok: true, tenant: name, file, bytes, warnings },
         `Exported ${name} to ${file} (${bytes} bytes)`,
       );
-      return exitCodes.done;
+      return exitCode;
     });
 }

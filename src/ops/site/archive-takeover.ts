@@ -42,8 +42,18 @@ export async function mustBeAbandoned(
   }
 }
 
-/** Stops the primary of a history that this site does not continue. All of its log stays restorable. */
+/** A chain that does not fold takes no claim, and shows no sign of its primary's life. */
+export function hasBrokenChain(heads: Heads, incarnation: string): boolean {
+  const head = heads.get(incarnation);
+  return isObError(head) && head.kind === 'corrupt';
+}
+
+/**
+ * Stops the primary of a history that this site does not continue. All of its log stays restorable. A broken
+ * chain is left as it is, so that it is whole again when its missing manifest is put back.
+ */
 export async function fenceHistory(access: SiteAccess, heads: Heads, incarnation: string): Promise<void> {
+  if (hasBrokenChain(heads, incarnation)) return;
   const head = heads.get(incarnation);
   if (isObError(head)) throw head;
   if (head === undefined) return;

@@ -4,12 +4,12 @@
  * the later log stays restorable. That incarnation is marked with its origin, by which a later run knows it.
  *
  * Must never change a history before the guard of the takeover has passed, open a copy before its origin
- * is fenced, or report a tenant as restored that lacks archived log.
+ * is fenced or declared down, or report a tenant as restored that lacks archived log.
  */
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { reportingTo, type SiteRestoreOutcome, type SiteRestoreRequest } from '../../api/site/site-types.ts';
-import { type ActionResult, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
+import { type ActionResult, matchesGlob, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { isWarning, type Progress, type TenantInfo } from '../../api/tenant-types.ts';
 import { type Heads, Inventory, readHeads, whyOutdated } from '../../archive/catalogue/inventory.ts';
 import { archivePlace, type StoreAccess } from '../../archive/store/location.ts';
@@ -24,7 +24,7 @@ import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import { failureOf } from '../catalogue/attempts.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
-import { fenceHistory, mustBeAbandoned } from './archive-takeover.ts';
+import { fenceHistory, hasBrokenChain, mustBeAbandoned } from './archive-takeover.ts';
 import { standbyPollMs } from './limits.ts';
 import { isWanted, type PlannedTenant, planTenants, takeTenant } from './restore-plan.ts';
 import type { RestoreJournal, SiteStore } from './site-store.ts';
@@ -88,7 +88,11 @@ export class SiteRestore {
         planned.filter(({ name }) => !except.includes(name)).map(each => this.#withDoubt(each)),
       );
       const restored = await this.#forEach(tenants, each => takeTenant(each, () => this.#restore(each)));
-      const warnings = [...inventory.warnings];
+      const erased = inventory.erased.filter(({ name }) => matchesGlob(pattern, name));
+      const warnings = [
+        ...inventory.warnings,
+        ...erased.map(({ name, note }) => `Left out ${name}: ${note}`),
+      ];
       if (untilScn !== null && !takeOver)
         warnings.push('Until the takeover, passwords and tenant tokens are as they were at that time.');
       if (!takeOver) return { tenants: restored, warnings };
@@ -158,14 +162,28 @@ export class SiteRestore {
     const roles = await store.roles();
     const cuts = { ...journal.cuts };
     const tenants: PlannedTenant[] = [];
+    const isOpen = ({ name }: PlannedTenant): boolean => {
+      const local = this.#local.get(name);
+      return local !== undefined && roles.get(local.tenantId)?.role !== 'STANDBY';
+    };
+    const openGroups = new Set(planned.filter(isOpen).flatMap(({ record }) => record?.group ?? []));
     for (const tenant of planned) {
       const { name, incarnation } = tenant;
       const local = this.#local.get(name);
       const before = journal.untilScn ?? cuts[incarnation] ?? null;
       const isSame = local?.incarnation === incarnation;
       const isRestored = isSame || hasOrigin(local?.incarnation ?? '', originOf(incarnation, before));
-      const isStandby = local !== undefined && roles.get(local.tenantId)?.role === 'STANDBY';
-      const isFinal = journal.isTakenOver ? isRestored || before !== null : isRestored && !isStandby;
+      const isSettled = journal.isTakenOver ? isRestored || before !== null : isRestored && isOpen(tenant);
+      const reach = tenant.until ?? Number.POSITIVE_INFINITY;
+      // Missing objects may have arrived since a takeover left the copy closed.
+      const canAdvance =
+        isWanted(tenant) &&
+        reach > (before ?? reach) &&
+        !isOpen(tenant) &&
+        !openGroups.has(tenant.record?.group ?? '');
+      // A rehearsal may have read log that the archive has lost since.
+      const hasLostLog = tenant.isShortened === true && isRestored && (local?.log.endScn ?? 0) > reach;
+      const isFinal = hasLostLog || (isSettled && !canAdvance);
       const until = isFinal ? before : tenant.until;
       if (isRestored && !isFinal && tenant.absence === null && (!isWanted(tenant) || until !== before)) {
         await operations.dropTenant(name, { force: true, ifExists: true });
@@ -241,7 +259,7 @@ export class SiteRestore {
     restored: readonly TenantOutcome[],
   ): Promise<{ tenants: TenantOutcome[]; settled: PlannedTenant[] }> {
     const { operations, catalogue } = this.#options;
-    const { untilScn, includeUncertain } = this.#request;
+    const { untilScn, includeUncertain, primaryDown } = this.#request;
     const before = new Map(tenants.map((tenant, index) => [tenant, restored[index]]));
     const failed = tenants.filter(tenant => before.get(tenant)?.state === 'failed');
     const failedGroups = new Set(failed.flatMap(({ record }) => record?.group ?? []));
@@ -249,10 +267,12 @@ export class SiteRestore {
     const settled: PlannedTenant[] = [];
     const fence = ({ incarnation }: PlannedTenant): Promise<void> =>
       fenceHistory({ ...this.#options, store }, this.#heads, incarnation);
+    const unfenced = primaryDown ? [] : tenants.filter(each => hasBrokenChain(this.#heads, each.incarnation));
     // These tenants were created after the chosen time, and one may have the name of a restored tenant.
     for (const tenant of tenants) {
       if (tenant.state !== 'dropped' || !this.#heads.has(tenant.incarnation) || failedNames.has(tenant.name))
         continue;
+      if (unfenced.includes(tenant)) continue;
       await fence(tenant);
       settled.push(tenant);
     }
@@ -269,6 +289,14 @@ export class SiteRestore {
       if (!isOpen && state === 'uncertain' && !includeUncertain)
         return result('incomplete', 'not opened without --include-uncertain');
       if (failedGroups.has(record?.group ?? '')) return result('incomplete', 'not opened without its group');
+      if (
+        !isOpen &&
+        unfenced.some(other => other.name === name || (record?.group && other.record?.group === record.group))
+      )
+        return result(
+          'incomplete',
+          'not opened without --primary-down, because a chain with a missing manifest cannot fence the old site',
+        );
       if (until !== null) await fence(tenant);
       const restoreUsers = async (): Promise<string | null> => {
         if (untilScn === null || info.incarnation === incarnation) return null;

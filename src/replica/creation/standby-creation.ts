@@ -7,7 +7,8 @@ import { mkdirSync } from 'node:fs';
 import type { Progress } from '../../api/tenant-types.ts';
 import { readBackupFile } from '../../archive/backup/base-backup.ts';
 import { type FirstState, restoreBase } from '../../archive/backup/restore-base.ts';
-import { ArchiveReader } from '../../archive/restore-reader.ts';
+import { ArchiveReader, type ArchiveReaderOptions } from '../../archive/restore-reader.ts';
+import { openForRestore, type RestorableArchive } from '../../archive/salvage.ts';
 import { parseStoreLocation } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -184,8 +185,10 @@ export async function createFromArchive(
   const store = await openHostStore(host, location, 'read');
   let log: LogStream | null = null;
   try {
-    const reader = new ArchiveReader({ store, clock, identity: wanted === null ? {} : { name: wanted } });
-    const head = await reader.currentHead(until);
+    const archive = { store, clock, identity: wanted === null ? {} : { name: wanted } };
+    const { reader, head, salvage } = await (bound.kind === 'whole'
+      ? openToFollow(archive)
+      : openForRestore(archive, until));
     // A restored copy that is opened is a new tenant. Under the old identity it would fence the original.
     const incarnation = bound.kind === 'whole' ? head.tenant.incarnation : (newIncarnation ?? random.uuid());
     const paths = makeDirectories(host, tenant);
@@ -210,8 +213,7 @@ export async function createFromArchive(
         course.progress({ step: 'skip a damaged base backup', site: '', state: 'done', detail, ms: 0 });
       },
     });
-    const warning = await reader.clockWarning(until);
-    if (warning !== null)
+    for (const warning of [salvage?.text ?? [], (await reader.clockWarning(until)) ?? []].flat())
       course.progress({ step: 'warning', site: '', state: 'done', detail: warning, ms: 0 });
     const start = backup?.start ?? { lsn: lsn(0), scn: scn(0), checksum: 0 };
     const blockBytes = backup?.blockBytes ?? host.settings.blockBytes;
@@ -257,6 +259,12 @@ export async function createFromArchive(
   } finally {
     await store.close();
   }
+}
+
+/** A standby goes on reading the chain itself, and waits for an object that is missing. */
+async function openToFollow(archive: ArchiveReaderOptions): Promise<RestorableArchive> {
+  const reader = new ArchiveReader(archive);
+  return { reader, head: await reader.currentHead(null), salvage: null };
 }
 
 function makeDirectories(host: TenantHost, tenant: NewTenant): TenantPaths {

@@ -8,7 +8,7 @@ import { open, writeFile } from 'node:fs/promises';
 import { readBackupFile } from '../../archive/backup/base-backup.ts';
 import { type RestoreBaseOptions, restoreBase } from '../../archive/backup/restore-base.ts';
 import type { ArchiveHead } from '../../archive/chain/archive-head.ts';
-import { ArchiveReader } from '../../archive/restore-reader.ts';
+import { openForRestore } from '../../archive/salvage.ts';
 import type { WantedTenant } from '../../archive/archive-format.ts';
 import { ObError } from '../../base/errors.ts';
 import type { LogChunk, LogPosition, LogReader } from '../../base/log-access.ts';
@@ -117,8 +117,7 @@ export async function copyArchive(
   onDamaged: RestoreBaseOptions['onDamaged'],
 ): Promise<{ readonly head: ArchiveHead; readonly warning: string | null }> {
   const { store } = archive;
-  const reader = new ArchiveReader(archive);
-  const head = await reader.currentHead(until);
+  const { reader, head, salvage } = await openForRestore(archive, until);
   const backup = await restoreBase({
     store,
     reader,
@@ -138,7 +137,8 @@ export async function copyArchive(
       read: from => reader.read(from, transferChunkBytes),
     },
   );
-  return { head, warning: await reader.clockWarning(until) };
+  const warnings = [salvage?.text ?? [], (await reader.clockWarning(until)) ?? []].flat();
+  return { head, warning: warnings.length === 0 ? null : warnings.join('; ') };
 }
 
 interface Piece {

@@ -1,7 +1,7 @@
 /**
  * `restore --all` on whole sites under virtual time. Site b loses its disks, and is rebuilt from the archive.
  */
-import { cpSync, globSync, mkdirSync, rmSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
@@ -52,6 +52,13 @@ const rolesOf = async (world: SiteRoles): Promise<string[]> =>
   (await tenantsOf(world)).map(({ name, role }) => `${name} ${role}`).sort();
 const primaries = ['t0 PRIMARY', 't1 PRIMARY', 't2 PRIMARY'];
 const archivePath = ({ archive }: SiteRoles): string => archive.location.replace('file://', '');
+
+const directoriesOf = (world: SiteRoles): Promise<string[]> =>
+  Promise.all(
+    world.names.map(
+      async name => `tenant-${(await world.call<TenantInfo>(world.a, 'tenant-show', { name })).incarnation}`,
+    ),
+  );
 
 async function lose(world: SiteRoles): Promise<void> {
   await world.scheduler.sleep(25_000);
@@ -201,15 +208,79 @@ test(
   { tags: 'shard1' },
   () =>
     play(async world => {
-      const { incarnation } = await world.call<TenantInfo>(world.a, 'tenant-show', { name: 't2' });
+      const [, t1, t2] = await directoriesOf(world);
       await lose(world);
       await world.scheduler.sleep(1);
       for (const path of globSync(
-        join(archivePath(world), `{tenants/t1,tenant-${incarnation}/{round-*,backup,manifest}}`),
+        join(archivePath(world), `{tenants/t0,tenants/t1,${t1},${t2}/{round-*,backup,manifest}}`),
       ))
         rmSync(path, { recursive: true });
       expect(await restore(world, '--take-over', 4)).toMatch(/t1 +failed[^]*t2 +failed/);
       expect(await rolesOf(world)).toEqual(['t0 PRIMARY']);
+    }),
+);
+
+/** Writes twice more, and loses site a. Returns the objects of each tenant's first write. */
+async function loseAfterWrites(world: SiteRoles): Promise<{ manifest: string; segment: string }[]> {
+  const directories = await directoriesOf(world);
+  const filesOf = (directory: string): string[] =>
+    globSync(join(archivePath(world), directory, '{manifest/*,round-*/*/*/*}')).sort();
+  await world.scheduler.sleep(25_000);
+  const before = new Set(directories.flatMap(filesOf));
+  for (let turn = 0; turn < 2; turn += 1) {
+    for (const name of world.names) await world.mustWrite(world.a, name);
+    await world.scheduler.sleep(3_000);
+  }
+  await lose(world);
+  await world.scheduler.sleep(1);
+  return directories.map(directory => {
+    const added = filesOf(directory).filter(path => !before.has(path));
+    // Inline log is lost with its manifest.
+    return { manifest: added[0], segment: added.find(path => path.includes('/round-')) ?? added[0] };
+  });
+}
+
+const lostRows = (world: SiteRoles): Promise<number[]> =>
+  Promise.all(world.names.map(async name => (await world.missing(world.b, name)).length));
+
+test('a copy with holes is opened at its whole prefixes on request, and continued', { tags: 'shard4' }, () =>
+  play(async world => {
+    const { b, scheduler, archive } = world;
+    const [t0, t1, t2] = await loseAfterWrites(world);
+    for (const path of [t0.manifest, t1.segment, t2.manifest]) renameSync(path, `${path}.away`);
+    expect(await restore(world, '--take-over', 4)).toMatch(/t0 .*include-uncertain.*manifest.*whole up to/);
+    expect(await lostRows(world)).toEqual([2, 2, 2]);
+    expect(await run(b, `restore alone --from ${archive.location}?tenant=t0`, 4)).toContain('whole up to');
+    await run(b, 'tenant drop alone --force');
+
+    renameSync(`${t2.manifest}.away`, t2.manifest);
+    expect(await restore(world, '--take-over --include-uncertain', 4)).toMatch(/t0 .*without --primary-down/);
+    expect(await world.write(b, 't0')).toBe(false);
+    for (let repeats = 0; repeats < 2; repeats += 1) {
+      await restore(world, '--take-over --include-uncertain --primary-down');
+      for (const name of world.names) await world.mustWrite(b, name);
+      await scheduler.sleep(25_000);
+    }
+    expect(globSync(t0.manifest)).toEqual([]);
+    await empty(world);
+    await restore(world, '--take-over');
+    expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
+  }),
+);
+
+test(
+  'a group stops at the hole of one member, and a rehearsal keeps log that is lost later',
+  { tags: 'shard2' },
+  () =>
+    play(async world => {
+      await run(world.a, 'group create pair t0 t1');
+      const [t0, , t2] = await loseAfterWrites(world);
+      rmSync(t0.manifest);
+      await restore(world, '', 4);
+      rmSync(t2.manifest);
+      await restore(world, '--take-over --include-uncertain --primary-down', 4);
+      await run(world.b, 'failover t2 --force');
+      expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
     }),
 );
 

@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { ensureFormat } from '../../../../src/archive/archive-format.ts';
 import type { ChainHead } from '../../../../src/archive/chain/chain-core.ts';
 import { EpochFence } from '../../../../src/archive/chain/epoch-fence.ts';
 import { TenantLayout } from '../../../../src/archive/layout.ts';
@@ -116,7 +117,9 @@ test('a writer that slept on a head whose next number was removed has not won th
       }
     });
     await world.time.until(Promise.all([sweeper, ...sleepers]));
-    if (seed === 1) wrong.push(...(await world.audit()).problems);
+    if (seed !== 1) continue;
+    await world.time.until(ensureFormat(world.store('format'), tenant));
+    wrong.push(...(await world.audit()).problems);
   }
   expect(wrong).toEqual([]);
 });

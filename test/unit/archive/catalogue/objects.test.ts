@@ -35,11 +35,18 @@ test('format version 1 is read whole, and tells which tenant had a name when', a
   expect(owners).toEqual([undefined, 'first', undefined, 'second', 'second']);
 });
 
-test.each([
-  ['OBS_ARCHIVE_CORRUPT', storeOf(stored.replace('shop', 'ship'), stored)],
-  ['OBS_ARCHIVE_FORMAT_NEWER', storeOf(stored.replace('"version":1', '"version":2'))],
-])('an object that cannot be trusted is refused with %s', async (code, store) => {
-  await expect(readCatalogue(store)).rejects.toMatchObject({ code });
+test('an object of a newer version is refused', async () => {
+  const store = storeOf(stored.replace('"version":1', '"version":2'));
+  await expect(readCatalogue(store)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_FORMAT_NEWER' });
+});
+
+test('a damaged object is reported and kept, and stops neither a merge nor a reader', async () => {
+  const store = storeOf(stored.replace('shop', 'ship'), stored);
+  for (let index = 0; index < 40; index += 1)
+    await writeRecords(store, [tenantRecordOf(`t${index}`)], randomUUID);
+  const codes: string[] = [];
+  expect((await readCatalogue(store, ({ code }) => codes.push(code)))?.records).toHaveLength(40);
+  expect(codes).toEqual(['OBS_ARCHIVE_CORRUPT']);
 });
 
 test('the epoch decides between sites, whatever their clocks and the order of arrival', () => {
