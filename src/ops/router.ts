@@ -38,7 +38,7 @@ import type {
   TokenScope,
 } from '../api/cluster/token-types.ts';
 import { must } from '../base/assert.ts';
-import { isObError, ObError } from '../base/errors.ts';
+import { isObError, isSurvivable, ObError, unlessFailed } from '../base/errors.ts';
 import { routedFindMs, routedVerbMs, serverEventsMax, serverEventsReportMax } from '../base/limits.ts';
 import type { TenantId } from '../base/scalars.ts';
 import { tenantTokenText } from '../base/tenant-token.ts';
@@ -264,8 +264,15 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#options.tokens.create(name, scope, this.#expireTime(validMs));
   }
 
-  revokeToken(name: string): Promise<TokenChange> {
-    return this.#options.tokens.revoke(name);
+  async revokeToken(name: string): Promise<TokenChange> {
+    const revoked = await this.#options.tokens.revoke(name);
+    const unconfirmedCopies = await this.publishRevocation(name).catch(async (error: unknown) => {
+      if (!isSurvivable(error)) throw error;
+      // The root service may run an earlier release, which sends the revocation without confirming it.
+      const site = await unlessFailed(this.site());
+      return site?.pairings.length === 0 ? [] : [`the paired sites (${error.message})`];
+    });
+    return { ...revoked, unconfirmedCopies };
   }
 
   async createTenantToken(

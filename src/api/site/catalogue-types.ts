@@ -1,5 +1,9 @@
-/** Operations on the site catalogue: absent tenants, undrop and erase. Times are microseconds since 1970. */
+/**
+ * Operations on the site catalogue: absent tenants, undrop, erase and revocations. Times are microseconds
+ * since 1970.
+ */
 import { z } from 'zod';
+import { tenantTokenName } from '../../base/tenant-token.ts';
 import { operation } from '../operation-row.ts';
 import type { TenantOutcome } from '../tenant-batch.ts';
 import type { Progress } from '../tenant-types.ts';
@@ -64,6 +68,13 @@ export interface ErasedTenant {
   readonly places: readonly ErasedPlace[];
 }
 
+export interface CopiesRevocation {
+  /** The dropped tenants that lose the token if they come back. */
+  readonly dropped: readonly string[];
+  /** The sites and archives that may still accept it, or bring it back. */
+  readonly unconfirmedCopies: readonly string[];
+}
+
 export interface CatalogueOperations {
   missingTenants(): Promise<readonly MissingTenant[]>;
   /** Newest first. */
@@ -71,6 +82,9 @@ export interface CatalogueOperations {
   /** `notes` names what did not come back. */
   undropTenant(request: UndropRequest, progress?: Progress): Promise<{ readonly notes: readonly string[] }>;
   eraseTenant(request: EraseRequest): Promise<readonly ErasedTenant[]>;
+  /** Returns the sites and archives that have not confirmed the revocation of an API token. */
+  publishRevocation(name: string): Promise<readonly string[]>;
+  revokeInCopies(tenant: string | null, token: string): Promise<CopiesRevocation>;
 }
 
 export const catalogueOperations = {
@@ -97,6 +111,26 @@ export const catalogueOperations = {
     method: 'undropTenant',
     parameters: request => [request],
     route: { runsAt: 'root', arity: 1, repeatable: false },
+  }),
+  'token-revoke-confirm': operation({
+    summary: 'List the paired sites and archives that have not confirmed the revocation of an API token.',
+    input: z.strictObject({ name: z.string().min(1).max(64) }),
+    changes: false,
+    method: 'publishRevocation',
+    parameters: ({ name }) => [name],
+    route: { runsAt: 'root', arity: 1, repeatable: true },
+  }),
+  'tenant-token-revoke-copies': operation({
+    summary:
+      'After tenant-token-revoke for one tenant or all: wait for the standbys, and revoke the token in dropped tenants.',
+    input: z.strictObject({
+      tenant: chosen.name.nullable().default(null),
+      name: z.string().regex(tenantTokenName),
+    }),
+    changes: true,
+    method: 'revokeInCopies',
+    parameters: ({ tenant, name }) => [tenant, name],
+    route: { runsAt: 'root', arity: 2, repeatable: true },
   }),
   'tenant-erase': operation({
     summary:

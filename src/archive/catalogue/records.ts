@@ -43,6 +43,8 @@ export const tenantRecord = z.object({
       withStandbys: z.boolean(),
       /** `kept`: retention does not apply. `expired`: retention has removed the data. */
       data: z.enum(['retained', 'kept', 'expired']),
+      /** The names of the tenant tokens that were revoked since. Release 0.4.0 ignores them. */
+      revokedTokens: z.array(id).optional(),
     })
     .nullable(),
   /** The locations that it has archived to, without credentials. The last is the latest. */

@@ -26,12 +26,14 @@ export const addTenantOptions = <Target extends CliCommand>(command: Target): Ta
 /**
  * Returns the exit code, or undefined if the options select no tenant. With all tenants, one that fails does
  * not stop the others, and one that reports `isDone` needs no change, so the command can be repeated.
+ * `confirm` runs last, and returns the places that the change has not reached.
  */
 export async function forTenants(
   { api, output }: { readonly api: ApiClient; readonly output: Output },
   { tenant, allTenants }: TenantOptions,
   isDone: ErrorCode | null,
   work: (tenant: string) => Promise<readonly Line[]>,
+  confirm?: () => Promise<readonly string[]>,
 ): Promise<number | undefined> {
   if (tenant !== undefined && allTenants === true) throw usageError('give either --tenant or --all-tenants');
   if (tenant === undefined && allTenants !== true) return undefined;
@@ -54,10 +56,11 @@ export async function forTenants(
   await Promise.all(Array.from({ length: callsAtOnce }, workOff));
   lines.sort((a, b) => (a.text < b.text ? -1 : 1));
   const tokens = lines.map(({ value }) => value);
+  const unconfirmedCopies = await confirm?.();
   if (output.json || lines.length > 0)
     output.result(
-      { ok: failed.length === 0, tokens, skipped, failed },
+      { ok: failed.length === 0, tokens, skipped, failed, unconfirmedCopies },
       lines.map(({ text }) => text).join('\n'),
     );
-  return failed.length === 0 ? exitCodes.done : exitCodes.incomplete;
+  return failed.length === 0 && !unconfirmedCopies?.length ? exitCodes.done : exitCodes.incomplete;
 }

@@ -1,14 +1,14 @@
 /** `obstandby cluster recover`: the last server of a cluster continues alone, or exports what it has. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ActionResult } from '../../api/tenant-batch.ts';
+import type { ActionResult, TenantOutcome } from '../../api/tenant-batch.ts';
 import { isObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { readConfig } from '../../server/entry.ts';
 import type { SurvivingTenant } from '../../server/survivor/survivor.ts';
 import { reportOutcomes, runWithProgress } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { usageError } from '../exit-codes.ts';
+import { exitCodes, usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
 import { configDefaultText, configPath, processEnvironment } from '../options/program-options.ts';
 
@@ -21,7 +21,20 @@ interface RecoverOptions {
 
 const lossWarning =
   'Commits after these times are lost, if the other servers made any. For sys, that includes dropped ' +
-  'tenants and revoked API tokens. A last write whose client got no response may be included.';
+  'tenants and revoked API tokens that no archive has recorded. A last write whose client got ' +
+  'no response may be included.';
+
+const noReplicaStep =
+  'To take a tenant without a usable replica from its archive, start the recovered server, and run ' +
+  'obstandby tenant drop NAME --force, then obstandby tenant undrop NAME.';
+
+const unexported = (outcome: TenantOutcome): TenantOutcome =>
+  outcome.state === 'incomplete'
+    ? {
+        ...outcome,
+        detail: `only the archive lists it; use obstandby tenant export ${outcome.tenant} with --from`,
+      }
+    : outcome;
 
 export function addRecover(cluster: CliCommand): void {
   cluster
@@ -52,11 +65,19 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
   const all = await survivor.tenants();
   const isExport = options.export !== undefined;
   if (!isExport) await survivor.mustBeLast(all);
+  // The timers of an archive's retries would let the process exit.
+  const keepAlive = setInterval(() => {}, 60_000);
+  const { ended, absent, warnings, unread } = await survivor
+    .compareWithArchives()
+    .finally(() => clearInterval(keepAlive));
   const take = async (tenant: SurvivingTenant): Promise<ActionResult> => {
     const { name, replica, isListed } = tenant;
+    const ending = isExport ? undefined : ended.get(tenant.id);
+    if (isObError(replica) && ending !== undefined) return { state: 'incomplete', detail: ending };
     if (isObError(replica)) throw replica;
     const reach = `its log ends at ${momentText(replica.endScn)}`;
-    if (isListed && !isExport) return { state: options.plan ? 'planned' : 'done', detail: reach };
+    if (isListed && !isExport && ending === undefined)
+      return { state: options.plan ? 'planned' : 'done', detail: reach };
     // The file of an unlisted tenant moves with its replica, so that an erase finds both.
     const [current, aside] = survivor.foldersOf(tenant);
     const folder = options.export ?? current;
@@ -65,16 +86,26 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
       makeFolder(folder);
       await writeExport(file, path => replica.copyTo(path));
     }
-    if (isExport) return { state: 'done', detail: `${file}; ${reach}` };
+    const note = ended.has(tenant.id) ? '; its archive says that it was dropped or erased' : '';
+    if (isExport) return { state: 'done', detail: `${file}; ${reach}${note}` };
     const saved = join(aside, `${name}.db`);
+    if (ending !== undefined) return { state: 'incomplete', detail: `only saved as ${saved}; ${ending}` };
     return { state: 'incomplete', detail: `${reach}; sys does not list it, so it is only saved as ${saved}` };
   };
   const tenants = all.filter(({ name }) => !isExport || name !== 'sys');
   const outcomes = await runWithProgress(output, tenants, 1, take);
   const lost = survivor.lostServers.map(({ address }) => address).join(', ');
-  if (options.acceptLoss) await survivor.continueAlone(all);
-  const exitCode = reportOutcomes(output, outcomes, lossWarning);
+  if (options.acceptLoss) await survivor.continueAlone(all, ended);
+  const notes = isExport ? [] : [...warnings, ...unread];
+  if (!isExport && all.some(({ id, replica, isListed }) => isListed && isObError(replica) && !ended.has(id)))
+    notes.push(noReplicaStep);
+  const exitCode = reportOutcomes(
+    output,
+    [...outcomes, ...(isExport ? absent.map(unexported) : absent)],
+    lossWarning,
+    ...notes,
+  );
   if (options.plan) output.note(`To continue without ${lost}: obstandby cluster recover --accept-loss`);
   if (options.acceptLoss) output.note('This server is now a cluster of one. Start it: obstandby server');
-  return exitCode;
+  return exitCode === exitCodes.done && !isExport && unread.length > 0 ? exitCodes.incomplete : exitCode;
 }

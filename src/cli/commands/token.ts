@@ -1,9 +1,12 @@
 /** `obstandby token create|list|revoke`: manages a cluster's named API tokens and its tenants' tokens. */
 import { Option } from 'commander';
 import { type TokenScope, tokenScopes } from '../../api/cluster/token-types.ts';
+import type { CopiesRevocation } from '../../api/site/catalogue-types.ts';
+import { isObError } from '../../base/errors.ts';
+import { countText } from '../../base/quantities.ts';
 import { timeText } from '../../client/time-text.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { withTarget } from '../command.ts';
+import { type CommandContext, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { addTenantOptions, forTenants, type TenantOptions } from '../batch/tenant-tokens.ts';
@@ -88,16 +91,79 @@ export function addToken(program: CliCommand): void {
       'token revoke prometheus --config site-a.yaml',
       'token revoke app --tenant shop --config site-a.yaml',
     )
-    .runOnServer(async ({ api, output }, name: string, options: TenantOptions) => {
-      const code = await forTenants({ api, output }, options, 'OBS_LIBSQL_NO_SUCH_TOKEN', async tenant => {
-        await api.call('tenant-token-revoke', { tenant, name });
-        return [{ value: { tenant, name }, text: `Revoked token '${name}'.` }];
-      });
-      if (code !== undefined) return code;
-      const revoked = await api.call('token-revoke', { name });
-      const isComplete = revoked.unconfirmed.length === 0;
-      const rest = ` These servers did not confirm, and may accept it until they reach the root service: ${revoked.unconfirmed.join(', ')}`;
-      output.result({ ok: true, ...revoked }, `Revoked token '${name}'.${isComplete ? '' : rest}`);
-      return isComplete ? exitCodes.done : exitCodes.incomplete;
-    });
+    .runOnServer(
+      async (context, name: string, options: TenantOptions) =>
+        (await revokeTenantToken(context, name, options)) ?? revokeApiToken(context, name),
+    );
+}
+
+const unconfirmedText = (copies: readonly string[]): string =>
+  `Not confirmed by: ${copies.join('; ')}. The token may still work there, or come back from there.`;
+
+/** Returns undefined if the options select no tenant. */
+function revokeTenantToken(
+  context: CommandContext,
+  name: string,
+  options: TenantOptions,
+): Promise<number | undefined> {
+  const { api, output } = context;
+  const only = options.tenant ?? null;
+  let copies: CopiesRevocation | undefined;
+  let isFound = false;
+  const revoke = async (tenant: string): Promise<{ value: object; text: string }[]> => {
+    try {
+      await api.call('tenant-token-revoke', { tenant, name });
+    } catch (error) {
+      if (only === null || !isObError(error, 'OBS_SERVER_NO_SUCH_TENANT')) throw error;
+      copies = await revokeInCopies(context, tenant, name);
+      if (copies.dropped.length === 0) throw error;
+    }
+    isFound = true;
+    return [{ value: { tenant, name }, text: `Revoked token '${name}'.` }];
+  };
+  return forTenants(context, options, 'OBS_LIBSQL_NO_SUCH_TOKEN', revoke, async () => {
+    const { dropped, unconfirmedCopies: left } = copies ?? (await revokeInCopies(context, only, name));
+    if (!isFound) output.note(`Warning: no token named '${name}' was removed from a tenant in use.`);
+    if (dropped.length > 0)
+      output.note(
+        `A token of that name will not come back with ${countText(dropped.length, 'dropped tenant')}.`,
+      );
+    if (left.length > 0) output.note(`${unconfirmedText(left)} See obstandby status there.`);
+    return left;
+  });
+}
+
+/** The primaries have already revoked the token, so a failure here leaves the command incomplete. */
+async function revokeInCopies(
+  { api, output }: CommandContext,
+  tenant: string | null,
+  name: string,
+): Promise<CopiesRevocation> {
+  try {
+    return await api.call('tenant-token-revoke-copies', { tenant, name });
+  } catch (error) {
+    if (!isObError(error)) throw error;
+    if (error.code !== 'OBS_API_NO_SUCH_VERB')
+      return { dropped: [], unconfirmedCopies: [`standbys and dropped tenants (${error.message})`] };
+    output.note('Warning: a server before release 0.5.0 checks neither standbys nor dropped tenants.');
+    return { dropped: [], unconfirmedCopies: [] };
+  }
+}
+
+async function revokeApiToken({ api, output }: CommandContext, name: string): Promise<number> {
+  const revoked = await api.call('token-revoke', { name });
+  const { unconfirmed, unconfirmedCopies = [] } = revoked;
+  const rest: string[] = [];
+  if (unconfirmed.length > 0)
+    rest.push(
+      `These servers did not confirm, and may accept it until they reach the root service: ${unconfirmed.join(', ')}`,
+    );
+  if (unconfirmedCopies.length > 0)
+    rest.push(
+      `${unconfirmedText(unconfirmedCopies)} This site keeps trying. At a site that it cannot reach, run: obstandby token revoke ${name}`,
+    );
+  if (name.startsWith('proxy-'))
+    output.note("Each site admits an invited proxy by itself. Revoke the proxy's token at every site.");
+  output.result({ ok: true, ...revoked }, [`Revoked token '${name}'.`, ...rest].join('\n'));
+  return rest.length === 0 ? exitCodes.done : exitCodes.incomplete;
 }

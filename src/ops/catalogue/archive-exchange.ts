@@ -62,6 +62,18 @@ export class ArchiveExchange {
     await Promise.all(Array.from({ length: archivesAtOnce - this.writes.running.size }, work));
   }
 
+  /** The locations that should have one of these records, and are not known to. */
+  lacking(keys: readonly string[]): string[] {
+    this.#plan();
+    const wanted = new Set(keys);
+    return [...this.#owed].flatMap(([location, entries]) => {
+      const written = this.#written.get(location) ?? 0;
+      return entries.some(({ record, number }) => number > written && wanted.has(keyOf(record)))
+        ? location
+        : [];
+    });
+  }
+
   sendTo(location: string): Promise<void> {
     const { store, withArchive, random } = this.#ports;
     return this.writes.run(location, async () => {

@@ -21,6 +21,8 @@ import {
   droppedRecord,
   type Entry,
   endedIn,
+  isEndedBy,
+  isUnconfirmed,
   primaryEntry,
   receivedEntry,
   type Settings,
@@ -79,6 +81,8 @@ export class CatalogueStore {
   number = 0;
   /** Grows whenever an entry or a copy has changed. */
   revision = 0;
+  /** `cluster recover` has given servers up, so the sys tenant may have lost changes. Set by `update`. */
+  wasRecovered = false;
   readonly #options: CatalogueStoreOptions;
   readonly #turns = new SerialQueue();
   readonly #entries = new Map<string, StoredEntry>();
@@ -194,6 +198,8 @@ export class CatalogueStore {
 
   async #load(): Promise<void> {
     const { session, box } = this.#options;
+    const lost = await session.query("SELECT 1 FROM sqlite_schema WHERE name = '__obs_lost_node'");
+    this.wasRecovered = lost.length > 0;
     for (let after = '', isFull = true; isFull; ) {
       const sql = 'SELECT key, sealed FROM __obs_catalogue WHERE key > ? ORDER BY key LIMIT ?';
       const rows = await session.query(sql, after, catalogueRowsMax);
@@ -261,6 +267,8 @@ export class CatalogueStore {
       .filter(({ isPrimary }) => isPrimary)
       .sort((one, other) => other.epoch - one.epoch);
     if (primary !== undefined) {
+      // The rows of a recovered cluster may be from before the drop.
+      if (before && isUnconfirmed(before) && isEndedBy(before.record, primary)) return undefined;
       const next = primaryEntry(before, primary, siteId);
       // A stale primary leaves the newer record as it is.
       return next.record === before?.record || supersedes(next.record, before?.record) ? next : undefined;

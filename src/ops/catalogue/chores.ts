@@ -8,6 +8,7 @@ import { dropTimeOf, type Entry, fateOf, isUnconfirmed, keepMsOf, tenantOf } fro
 import { type Erasure, isPending, removeCopy } from './erasure.ts';
 import { expiryGraceMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
+import { applyRevocations } from './revocations.ts';
 import { applyJobs, applyToSite } from './settings.ts';
 
 const choresAtOnce = 4;
@@ -83,6 +84,7 @@ export class Chores {
     if (record.kind === 'token')
       return record.isRevoked && entry.isHeld ? () => then(tokens.revoke(record.name)) : null;
     if (isUnconfirmed(entry)) return null;
+    if (entry.revokes !== undefined && entry.isHeld) return () => applyRevocations(this.#ports, key);
     // A copy may have been in the making when its tenant was erased.
     const isLeft = record.kind === 'erased' && store.copiesOf(key).some(({ epoch }) => epoch < record.epoch);
     if (entry.cleanup !== undefined || isLeft) return () => this.#clean(entry);

@@ -6,8 +6,9 @@ import { claimOf } from '../../archive/erase.ts';
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
-import { type Copy, type Drop, dropTimeOf, type Entry, tenantOf } from './entries.ts';
+import { type Copy, type Drop, dropTimeOf, type Entry, isRetained, lostRecord, tenantOf } from './entries.ts';
 import type { CataloguePorts } from './ports.ts';
+import { applyRevocations } from './revocations.ts';
 import { applyJobs, applyToTenant, noteOn } from './settings.ts';
 
 export const archiveSource = (location: string, incarnation: string): string =>
@@ -48,13 +49,13 @@ export async function prepareDrop(
 export const droppedAmong = (entries: readonly Entry[], name: string | null): TenantRecord[] =>
   entries
     .flatMap(entry => tenantOf(entry) ?? [])
-    .filter(each => each.drop !== null && each.drop.data !== 'expired' && each.name === (name ?? each.name))
+    .filter(each => isRetained(each, name))
     .sort((one, other) => dropTimeOf(other) - dropTimeOf(one));
 
 /**
  * The tenant returns as a standby of its archive and is promoted. So it keeps its incarnation and its
  * history, and the archive decides between two sites that both try. A repeated command continues from the
- * standby.
+ * standby. A tenant that `cluster recover` has lost returns in the same way.
  */
 export async function undrop(
   ports: CataloguePorts,
@@ -65,7 +66,10 @@ export async function undrop(
   const { store, operations, withArchive, clock, siteId } = ports;
   const refused = (why: string, next: string): ObError =>
     new ObError('OBS_SITE_REMOVAL_REFUSED', { what: 'undrop', tenant: name, why, next });
-  const record = droppedAmong(store.entries, name).find(
+  const lost = store.entries
+    .flatMap(entry => lostRecord(entry, siteId) ?? [])
+    .filter(each => each.name === name);
+  const record = [...lost, ...droppedAmong(store.entries, name)].find(
     each => each.incarnation === (wanted ?? each.incarnation),
   );
   if (record === undefined)
@@ -82,7 +86,7 @@ export async function undrop(
     locations.findLast(each => placeOf(each) === placeOf(archive)) ?? archives.withKeys(archive);
   const here = (): Copy | undefined => store.copies.find(copy => copy.name === name);
   const isTaken = store.entries.some(
-    entry => tenantOf(entry)?.name === name && tenantOf(entry)?.drop === null,
+    entry => entry.record !== record && tenantOf(entry)?.name === name && tenantOf(entry)?.drop === null,
   );
   if (isTaken || (here()?.incarnation ?? incarnation) !== incarnation) {
     const from = archiveSource(archive, incarnation).replace('LOCATION=', '');
@@ -91,6 +95,11 @@ export async function undrop(
       `Drop that one, or run obstandby restore NEW_NAME --from '${from}'`,
     );
   }
+  if (here()?.isPrimary && !here()?.isChangingRole)
+    throw refused(
+      'an outdated copy of it is still listed here',
+      `Run obstandby tenant drop ${name} --force first`,
+    );
   if (store.returning.has(incarnation)) throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
   store.returning.add(incarnation);
   try {
@@ -124,12 +133,14 @@ export async function undrop(
       overrides: ['primary'],
       verify: false,
     });
+    await store.update();
+    await applyRevocations(ports, incarnation);
     await operations.setLogRestoreSource(name, '');
     const isMoved = Object.entries(placement).some(
       ([key, value]) => Reflect.get(copy.placement, key) !== value,
     );
     return [
-      ...(record.drop?.isArchived === true
+      ...(record.drop?.isArchived !== false
         ? []
         : ['its last commits before the drop may not have been archived']),
       ...(await applyToTenant(ports, copy, record)),

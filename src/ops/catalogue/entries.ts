@@ -58,6 +58,8 @@ export interface Entry {
   readonly placement?: TenantPlacement;
   /** The settings of the previous primary that have yet to be applied here. */
   readonly inherits?: (Pick<TenantRecord, 'jobs' | 'site'> & { readonly origin: string }) | undefined;
+  /** The tenant tokens that were revoked while it was dropped, and that its data may still have. */
+  readonly revokes?: readonly string[] | undefined;
   readonly cleanup?: Cleanup | undefined;
 }
 
@@ -98,6 +100,41 @@ export function archivedEntry(
   };
 }
 
+/**
+ * The entry for a record in an archive of this site, after `cluster recover`. Undefined if it changes
+ * nothing.
+ */
+export function recoveredEntry(
+  before: Entry | undefined,
+  record: CatalogueRecord,
+  location: string,
+  siteId: string,
+): Entry | undefined {
+  const origin = publicLocation(location);
+  if (record.kind === 'erased') return before && archivedEntry(before, record, origin);
+  if (record.kind === 'token')
+    return before && record.isRevoked ? archivedEntry(before, record, origin) : undefined;
+  if (record.site !== siteId)
+    return before && endedIn(record) !== null ? archivedEntry(before, record, origin) : undefined;
+  const known = tenantOf(before);
+  const isHeld = record.kind === 'tenant' && before?.isHeld === true && known?.epoch === record.epoch;
+  // The rows here decide, so their record needs a version above the archived one.
+  if (record.kind === 'site' || (isHeld && record.drop === null))
+    return before && supersedes(record, before.record) && 'version' in before.record
+      ? { ...before, record: { ...before.record, version: record.version + 1 } }
+      : undefined;
+  // Within an epoch a drop is final, whichever versions the survivor has written since.
+  const version = isHeld ? Math.max(record.version, known.version + 1) : record.version;
+  const entry = archivedEntry(before, { ...record, version }, origin);
+  return entry && { placement: {}, locations: record.archives.includes(origin) ? [location] : [], ...entry };
+}
+
+/** The record of a living tenant of this site that only its lost servers knew. */
+export function lostRecord(entry: Entry | undefined, siteId: string): TenantRecord | undefined {
+  const record = tenantOf(entry);
+  return isUnconfirmed(entry) && record?.site === siteId && record.drop === null ? record : undefined;
+}
+
 /** The entry for a record that the paired site `origin` has sent. Undefined if it changes nothing. */
 export function receivedEntry(
   before: Entry | undefined,
@@ -118,6 +155,8 @@ export function receivedEntry(
     readFor: undefined,
     isHeld: false,
     formerName: undefined,
+    // The site that has brought the tenant back may have issued new tokens under those names.
+    revokes: endedIn(record) === null ? undefined : before?.revokes,
     cleanup: hasWork ? (before?.cleanup ?? { names, archives: [], awaitsSites: false }) : undefined,
   };
 }
@@ -166,6 +205,7 @@ export function primaryEntry(before: Entry | undefined, copy: Copy, site: string
     placement,
     ...(dest?.enabled === true && { dest, locations: withLocation(before?.locations ?? [], dest.location) }),
     ...(known && origin !== null && { inherits: { jobs: known.jobs, site: known.site, origin } }),
+    ...(known?.drop?.revokedTokens && { revokes: [...(before?.revokes ?? []), ...known.drop.revokedTokens] }),
     ...(before?.cleanup && { cleanup: undefined }),
   };
 }
@@ -179,6 +219,19 @@ export const droppedRecord = (record: TenantRecord, drop: Drop, now: number): Te
   periods: record.periods.map(({ from, to }) => ({ from, to: to ?? Math.max(from, now) })),
   drop,
 });
+
+/** Whether it is a dropped tenant that can come back, and has the name if one is given. */
+export const isRetained = (record: TenantRecord, name: string | null): boolean =>
+  record.drop !== null && record.drop.data !== 'expired' && record.name === (name ?? record.name);
+
+/** Notes a revoked token for a dropped tenant. Only the site that answers for the record may change that. */
+export function withRevocation(entry: Entry, token: string): Entry {
+  const record = tenantOf(entry);
+  if (!record?.drop || record.drop.revokedTokens?.includes(token)) return entry;
+  if (entry.origin !== null) return { ...entry, revokes: [...new Set([...(entry.revokes ?? []), token])] };
+  const drop = { ...record.drop, revokedTokens: [...(record.drop.revokedTokens ?? []), token] };
+  return { ...entry, record: { ...record, version: record.version + 1, drop } };
+}
 
 export const dropTimeOf = ({ periods }: TenantRecord): number => periods.at(-1)?.to ?? 0;
 

@@ -11,12 +11,11 @@ import { keyOf, supersedes } from '../../archive/catalogue/records.ts';
 import { claimOf, eraseObjects, incarnationsOf } from '../../archive/erase.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
-import { sleep } from '../../platform/clock.ts';
 import { isSiteUser } from '../site/credential.ts';
 import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { failureOf } from './attempts.ts';
-import { type Copy, type Entry, endedIn, nameOf, tenantOf, withLocation } from './entries.ts';
-import { erasePollMs, publishWaitMs } from './limits.ts';
+import { type Copy, type Entry, endedIn, lostRecord, nameOf, tenantOf, withLocation } from './entries.ts';
+import { publishWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 import type { SiteExchange } from './site-exchange.ts';
 
@@ -169,7 +168,7 @@ export class Erasure {
     incarnation: string,
     unrecorded: { epoch: number; archives: string[] },
   ): Promise<Entry> {
-    const { store, root } = this.#ports;
+    const { store, root, siteId } = this.#ports;
     const [before, copies] = [store.entry(incarnation), store.copiesOf(incarnation)];
     if (before?.record.kind === 'erased' && before.cleanup !== undefined) return before;
     const known = tenantOf(before);
@@ -181,9 +180,12 @@ export class Erasure {
       );
     const isElsewhere =
       known === undefined
-        ? copies.some(({ droppedIn }) => droppedIn === null)
+        ? copies.some(
+            ({ droppedIn, isPrimary, isFenced }) =>
+              droppedIn === null && !(before && (isPrimary || isFenced)),
+          )
         : known.drop === null && !before?.isHeld && (copies.length > 0 || before?.origin !== null);
-    if (isElsewhere)
+    if (isElsewhere && lostRecord(before, siteId) === undefined)
       throw refused(
         name,
         `the primary of ${incarnation} is at another site`,
@@ -278,20 +280,14 @@ export class Erasure {
   }
 
   async #awaitSites(incarnation: string, planOnly: boolean, waitMs: number): Promise<ErasedPlace[]> {
-    const { clock } = this.#ports;
     const sites = this.#sites;
-    const isWorking = ({ site }: { site: string }): boolean =>
-      !sites.hasErased(site, incarnation) && !sites.failure(site);
-    for (const deadline = clock.now() + waitMs; !planOnly; await sleep(clock, erasePollMs)) {
-      await sites.send(waitMs > 0 ? 'all' : 'reachable');
-      if (clock.now() >= deadline || !sites.pairings.some(isWorking)) break;
-    }
+    if (!planOnly) await sites.deliver([incarnation], waitMs);
     return sites.pairings.map(({ site }) => {
       const place = `site ${site}`;
       if (!planOnly && tenantOf(this.#ports.store.entry(incarnation))?.drop === null)
         return { place, state: 'manual', detail: 'another site has opened the tenant since; erase it there' };
       const detail = 'its replicas, saved files and archives';
-      if (planOnly || sites.hasErased(site, incarnation))
+      if (planOnly || sites.hasApplied(site, incarnation))
         return { place, state: planOnly ? 'planned' : 'done', detail };
       const error = sites.failure(site);
       const why = error?.code === 'OBS_PEER_BAD_REQUEST' ? 'it must be upgraded first' : error?.message;

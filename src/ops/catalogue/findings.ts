@@ -1,18 +1,50 @@
 /** What an operator must decide about a tenant because of a record that was only read in an archive. Pure. */
 import type { SiteFinding } from '../../api/site/site-types.ts';
-import type { CatalogueRecord } from '../../archive/catalogue/records.ts';
-import { type Copy, type Entry, isEndedBy, isUnconfirmed } from './entries.ts';
+import { type CatalogueRecord, keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
+import { type Copy, type Entry, isEndedBy, isUnconfirmed, lostRecord } from './entries.ts';
 
-export const endingText = ({ kind }: CatalogueRecord): string => (kind === 'erased' ? 'erased' : 'dropped');
+const endingOf = ({ kind }: CatalogueRecord): string => (kind === 'erased' ? 'erased' : 'dropped');
+const eraseCommand = (name: string, record: CatalogueRecord): string =>
+  `obstandby tenant erase ${name} --incarnation ${keyOf(record)} --yes`;
 
-export function unconfirmedFindings(entry: Entry, copies: readonly Copy[]): SiteFinding[] {
+export function unconfirmedFindings(entry: Entry, copies: readonly Copy[], siteId: string): SiteFinding[] {
   const { record } = entry;
   if (!isUnconfirmed(entry)) return [];
-  return copies
-    .filter(copy => isEndedBy(record, copy))
-    .map(({ name }) => ({
-      subject: name,
-      problem: `its archive says that it was ${endingText(record)}, and no paired site has confirmed that; the copy here is closed, and may be the last`,
-      nextStep: `To keep it, if no other site serves it: obstandby failover ${name} --force. To delete it: obstandby tenant drop ${name} --force`,
-    }));
+  const lost = lostRecord(entry, siteId);
+  if (lost !== undefined) return copies.length === 0 ? [lostTenant(lost)] : [];
+  return copies.flatMap(copy => {
+    // A fence has moved the copy past the epoch that it wrote.
+    if (!isEndedBy(record, { epoch: copy.isFenced ? copy.epoch - 1 : copy.epoch })) return [];
+    return copy.isPrimary || copy.isFenced
+      ? endedPrimary(copy.name, record)
+      : closedStandby(copy.name, record);
+  });
+}
+
+const closedStandby = (name: string, record: CatalogueRecord): SiteFinding => ({
+  subject: name,
+  problem: `its archive says that it was ${endingOf(record)}, and no paired site has confirmed that; the copy here is closed, and may be the last`,
+  nextStep: `To keep it, if no other site serves it: obstandby failover ${name} --force. To delete it: obstandby tenant drop ${name} --force`,
+});
+
+/** A primary of a recovered cluster, which the lost servers had dropped or erased. */
+export const endedPrimary = (name: string, record: CatalogueRecord): SiteFinding => ({
+  subject: name,
+  problem: `its archive says that it was ${endingOf(record)}, so it stays closed`,
+  nextStep:
+    record.kind === 'erased'
+      ? `To delete what is left: ${eraseCommand(name, record)}`
+      : `Finish the drop: obstandby tenant drop ${name} --force. To bring it back afterwards: obstandby tenant undrop ${name}`,
+});
+
+/** A tenant that the lost servers of a recovered cluster had created. */
+export function lostTenant(record: TenantRecord): SiteFinding {
+  const { name, archives } = record;
+  const fromArchive =
+    archives.length === 0 ? '' : ` Otherwise take it from its archive: obstandby tenant undrop ${name}.`;
+  return {
+    subject: name,
+    problem: `the recovered cluster lacks this tenant, which ${archives.length === 0 ? 'has no archive' : `is archived in ${archives.at(-1)}`}`,
+    nextStep: `If another site has a standby, run obstandby failover ${name} --force there.${fromArchive} To give it up: ${eraseCommand(name, record)}`,
+  };
 }

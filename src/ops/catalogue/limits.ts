@@ -21,6 +21,8 @@ export const refreshValidMs = 2_000;
 /** How long a drop waits for its record to be stored elsewhere, and an erase for the paired sites. */
 export const publishWaitMs = 5_000;
 export const erasePollMs = 100;
+/** How often the revocation of a tenant token checks the standbys. */
+export const revocationPollMs = 250;
 /** How long a drop waits for open transactions and the archive. An abandoned drop ends after `dropHoldMs`. */
 export const dropDrainMs = 1_000;
 export const dropFlushMs = 10_000;

@@ -37,6 +37,7 @@ export interface FilesReport {
 export interface CataloguePorts {
   readonly store: CatalogueStore;
   readonly siteId: string;
+  readonly siteNames: { all(): Readonly<Record<string, string>> };
   readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive' | 'archiving'>;
   /** Throws OBS_CLUSTER_NOT_LEADER until the root service has started. */
   readonly root: () => RootService;

@@ -24,6 +24,7 @@ import {
   droppedRecord,
   dropTimeOf,
   endedIn,
+  isUnconfirmed,
   missingAt,
   nameOf,
   tenantOf,
@@ -35,6 +36,8 @@ import { Erasure } from './erasure.ts';
 import { unconfirmedFindings } from './findings.ts';
 import { catalogueTickMs, publishWaitMs, refreshWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
+import { Recovery } from './recovery.ts';
+import { applyRevocations, Revocations } from './revocations.ts';
 import { applyParameters, applyToSite, applyToTenant, noteOn } from './settings.ts';
 import { SiteExchange } from './site-exchange.ts';
 
@@ -49,9 +52,13 @@ export class SiteCatalogue {
   readonly sites: SiteExchange;
   readonly #erasure: Erasure;
   readonly #chores: Chores;
+  readonly #revocations: Revocations;
+  readonly #recovery: Recovery;
   readonly #ticks: Periodic;
   /** The pairings whose tenants could not be listed. */
   #silent = new Set<string>();
+  /** What the other pairings last listed. */
+  #remote: Observation['remote'] = new Map();
   #sysEnd = -1;
 
   readonly operations: CatalogueOperations = {
@@ -84,6 +91,13 @@ export class SiteCatalogue {
       return { notes };
     },
     eraseTenant: request => this.#erasure.erase(request),
+    publishRevocation: name => this.#revocations.publish(name),
+    revokeInCopies: (tenant, token) =>
+      this.#revocations.revokeInCopies(tenant, token, incarnation =>
+        [...this.#remote].flatMap(([site, listed]) =>
+          listed.some(each => each.incarnation === incarnation) ? site : [],
+        ),
+      ),
   };
 
   constructor(ports: CataloguePorts) {
@@ -92,6 +106,8 @@ export class SiteCatalogue {
     this.archives = new ArchiveExchange(ports);
     this.#erasure = new Erasure(ports, this.sites, this.archives);
     this.#chores = new Chores(ports, this.#erasure);
+    this.#revocations = new Revocations(ports, this.sites, this.archives);
+    this.#recovery = new Recovery(ports);
     this.#ticks = new Periodic(ports.clock, catalogueTickMs, () => this.#tick(), ports.onFatal).start();
   }
 
@@ -110,7 +126,7 @@ export class SiteCatalogue {
   }
 
   get findings(): SiteFinding[] {
-    const { store } = this.#ports;
+    const { store, siteId } = this.#ports;
     const missing =
       this.#silent.size === 0 ? [] : this.#missing().filter(({ site }) => this.#silent.has(site));
     // The archivers report a location that is unavailable.
@@ -126,7 +142,10 @@ export class SiteCatalogue {
         problem: `the catalogue cannot be archived: ${error.message}`,
         nextStep: 'Delete that object. The site then writes its records again.',
       })),
-      ...store.entries.flatMap(entry => unconfirmedFindings(entry, store.copiesOf(keyOf(entry.record)))),
+      ...store.entries.flatMap(entry =>
+        unconfirmedFindings(entry, store.copiesOf(keyOf(entry.record)), siteId),
+      ),
+      ...this.#recovery.findings,
       ...this.#chores.findings,
     ];
   }
@@ -148,7 +167,9 @@ export class SiteCatalogue {
     // A full disk stops the catalogue, and a drop is how an operator makes room.
     await failureOf(store.update());
     const primary = store.copiesOf(incarnation).find(copy => copy.id === id && copy.isPrimary);
-    if (primary === undefined) return root().tenants.dropTenant(tenant);
+    // The archive of a recovered cluster may already have the drop.
+    if (primary === undefined || isUnconfirmed(store.entry(incarnation)))
+      return root().tenants.dropTenant(tenant);
     const drop = await prepareDrop(this.#ports, primary, options);
     await failureOf(store.update());
     store.drops.set(incarnation, drop);
@@ -195,6 +216,7 @@ export class SiteCatalogue {
     // The archive of a site that has gone away may know more than the site has sent.
     if (silent.some(site => !this.#silent.has(site))) failureOf(this.refresh()).catch(onFatal);
     this.#silent = new Set(silent);
+    this.#remote = observation.remote;
     // A drop by an earlier release has no record, and shows only in the list of its site's tenants.
     for (const [incarnation, isThere] of listedSources(observation)) {
       const known = tenantOf(store.entry(incarnation));
@@ -301,6 +323,10 @@ export class SiteCatalogue {
       // The first record of a name has its settings.
       copies.delete(record.name);
       restored.push(record);
+      // A repeated takeover must spare a new token that has one of those names.
+      const revokes = store.entry(record.incarnation) === undefined ? record.drop?.revokedTokens : undefined;
+      if (revokes !== undefined) await store.amend(copy.incarnation, () => ({ revokes }));
+      await applyRevocations(this.#ports, copy.incarnation);
       notes.push(...(await applyToTenant(this.#ports, copy, record)));
     }
     for (const [name, records] of Map.groupBy(restored, ({ group }) => group)) {
@@ -350,6 +376,7 @@ export class SiteCatalogue {
     const end = sysEnd();
     if (end !== this.#sysEnd && (await failureOf(store.update())) !== null) return;
     this.#sysEnd = end;
+    if (store.wasRecovered) this.#recovery.run().catch(onFatal);
     for (const work of [this.sites.send('due'), this.archives.send(), this.#chores.run()])
       work.catch(onFatal);
   }

@@ -6,9 +6,10 @@
 import { z } from 'zod';
 import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from '../../archive/catalogue/records.ts';
 import { ObError } from '../../base/errors.ts';
+import { sleep } from '../../platform/clock.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Attempts } from './attempts.ts';
-import { erasingMax, oneWayPollMs, pageBytesMax } from './limits.ts';
+import { erasePollMs, erasingMax, oneWayPollMs, pageBytesMax } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 
 const count = z.int().min(0);
@@ -22,7 +23,9 @@ const message = z.object({
   after: count,
   upTo: count,
   end: count,
-  /** The erased tenants of which the sender still has something. */
+  /**
+   * The erased tenants of which the sender still has something, and the revoked tokens that it still accepts.
+   */
   erasing: z.array(siteId).max(erasingMax),
   canCall: z.boolean(),
 });
@@ -85,10 +88,22 @@ export class SiteExchange {
     return this.#calls.failures.get(site)?.error;
   }
 
-  hasErased(site: string, incarnation: string): boolean {
+  /** Calls the paired sites until each has applied these records or failed, for up to `waitMs`. */
+  async deliver(keys: readonly string[], waitMs: number): Promise<void> {
+    const { clock } = this.#ports;
+    const isWorking = ({ site }: Pairing): boolean =>
+      !this.failure(site) && keys.some(key => !this.hasApplied(site, key));
+    for (const deadline = clock.now() + waitMs; ; await sleep(clock, erasePollMs)) {
+      await this.send(waitMs > 0 ? 'all' : 'reachable');
+      if (clock.now() >= deadline || !this.pairings.some(isWorking)) return;
+    }
+  }
+
+  /** Whether a site has this site's record, and has finished the erasure or revocation that it orders. */
+  hasApplied(site: string, key: string): boolean {
     const { confirmed = -1, erasing = [] } = this.#heard.get(site) ?? {};
-    const number = this.#ports.store.entry(incarnation)?.number ?? 0;
-    return confirmed >= number && erasing.length < erasingMax && !erasing.includes(incarnation);
+    const number = this.#ports.store.entry(key)?.number ?? 0;
+    return confirmed >= number && erasing.length < erasingMax && !erasing.includes(key);
   }
 
   /** The number of this site's latest change. */
@@ -143,8 +158,10 @@ export class SiteExchange {
       if (record.kind !== 'erased' || readFor === undefined) records.push(record);
       upTo = number;
     }
-    const erasing = entries.flatMap(({ record, cleanup }) =>
-      cleanup?.awaitsSites === false ? keyOf(record) : [],
+    const erasing = entries.flatMap(({ record, cleanup, isHeld }) =>
+      cleanup?.awaitsSites === false || (record.kind === 'token' && record.isRevoked && isHeld)
+        ? keyOf(record)
+        : [],
     );
     const canCall = from !== null && this.failure(site) === undefined;
     return {
@@ -172,8 +189,9 @@ export class SiteExchange {
     const known = store.links.get(site);
     const received = known?.id === id ? known.received : 0;
     await store.setLink(site, { id, received: after <= received ? upTo : received });
-    // A site that was put back to an older copy of its disk starts over.
-    const confirmed = link?.id === own && link.received <= store.number ? link.received : 0;
+    // A site that was put back to an older copy of its disk starts over, and so does a recovered one.
+    const isRenumbered = store.wasRecovered && !this.#heard.has(site);
+    const confirmed = !isRenumbered && link?.id === own && link.received <= store.number ? link.received : 0;
     this.#heard.set(site, { confirmed, end, erasing, canCall, at: clock.now() });
   }
 }

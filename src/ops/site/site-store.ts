@@ -146,6 +146,11 @@ const empty: SiteState = {
 };
 const context = 'site state';
 
+export const decodeSiteState = (box: SecretBox, sealed: string): SiteState => ({
+  ...empty,
+  ...(decryptJson(box, context, sealed) as SiteState),
+});
+
 export class SiteStore {
   readonly #session: SysSession;
   readonly #box: SecretBox;
@@ -172,7 +177,7 @@ export class SiteStore {
   async load(): Promise<void> {
     const [row] = await this.#session.query('SELECT sealed FROM __obs_site');
     if (row === undefined) return;
-    this.#state = { ...empty, ...(decryptJson(this.#box, context, String(row['sealed'])) as SiteState) };
+    this.#state = decodeSiteState(this.#box, String(row['sealed']));
     const { journal } = this.#state;
     this.#storedJournal = journal;
     if (journal?.tenants.length !== 0) return;

@@ -7,11 +7,14 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import Database from 'better-sqlite3';
+import { readCatalogue } from '../../archive/catalogue/objects.ts';
+import { Catalogue } from '../../archive/catalogue/records.ts';
+import { publicLocation } from '../../archive/store/location.ts';
+import { openObjectStore } from '../../archive/store/open.ts';
 import { netAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { rootCallMs } from '../../base/limits.ts';
+import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { nodeId, sysTenantId, type TenantId, tenantId } from '../../base/scalars.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import { serverDescriptionSchema } from '../../cluster/join/join-plan.ts';
@@ -25,10 +28,13 @@ import { type StoppedHost, StoppedReplica } from '../../replica/storage/stopped-
 import { clusterNet } from '../../rpc/cluster-tls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
+import { SecretBox } from '../../rpc/secret-box.ts';
 import { readCertificates } from '../security/certificates.ts';
 import { clusterIdentity } from '../directory/cluster-identity.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { type DataDirectory, openDataDirectory } from '../directory/data-directory.ts';
+import { accountFor, type CatalogueAccount } from './catalogue-account.ts';
+import { emptySys, readSysSnapshot, type SysSnapshot } from './sys-snapshot.ts';
 
 interface Ports extends Omit<StoppedHost, 'dataDirectory'> {
   readonly net: Net;
@@ -61,6 +67,7 @@ export class Survivor implements Disposable {
   readonly #directory: DataDirectory;
   /** Why the list of tenants could not be read from the sys tenant. */
   #sysProblem: string | null = null;
+  #sys = emptySys;
 
   private constructor(config: ServerConfig, ports: Ports, directory: DataDirectory) {
     this.#config = config;
@@ -91,8 +98,9 @@ export class Survivor implements Disposable {
     const open = (id: TenantId): Promise<StoppedReplica | ObError | null> =>
       StoppedReplica.open(this.#host, id).catch(catalogued);
     const sys = await open(sysTenantId);
-    const rows = sys instanceof StoppedReplica ? await this.#tenantRows(sys) : [];
-    const listed = new Map([[sysTenantId, 'sys'], ...rows]);
+    if (sys instanceof StoppedReplica) this.#sys = await this.#readSys(sys);
+    const rows = this.#sys.tenants.map(({ id, name }) => [id, name] as const);
+    const listed = new Map<TenantId, string>([[sysTenantId, 'sys'], ...rows]);
     const local = (await disk.list(join(dataDirectory, 'tenants'))).filter(entry => /^\d+$/.test(entry));
     const tenants: SurvivingTenant[] = [];
     for (const id of new Set([...listed.keys(), ...local.map(entry => tenantId(Number(entry)))])) {
@@ -107,24 +115,51 @@ export class Survivor implements Disposable {
     return tenants;
   }
 
-  async #tenantRows(sys: StoppedReplica): Promise<[TenantId, string][]> {
-    const { disk, dataDirectory } = this.#host;
+  async #readSys(sys: StoppedReplica): Promise<SysSnapshot> {
+    const { disk, dataDirectory, random } = this.#host;
     const scratch = join(dataDirectory, 'recovery.tmp');
     await disk.removeDirectory(scratch);
     await disk.makeDirectory(scratch);
-    let database: Database.Database | undefined;
     try {
       await sys.copyTo(join(scratch, 'sys.db'));
-      database = new Database(join(scratch, 'sys.db'));
-      const sql = "SELECT id, name FROM __obs_tenant WHERE status = 'NORMAL' ORDER BY name";
-      return database.prepare<[], [TenantId, string]>(sql).raw().all();
+      return readSysSnapshot(join(scratch, 'sys.db'), new SecretBox(this.#directory.secretKey, random));
     } catch (error) {
       this.#sysProblem = (error as Error).message;
-      return [];
+      return emptySys;
     } finally {
-      database?.close();
       await disk.removeDirectory(scratch);
     }
+  }
+
+  /**
+   * Call after `tenants`. An archive that cannot be read must not stop a recovery, so `unread` reports it.
+   */
+  async compareWithArchives(): Promise<CatalogueAccount & { readonly unread: readonly string[] }> {
+    const { defaultArchive, archives } = this.#sys;
+    const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
+    const catalogue = new Catalogue();
+    const unread: string[] = [];
+    for (const location of new Set(
+      [defaultArchive ?? this.#config.archive.location ?? [], archives].flat(),
+    )) {
+      const report = ({ message }: ObError): void =>
+        void unread.push(
+          `The catalogue in ${publicLocation(location)} was not fully read, so a dropped or erased tenant may reopen, and a new one be missing: ${message}`,
+        );
+      try {
+        const store = await openObjectStore(location, {
+          ...this.#host,
+          variables: process.env,
+          access: 'read',
+          timing,
+        });
+        const found = await readCatalogue(store, report).finally(() => store.close());
+        for (const record of found?.records ?? []) catalogue.add(record);
+      } catch (error) {
+        report(catalogued(error));
+      }
+    }
+    return { ...accountFor(catalogue.records, this.#sys, this.#directory.siteId), unread };
   }
 
   /** Throws OBS_CLUSTER_RECOVERY_REFUSED unless this server may continue alone. */
@@ -173,11 +208,16 @@ export class Survivor implements Disposable {
     }
   }
 
-  /** The call can be repeated after a crash. */
-  continueAlone(tenants: readonly SurvivingTenant[]): Promise<void> {
+  /** Sets the unlisted and the `ended` replicas aside. The call can be repeated after a crash. */
+  continueAlone(
+    tenants: readonly SurvivingTenant[],
+    ended: CatalogueAccount['ended'] = new Map(),
+  ): Promise<void> {
     return this.#directory.becomeSoleNode(async self => {
       for (const tenant of tenants) {
-        if (!tenant.isListed) await this.#host.disk.rename(...this.foldersOf(tenant));
+        const [from, to] = this.foldersOf(tenant);
+        if (!tenant.isListed || (ended.has(tenant.id) && existsSync(from)))
+          await this.#host.disk.rename(from, to);
         else if (!isObError(tenant.replica)) await tenant.replica.makeSoleMember(self);
       }
     });

@@ -55,6 +55,7 @@ test('only changes that are safe to make twice are repeatable', () => {
     'reinstate',
     'restoreTest',
     'resumeJobs',
+    'revokeInCopies',
     'scheduleBalance',
     'scheduleJob',
     'setDefaultArchive',
