@@ -4,6 +4,7 @@ import type { ArchiveFault } from '../archive/archiver/language.ts';
 import type { ErrorKind } from '../base/error-kind.ts';
 import type { AccessMode, ProposalEra } from '../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
+import type { TenantUsage } from '../base/tenant-usage.ts';
 import type {
   FailoverOverride,
   LossCertificate,
@@ -78,6 +79,8 @@ export interface TenantInfo {
   readonly lacksFamilies?: true;
   /** The size of the database, free pages included. Absent if it is not known. */
   readonly databaseBytes?: number | undefined;
+  /** Present at least at a primary that has a size limit, or a token that expires. */
+  readonly usage?: TenantUsage;
   readonly log: {
     readonly accessMode: AccessMode;
     readonly proposalId: number;

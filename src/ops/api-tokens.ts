@@ -103,6 +103,11 @@ export class ApiTokens {
       .map(token => ({ ...token, hash: withoutExpiry(token.hash) }));
   }
 
+  /** All tokens of this server's copy, also the expired ones. */
+  get known(): readonly TokenInfo[] {
+    return this.#tokens.map(infoOf);
+  }
+
   async list(): Promise<readonly TokenInfo[]> {
     return (await this.#options.store.apiTokens()).map(infoOf);
   }

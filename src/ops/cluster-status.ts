@@ -7,6 +7,7 @@ import { z } from 'zod';
 import type { ClusterInfo, PlacedTenant, ReplicaInfo } from '../api/cluster/cluster-types.ts';
 import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
 import { lagsOf } from '../api/status/lags.ts';
+import type { LimitWarning } from '../api/status/limit-warnings.ts';
 import type { Lags } from '../api/status/overview-types.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
@@ -43,6 +44,8 @@ interface Report<Info> {
 interface Page<Info> {
   readonly infos: readonly Info[];
   readonly isLast: boolean;
+  /** Comes with the first page of a server's replicas, from release 0.5.0 on. */
+  readonly limits?: readonly LimitWarning[];
 }
 
 export interface TenantLags extends Pick<TenantInfo, 'tenantId' | 'name' | 'cold'> {
@@ -65,6 +68,7 @@ export interface ClusterStatusOptions {
   readonly local: LocalTenants;
   readonly clusterId: string;
   readonly clusterName: string;
+  readonly limits?: () => readonly LimitWarning[];
 }
 
 export class ClusterStatus {
@@ -181,7 +185,10 @@ export class ClusterStatus {
     const { node, self, clusterId, clusterName } = this.#options;
     const topology = await node.freshTopology();
     const unreachable = new Set<NodeId>();
-    const replicas = await this.#gather<ReplicaInfo>(topology, 'node.replicas', {}, unreachable);
+    const limits = new Map<string, LimitWarning>();
+    const replicas = await this.#gather<ReplicaInfo>(topology, 'node.replicas', {}, unreachable, page => {
+      for (const each of page.limits ?? []) limits.set(each.problem, each);
+    });
     return {
       clusterId,
       clusterName,
@@ -195,6 +202,7 @@ export class ClusterStatus {
       replicas: typedByLeader(replicas.map(({ info }) => info)).sort(
         (one, other) => one.tenantId - other.tenantId,
       ),
+      ...(limits.size > 0 && { limits: [...limits.values()] }),
       silent: [...unreachable],
       problem: node.problem,
     };
@@ -206,6 +214,7 @@ export class ClusterStatus {
     op: string,
     request: Partial<PageRequest>,
     lost: Set<NodeId>,
+    onPage?: (page: Page<Info>) => void,
   ): Promise<readonly Report<Info>[]> {
     const { calls, self } = this.#options;
     const nodes = new Set([self, ...(topology?.servers ?? []).map(({ nodeId }) => nodeId)]);
@@ -222,6 +231,7 @@ export class ClusterStatus {
           { timeoutMs: rootCallMs },
         );
         const { infos, isLast } = response as Page<Info>;
+        onPage?.(response as Page<Info>);
         all.push(...infos);
         after = (isLast ? only?.at(-1) : infos.at(-1)?.tenantId) ?? end;
         if (after >= end) return all;
@@ -282,10 +292,12 @@ export class ClusterStatus {
 
   #serveReplicas(request: PageRequest): Page<ReplicaInfo> {
     const { replicas, self, local } = this.#options;
-    return pageOf(this.#idsFor(request), request, id => {
+    const page = pageOf(this.#idsFor(request), request, id => {
       const [replica, columnstore] = [replicas.find(id), local.columnstoreInfo?.(id)];
       return replica && { ...replicaInfo(replica, self), ...(columnstore && { columnstore }) };
     });
+    const limits = request.after === 0 ? (this.#options.limits?.() ?? []) : [];
+    return limits.length === 0 ? page : { ...page, limits };
   }
 }
 

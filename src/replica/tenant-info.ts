@@ -44,6 +44,7 @@ export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo
   const known = {
     ...(leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership)),
     databaseBytes: storage && storage.databasePages * storage.pageBytes,
+    ...(storage?.usage && { usage: storage.usage }),
   };
   const info: TenantInfo = replica.log.isDormant ? { ...known, dormant: 'unelected' } : known;
   const { damageInfo: damage, damagesFound } = replica;

@@ -68,6 +68,7 @@ import { Shutdown } from './process/shutdown.ts';
 import { SystemdNotifier } from './process/systemd.ts';
 import { watchCertificates } from './security/certificate-watch.ts';
 import { type Certificates, readCertificates } from './security/certificates.ts';
+import { serverWarnings } from './server-limits.ts';
 import { directoryOwner, SysPasswordWatch } from './security/sys-password.ts';
 import { peerDirectory, sqlDirectory } from './tenant-access.ts';
 import { sqlOperations } from './tenant-sql.ts';
@@ -525,6 +526,18 @@ async function createHttpBackend(
     connections: () => ({ open: frontEnd.connectionCount, max: frontEnd.limits.connectionsMax }),
   });
   context.shutdown.add('monitor', () => monitor.close());
+  parts.control.limits = () => {
+    const { topology } = parts.control.node;
+    const usage = {
+      address: topology?.servers.find(({ nodeId }) => nodeId === host.self)?.address ?? config.clusterName,
+      // The sys tenant does not count.
+      tenants: (topology?.tenants.length ?? 1) - 1,
+      tokens: parts.tokens.known,
+      certificates: Object.values({ ...context.certificates }),
+      frontEnd,
+    };
+    return serverWarnings(usage, host.clock.wall());
+  };
 
   return {
     monitor,

@@ -163,6 +163,10 @@ export class MysqlFrontEnd implements ConnectionHost {
     return this.#connections.size;
   }
 
+  get connectionsOfTenant(): ReadonlyMap<string, number> {
+    return this.#connectionsOfTenant;
+  }
+
   sessions(): readonly SessionRow[] {
     const now = this.clock.now();
     return [...this.#connections.values()].flatMap(connection => connection.row(now) ?? []);

@@ -11,6 +11,7 @@ import type { Cell, Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk } from '../base/log-access.ts';
 import type { Lsn, Scn } from '../base/scalars.ts';
+import type { TenantUsage } from '../base/tenant-usage.ts';
 
 /** Identifies a write, so that it commits at most once (`request-slots.ts`). */
 export interface RequestId {
@@ -235,6 +236,8 @@ export interface EngineState {
   readonly isSuspended: boolean;
   /** False only if the database is suspended and known to have no column families. */
   readonly mayHaveFamilies: boolean;
+  /** Known while the database is suspended, and on a leader that a limit or an expiry concerns. */
+  readonly usage?: TenantUsage | undefined;
 }
 
 export interface Rewound {

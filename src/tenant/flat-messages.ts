@@ -9,6 +9,7 @@
  * derives from them.
  */
 import type { Cell, Column } from '../base/cell.ts';
+import type { TenantUsage } from '../base/tenant-usage.ts';
 import type { StatementResult } from './engine.ts';
 import { columnListsKeptMax, columnListTextMax, fastRowsMax } from './limits.ts';
 import type { Statement, WorkerMessage, WorkerReply, WorkerRequest, WriteRun } from './worker-messages.ts';
@@ -199,7 +200,7 @@ function pushCaptured(flat: unknown[], { tenant, sequence, body, bytes, storage 
   let text = '';
   for (const part of body) text += Buffer.from(part.buffer, part.byteOffset, part.length).toString('latin1');
   flat.push(mark.captured, tenant, sequence, text, bytes);
-  flat.push(storage.pageBytes, storage.databasePages, storage.walBytes);
+  flat.push(storage.pageBytes, storage.databasePages, storage.walBytes, storage.usage);
 }
 
 const readCaptured = (values: Values): Reply<'captured'> => ({
@@ -208,7 +209,12 @@ const readCaptured = (values: Values): Reply<'captured'> => ({
   sequence: values.number(),
   body: [Buffer.from(values.next() as string, 'latin1')],
   bytes: values.number(),
-  storage: { pageBytes: values.number(), databasePages: values.number(), walBytes: values.number() },
+  storage: {
+    pageBytes: values.number(),
+    databasePages: values.number(),
+    walBytes: values.number(),
+    usage: values.next() as TenantUsage | undefined,
+  },
 });
 
 function pushWritten(flat: unknown[], { tenant, sequence, ids, changes, rowids }: Reply<'written'>): void {

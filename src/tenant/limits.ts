@@ -141,6 +141,8 @@ export const busyTenantsMax = 8;
 export const undoMarksMax = 4_096;
 /** With less free space than this, SQLITE_FULL means a full disk instead of a size limit. */
 export const fullDiskBytes = 1_048_576;
+/** The expiring tokens in a tenant's status. */
+export const reportedTokensMax = 8;
 
 // --- rewind ---
 /** Bytes of pages that a worker compares in one request, or writes in one entry ahead of the last. */

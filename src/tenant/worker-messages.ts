@@ -12,6 +12,7 @@ import type { Column } from '../base/cell.ts';
 import type { ErrorDetails, ObError } from '../base/errors.ts';
 import type { LogChunk, LogPosition } from '../base/log-access.ts';
 import type { Lsn } from '../base/scalars.ts';
+import type { TenantUsage } from '../base/tenant-usage.ts';
 import type {
   AppliedLog,
   Parameter,
@@ -58,6 +59,7 @@ export interface StorageState {
   readonly pageBytes: number;
   readonly databasePages: number;
   readonly walBytes: number;
+  readonly usage?: TenantUsage | undefined;
 }
 
 export interface AppliedState {

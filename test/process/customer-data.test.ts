@@ -114,4 +114,13 @@ describe('one server with two archived tenants', { tags: 'shard2' }, () => {
     });
     expect(await shell('obstandby tenant list --config site-a.yaml')).toMatch(/other .* \d+\.0 KiB/);
   });
+
+  test('status names a full tenant, and the tokens that expire soon', async () => {
+    await site.api.call('tenant-limit-set', { name: 'other', bytes: 4_096 });
+    await site.api.call('token-create', { name: 'monitor', validMs: 3_600_000 });
+    await site.api.call('tenant-token-create', { tenant: 'orders', name: 'app', validMs: 3_600_000 });
+    expect(await shell('obstandby status --config site-a.yaml || echo exit $?')).toMatch(
+      /^other: it is full.*\nAPI token monitor expires.*\norders: token app expires.*exit 4/ms,
+    );
+  });
 });

@@ -4,6 +4,7 @@ import type { Lsn, NodeId, Scn, TenantId, WallMicros } from '../../base/scalars.
 import type { DegradationPolicy } from '../../palf/inputs.ts';
 import type { ColumnstoreInfo } from '../columnstore-types.ts';
 import type { ArbitrationState } from './parameters.ts';
+import type { LimitWarning } from '../status/limit-warnings.ts';
 import type { ReplicaFailure, TenantInfo } from '../tenant-types.ts';
 
 export interface ServerInfo {
@@ -105,6 +106,8 @@ export interface ClusterInfo {
   readonly isArbiterActive?: boolean;
   /** The replicas of all reachable servers. */
   readonly replicas: readonly ReplicaInfo[];
+  /** The limits and expiries that the reachable servers are near. Absent if there are none. */
+  readonly limits?: readonly LimitWarning[];
   /** The unreachable servers. */
   readonly silent: readonly NodeId[];
   /** Why the root service is unreachable, or null. If set, this status may be stale. */

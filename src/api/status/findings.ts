@@ -12,6 +12,7 @@ import {
 } from './auto-failover-summary.ts';
 import { jobProblem, queueProblems } from './job-attention.ts';
 import { atRiskWarningSeconds, lagsOf } from './lags.ts';
+import { type LimitWarning, tenantWarnings } from './limit-warnings.ts';
 import type { Health } from './overview-types.ts';
 import { ofSubject, type Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
@@ -21,13 +22,13 @@ import type { JobReport } from './survival.ts';
 import { attention } from './tenant-attention.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 
-/** `advice` concerns protection that an operator may have declined, so it does not affect the exit code. */
+/** `advice` can wait, or concerns protection that an operator may have declined. It sets no exit code. */
 const severities = ['critical', 'warning', 'advice'] as const;
 
 export interface Finding extends Problem {
   readonly severity: (typeof severities)[number];
   /** An `alarm` concerns the whole site, and explains the findings of its tenants. */
-  readonly area: 'alarm' | 'failover' | 'cluster' | 'job' | 'site' | 'tenant';
+  readonly area: 'alarm' | 'failover' | 'cluster' | 'job' | 'site' | 'tenant' | 'limit';
   readonly tenant: string | null;
   /** In the order of `nextStep`, which says which of them are alternatives, and when each is safe. */
   readonly commands: readonly StepCommand[];
@@ -36,6 +37,9 @@ export interface Finding extends Problem {
 export interface SiteFacts {
   readonly tenants: readonly TenantInfo[];
   readonly clusterProblems: readonly Problem[];
+  readonly limits?: readonly LimitWarning[] | undefined;
+  /** In microseconds since 1970. */
+  readonly time: number;
   readonly jobs: JobReport;
   /** Null if the root service has not responded. */
   readonly site: SiteInfo | null;
@@ -75,6 +79,7 @@ export function assessSite(facts: SiteFacts): {
     }),
     ...(site ? siteProblems(site) : []).map(each => newFinding('warning', 'site', each)),
     ...tenants.flatMap(info => tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
+    ...limitFindings(facts),
   ];
   const rank = ({ severity }: Finding): number => severities.indexOf(severity);
   return { findings: findings.sort((one, other) => rank(one) - rank(other)), autoFailover };
@@ -116,6 +121,15 @@ function lostSources({ tenants, siteNames }: SiteFacts): [string, readonly unkno
   return [...Map.groupBy(standbys, ({ sourceSite }) => siteNames[sourceSite ?? ''] ?? 'source')].filter(
     ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),
   );
+}
+
+function limitFindings({ limits = [], tenants, time }: SiteFacts): Finding[] {
+  const found = (warning: LimitWarning, tenant?: string): Finding =>
+    newFinding(warning.isUrgent ? 'warning' : 'advice', 'limit', warning, tenant);
+  return [
+    ...limits.map(each => found(each)),
+    ...tenants.flatMap(info => tenantWarnings(info, time).map(each => found(each, info.name))),
+  ];
 }
 
 function siteProblems({ interrupted, findings }: SiteInfo): Problem[] {

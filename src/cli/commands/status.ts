@@ -80,7 +80,13 @@ export function addStatus(program: CliCommand): void {
         ]);
         const { siteNames, twoPrimaries = [] } = waitMs === 0 ? server : await api.about();
         const facts = { tenants: infos, clusterProblems: clusterProblems(cluster), site, jobs };
-        const { findings, autoFailover } = assessSite({ ...facts, siteNames, twoPrimaries });
+        const { findings, autoFailover } = assessSite({
+          ...facts,
+          siteNames,
+          twoPrimaries,
+          limits: cluster.limits,
+          time: Date.now() * 1_000,
+        });
         const survivalOf = survivalIn(cluster, jobs, site);
         const tenants = infos.map(info => ({ ...info, survival: survivalOf(info) }));
         if (tenant !== undefined) {
@@ -131,7 +137,8 @@ const siteSteps = (findings: readonly Finding[]): string[] =>
   findings
     .filter(({ area }) => area !== 'tenant')
     .map(
-      each => `${each.area === 'job' && each.tenant !== null ? `${each.tenant}: ` : ''}${problemText(each)}`,
+      each =>
+        `${['job', 'limit'].includes(each.area) && each.tenant !== null ? `${each.tenant}: ` : ''}${problemText(each)}`,
     );
 
 const byTenant = (findings: readonly Finding[]): ReadonlyMap<string | null, Finding> =>

@@ -53,7 +53,11 @@ export class LocalColdTenants implements ColdReports {
     const speaks = standing?.speaker === host.self;
     const snapshot = speaks || withFollowers ? registry.replica(id)?.snapshot : undefined;
     if (standing === null || snapshot === undefined) return undefined;
-    const info = coldInfo(snapshot.info, standing, host.clock.wall());
+    const info = coldInfo(
+      withDefaultLimit(snapshot.info, host.settings.engine.sizeBytesMax),
+      standing,
+      host.clock.wall(),
+    );
     return speaks ? withLease(host, info) : asFollower(info);
   }
 
@@ -95,3 +99,7 @@ export class LocalColdTenants implements ColdReports {
     }
   }
 }
+
+/** The server's size limit may have changed since the tenant became cold. */
+const withDefaultLimit = (info: TenantInfo, limitBytes = 0): TenantInfo =>
+  info.usage?.isDefaultLimit === true ? { ...info, usage: { ...info.usage, limitBytes } } : info;

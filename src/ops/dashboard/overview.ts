@@ -56,6 +56,8 @@ export function overviewOf(
     jobs,
     site,
     siteNames,
+    time: time * 1_000,
+    limits: cluster.limits,
     clusterProblems: clusterProblems(cluster),
     twoPrimaries: twoPrimariesOf(proxies),
   });

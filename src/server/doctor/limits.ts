@@ -11,8 +11,6 @@ export const fsyncsPerSecondMin = 200;
 export const clockAheadSecondsMax = 1;
 /** Tenants or files that one finding names. */
 export const namesMax = 3;
-/** A certificate that expires sooner than this gets a warning. */
-export const certificateWarningMs = 14 * 86_400_000;
 
 /** The descriptors that a server needs to work at all, and to hold its default number of connections. */
 export const descriptorsNeeded = { least: 256, comfortable: 8_192 } as const;

@@ -1,4 +1,5 @@
 /** Grades the checklist in docs/operate/deployment.md for `obstandby doctor --production`. Pure. */
+import { expiresSoon } from '../../api/status/limit-warnings.ts';
 import { isSiteStopped, summarizeAutoFailover } from '../../api/status/auto-failover-summary.ts';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
@@ -8,7 +9,6 @@ import { isLocalHost, isWildcardHost } from '../../base/address.ts';
 import { countText } from '../../base/quantities.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { failed, namesText, ok, skipped, type Verdict, warning } from './grades.ts';
-import { certificateWarningMs } from './limits.ts';
 
 const isOpen = (host: string): boolean => isWildcardHost(host) || !isLocalHost(host);
 
@@ -45,9 +45,7 @@ export function gradeCertificates(certificates: readonly Validity[], nowMs: numb
     const detail = `the ${listener} certificate is valid from ${from.toISOString()} to ${to.toISOString()}`;
     const fix = 'Replace its files; no restart is needed.';
     if (nowMs < from.getTime() || nowMs > to.getTime()) return failed(detail, fix);
-    // A short-lived certificate is normally renewed shortly before it expires.
-    const soonMs = Math.min(certificateWarningMs, (to.getTime() - from.getTime()) / 4);
-    return to.getTime() - nowMs < soonMs ? warning(detail, fix) : ok(detail);
+    return expiresSoon({ from, to }, nowMs * 1_000) ? warning(detail, fix) : ok(detail);
   });
 }
 

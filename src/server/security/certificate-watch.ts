@@ -6,6 +6,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { watch } from 'chokidar';
+import { expiresSoon } from '../../api/status/limit-warnings.ts';
 import { ObError } from '../../base/errors.ts';
 import type { MonoMs } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
@@ -18,7 +19,6 @@ const settleMs = 1_000;
 /** The watch misses changes behind a link to another directory, and on a remote file system. */
 const lookMs = 60_000;
 const dayMs = 86_400_000;
-const expiresSoonMs = 14 * dayMs;
 
 /** `authorities` are the process's default CA certificates. Returns the function that stops watching. */
 export function watchCertificates(
@@ -48,10 +48,8 @@ export function watchCertificates(
           new ObError('OBS_CONFIG_CERTIFICATE_NOT_USED', { door: listener, why: found.problems.join('; ') }),
         );
       if (certificate.validity === undefined) continue;
-      const { from, to } = certificate.validity;
-      // A short-lived certificate is normally renewed shortly before it expires.
-      const soonMs = Math.min(expiresSoonMs, (to.getTime() - from.getTime()) / 4);
-      if (to.getTime() - clock.wall() / 1_000 < soonMs)
+      const { to } = certificate.validity;
+      if (expiresSoon(certificate.validity, clock.wall()))
         warnDaily(new ObError('OBS_CONFIG_CERTIFICATE_EXPIRES', { door: listener, at: to.toISOString() }));
     }
     if (renewed.length > 0) {

@@ -3,6 +3,7 @@
  * server that must run it, and the root service, which runs while this server leads the sys tenant.
  */
 import { z } from 'zod';
+import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
@@ -78,6 +79,8 @@ export class ClusterComponents {
   readonly operations: Router;
   readonly jobs: JobService;
   readonly fleets: FleetService;
+  /** What this server has near a limit or an expiry. Set once its listeners run. */
+  limits: (() => readonly LimitWarning[]) | undefined;
   readonly #conditions: ServerConditions;
   readonly #options: ClusterComponentsOptions;
 
@@ -89,6 +92,7 @@ export class ClusterComponents {
     this.#conditions = new ServerConditions({ ...options, servers: () => this.node.topology?.servers ?? [] });
     this.operations = new Router({
       conditions: this.#conditions,
+      limits: () => this.limits?.() ?? [],
       node: this.node,
       self,
       calls,

@@ -122,7 +122,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       onCorrupt: error => this.#corrupt(error),
       movable: this,
       budget: options.budget,
-      onSuspended: () => options.budget?.closed(this.#ticker),
+      onSuspended: ({ usage }) => {
+        this.#storage = { ...this.#storage, usage };
+        options.budget?.closed(this.#ticker);
+      },
       onReopened: () => {
         if (this.#mode !== 'closed') options.budget?.opened(this.#ticker);
         this.#ticker.busy();
@@ -212,6 +215,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       sessions: this.#sessions.size,
       isSuspended: this.channel.isSuspended,
       mayHaveFamilies: this.channel.mayHaveFamilies,
+      usage: this.#storage.usage,
     };
   }
 

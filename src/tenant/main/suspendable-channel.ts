@@ -10,6 +10,7 @@ import type { ResourceBudget } from '../../platform/resource-budget.ts';
 import type { Movable } from '../isolation/placement.ts';
 import type {
   OperationName,
+  StorageState,
   SuspendedDatabase,
   SuspendRefusal,
   WorkerOperations,
@@ -20,7 +21,7 @@ export interface SuspendableChannelOptions {
   readonly tenant: string;
   readonly pool: WorkerPool;
   readonly budget?: ResourceBudget | undefined;
-  readonly onSuspended?: () => void;
+  readonly onSuspended?: (storage: StorageState) => void;
   readonly onCaptured: (captured: Captured) => void;
   readonly onCorrupt: (error: ObError) => void;
   readonly movable: Movable;
@@ -111,7 +112,7 @@ export class SuspendableChannel implements WorkerChannel {
         if (typeof answer !== 'string') {
           await this.#detach(worker);
           this.#suspended = answer;
-          this.#options.onSuspended?.();
+          this.#options.onSuspended?.(answer.storage);
         }
         this.#sendWaiting();
         return typeof answer === 'string' ? answer : 'suspended';

@@ -1,24 +1,35 @@
 /**
  * Enforces a tenant's size limit through SQLite's `max_page_count`, so that a statement fails before it has
- * filled the disk. A full tenant can still be read, reuse its free pages, and have its credentials and its
- * limit changed.
+ * filled the disk, and measures how near the tenant is to its limits. A full tenant can still be read, delete
+ * rows, reuse its free pages, and have its credentials and its limit changed.
  */
 import { statfsSync } from 'node:fs';
+import type Database from 'better-sqlite3';
 import { ObError } from '../../base/errors.ts';
 import { bytesText } from '../../base/quantities.ts';
+import { sqliteTokens } from '../../base/sqlite-script.ts';
+import { type TenantUsage, usersMax, warningShare } from '../../base/tenant-usage.ts';
 import { fullDiskBytes } from '../limits.ts';
 import type { Connection } from '../pages/connection.ts';
+import { isSqliteError } from '../sqlite-errors.ts';
 import { firstWord } from '../statement-guard.ts';
-import type { Statement } from '../worker-messages.ts';
+import type { Statement, StorageState } from '../worker-messages.ts';
+import { type CredentialUsage, readCredentialUsage } from './credential-usage.ts';
 
 const sqlitePagesMax = 0xff_ff_ff_fe;
+
+type Limit = Pick<TenantUsage, 'limitBytes' | 'isDefaultLimit'>;
 
 export class SizeLimit {
   /** The limit of a tenant that has none of its own. 0 stands for no limit. */
   defaultBytes = 0;
   readonly #writer: Connection;
-  #bytes: number | undefined;
+  #limit: Limit | undefined;
+  #credentials: CredentialUsage | undefined;
   #enforced: number | undefined = 0;
+  #deleteRoom: { readonly limitBytes: number; readonly bytes: number } | undefined;
+  #wasDeleting = false;
+  readonly #pragmas = new Map<string, Database.Statement>();
 
   constructor(writer: Connection) {
     this.#writer = writer;
@@ -26,28 +37,78 @@ export class SizeLimit {
 
   /** Call after a transaction that changed the schema, a VACUUM, or a change below the connection. */
   forget(): void {
-    this.#bytes = undefined;
+    this.#limit = undefined;
+    this.#credentials = undefined;
     // SQLite has raised the limit to the size that the database had then.
     if (this.#enforced !== 0) this.#enforced = undefined;
   }
 
   /** Call before each statement on the writer. */
   enforce({ sql, internal }: Statement): void {
-    this.#bytes ??= this.#stored() ?? this.defaultBytes;
-    let bytes = internal ? 0 : this.#bytes;
-    // A full-text index or a trigger may need new pages to delete rows.
-    if (bytes > 0 && firstWord(sql) === 'DELETE') bytes *= 2;
+    if (internal && sql.includes('__obs_user')) this.#credentials = undefined;
+    this.#limit ??= this.#readLimit();
+    const limitBytes = internal ? 0 : this.#limit.limitBytes;
+    const [wasDeleting, isDeleting] = [this.#wasDeleting, limitBytes > 0 && removesData(sql)];
+    this.#wasDeleting = isDeleting;
+    if (wasDeleting && !isDeleting && this.#writer.inTransaction) this.#flushFullText();
+    const bytes = isDeleting ? this.#roomToDelete(limitBytes) : limitBytes;
     if (bytes === this.#enforced) return;
-    const pages = Math.ceil(bytes / Number(this.#writer.pragma('page_size', { simple: true })));
+    const pages = Math.ceil(bytes / this.#pragma('page_size'));
     this.#writer.pragma(`max_page_count = ${Math.min(pages || sqlitePagesMax, sqlitePagesMax)}`);
     this.#enforced = bytes;
+  }
+
+  /** A full-text index keeps a delete in memory until a savepoint or the commit, when it would lack room. */
+  #flushFullText(): void {
+    try {
+      this.#writer.exec('SAVEPOINT __obs_statement; RELEASE __obs_statement');
+    } catch (error) {
+      if (this.#writer.inTransaction) this.#writer.exec('ROLLBACK');
+      throw error;
+    }
+  }
+
+  /**
+   * A full-text index or a trigger may need new pages to delete rows. The room does not grow with what the
+   * deletes add, or a trigger could fill the disk.
+   */
+  #roomToDelete(limitBytes: number): number {
+    const pageBytes = this.#pragma('page_size');
+    const size = this.#pragma('page_count') * pageBytes;
+    // A rewind may have brought back a larger database.
+    if (this.#deleteRoom?.limitBytes !== limitBytes || size - pageBytes >= this.#deleteRoom.bytes)
+      this.#deleteRoom = { limitBytes, bytes: 2 * Math.max(limitBytes, size) };
+    return this.#deleteRoom.bytes;
+  }
+
+  /** Call outside transactions. `if-limited` spares the commits of a tenant that no limit concerns. */
+  measure(
+    { databasePages, pageBytes }: StorageState,
+    when: 'always' | 'if-limited',
+  ): TenantUsage | undefined {
+    try {
+      const limit = (this.#limit ??= this.#readLimit());
+      const { users, tokens } = (this.#credentials ??= readCredentialUsage(this.#writer));
+      const isLimited = limit.limitBytes > 0 || tokens.length > 0 || users >= usersMax * warningShare;
+      if (when === 'if-limited' && !isLimited) return undefined;
+      return {
+        usedBytes: (databasePages - this.#pragma('freelist_count')) * pageBytes,
+        ...limit,
+        users,
+        tokens,
+      };
+    } catch (error) {
+      // The commit has succeeded. The next statement or page check reports why the database is unreadable.
+      if (!isSqliteError(error)) throw error;
+      return undefined;
+    }
   }
 
   /** SQLite reports the limit as a full disk. */
   explain(error: ObError): ObError {
     if (error.code !== 'OBS_SQL_DISK_FULL') return error;
     try {
-      const bytes = this.#stored() ?? this.defaultBytes;
+      const bytes = this.#readLimit().limitBytes;
       const { bavail, bsize } = statfsSync(this.#writer.name);
       if (bytes === 0 || bavail * bsize < fullDiskBytes) return error;
       return new ObError('OBS_TENANT_SIZE_LIMIT', { ...error.details, limit: bytesText(bytes) });
@@ -57,11 +118,29 @@ export class SizeLimit {
     }
   }
 
-  #stored(): number | undefined {
+  #readLimit(): Limit {
     const valueOf = (sql: string) => this.#writer.prepare<[], number>(sql).pluck().get();
-    return (
+    const own =
       valueOf("SELECT 1 FROM sqlite_schema WHERE name = '__obs_size_limit'") &&
-      valueOf('SELECT bytes FROM __obs_size_limit')
-    );
+      valueOf('SELECT bytes FROM __obs_size_limit');
+    return { limitBytes: own ?? this.defaultBytes, isDefaultLimit: own === undefined };
   }
+
+  #pragma(name: 'page_size' | 'page_count' | 'freelist_count'): number {
+    const statement = this.#pragmas.get(name) ?? this.#writer.prepare(`PRAGMA ${name}`).pluck();
+    this.#pragmas.set(name, statement);
+    return Number(statement.get());
+  }
+}
+
+/** FTS5 takes a command as an INSERT into the column that has the table's name. */
+const fullTextRemoval =
+  /^insert\s+into\s+["`[]?([\w$]+)["`\]]?\s*\(\s*["`[]?\1\b[^()]*\)\s*(?:values\s*\(|select)\s*'(?:delete|delete-all|optimize|merge)'/i;
+
+function removesData(sql: string): boolean {
+  const verb = firstWord(sql);
+  if (verb === 'INSERT') return fullTextRemoval.test(sql.slice(sqliteTokens(sql).next().value?.start));
+  if (verb === 'WITH' && /\bdelete\b/i.test(sql))
+    for (const { text } of sqliteTokens(sql)) if (text === 'delete') return true;
+  return verb === 'DELETE' || verb === 'DROP';
 }

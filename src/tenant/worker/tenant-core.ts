@@ -572,9 +572,11 @@ export class TenantCore {
     if (checksumsLsn === undefined || capture?.hasAll() === false) return 'unsaved';
     injector?.restorePageOne();
     readMarks.release();
-    const storage = { ...this.storage(), walBytes: 0 };
-    // A follower would have to parse its schema to find out.
-    const mayHaveFamilies = redo !== undefined || mayHaveFamilyTable(writer.connection);
+    // A cold tenant reports this, also after a promotion or a change of the server's limit.
+    writer.sizeLimit.forget();
+    const last = this.storage();
+    const storage = { ...last, walBytes: 0, usage: writer.sizeLimit.measure(last, 'always') };
+    const mayHaveFamilies = mayHaveFamilyTable(writer.connection);
     if (!checkpointer.truncate()) return 'in-use';
     this.#closeConnections();
     const appliedLsn = lsn(Math.max(redo?.position.lsn ?? 0, this.#demotedLsn));
@@ -604,13 +606,15 @@ export class TenantCore {
   }
 
   storage(): StorageState {
-    const { files, capture, injector } = this.#served();
+    const { files, capture, injector, writer } = this.#served();
     const source = must(capture ?? injector, 'an open database is captured or injected');
-    return {
+    const size = {
       pageBytes: files.pageBytes,
       databasePages: source.position.databasePages,
       walBytes: source.walBytes,
     };
+    const usage = capture && writer.sizeLimit.measure(size, 'if-limited');
+    return usage === undefined ? size : { ...size, usage };
   }
 
   #served(): Serving {

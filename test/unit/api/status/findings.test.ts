@@ -118,3 +118,17 @@ test.each([
 ])('the command in: %s', (text, args, isComplete) => {
   expect(commandsIn(text, 'first')).toMatchObject([{ args, isComplete }]);
 });
+
+test.each([
+  [{ usedBytes: 7e6 }, []],
+  [{ usedBytes: 9e6 }, ['advice']],
+  [{ usedBytes: 9.99e6 }, ['warning']],
+  [{ usedBytes: 5e7, limitBytes: 0 }, []],
+  [{ users: 9_000 }, ['advice']],
+])('a primary that uses %o of its limits gets %o, and its standby nothing', (used, severities) => {
+  const usage = { usedBytes: 0, limitBytes: 1e7, users: 1, tokens: [], ...used };
+  expect(assess(primary({ usage })).findings).toMatchObject(
+    severities.map(severity => ({ severity, area: 'limit' })),
+  );
+  expect(assess({ ...standby(), usage }).findings).toEqual([]);
+});

@@ -1,0 +1,85 @@
+/** Decides which limits and expiries are near enough for `status` to name them. Pure. */
+import { momentText } from '../../base/moment.ts';
+import { bytesText } from '../../base/quantities.ts';
+import {
+  type ExpiringToken,
+  expiredTokenShownMs,
+  expiryWarningMs,
+  type TenantUsage,
+  usersMax,
+  warningShare,
+} from '../../base/tenant-usage.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+import type { Problem } from './problem.ts';
+
+export interface LimitWarning extends Problem {
+  /** Clients are being refused, so an operator must act now. */
+  readonly isUrgent: boolean;
+}
+
+interface Validity {
+  readonly from: Date;
+  readonly to: Date;
+}
+
+/** With less room than this, a write of one small row can fail. */
+const fullWithinBytes = 32_768;
+
+export const countWarnings = (what: string, used: number, max: number, nextStep: string): LimitWarning[] =>
+  used < max * warningShare
+    ? []
+    : [{ problem: `${what}: ${used}, with a limit of ${max}`, nextStep, isUrgent: false }];
+
+const expiryText = (expireTime: number, now: number): string =>
+  `${expireTime > now ? 'expires' : 'expired'} at ${momentText(expireTime)}`;
+
+/** `now` is in microseconds, here and below. A token may be meant to expire, so it is never urgent. */
+export function tokenWarnings(
+  tokens: readonly ExpiringToken[],
+  now: number,
+  tenant?: string,
+): LimitWarning[] {
+  const [kind, option] = tenant === undefined ? ['API token', ''] : ['token', ` --tenant ${tenant}`];
+  return tokens
+    .filter(({ expireTime }) => expireTime - now < expiryWarningMs * 1_000)
+    .filter(({ expireTime }) => now - expireTime < expiredTokenShownMs * 1_000)
+    .map(({ name, expireTime }) => ({
+      problem: `${kind} ${name} ${expiryText(expireTime, now)}`,
+      nextStep: `If it is in use, replace it: obstandby token create NAME${option}; then obstandby token revoke ${name}${option}`,
+      isUrgent: false,
+    }));
+}
+
+/** A short-lived certificate is normally renewed shortly before it expires. */
+export const expiresSoon = ({ from, to }: Validity, now: number): boolean =>
+  to.getTime() - now / 1_000 < Math.min(expiryWarningMs, (to.getTime() - from.getTime()) / 4);
+
+export function certificateWarnings(what: string, validity: Validity, now: number): LimitWarning[] {
+  if (!expiresSoon(validity, now)) return [];
+  const expireTime = validity.to.getTime() * 1_000;
+  const nextStep = 'Replace its files with renewed ones; no restart is needed.';
+  return [{ problem: `${what} ${expiryText(expireTime, now)}`, nextStep, isUrgent: expireTime <= now }];
+}
+
+/** Only the primary's site can act on them. */
+export function tenantWarnings({ name, role, usage }: TenantInfo, now: number): LimitWarning[] {
+  if (usage === undefined || role !== 'PRIMARY') return [];
+  const dropUsers = `Remove those that are unused or expired; see obstandby token list --tenant ${name}`;
+  return [
+    ...sizeWarnings(name, usage),
+    ...countWarnings('users and tokens', usage.users, usersMax, dropUsers),
+    ...tokenWarnings(usage.tokens, now, name),
+  ];
+}
+
+function sizeWarnings(name: string, { usedBytes, limitBytes }: TenantUsage): LimitWarning[] {
+  if (limitBytes === 0 || usedBytes < limitBytes * warningShare) return [];
+  const isFull = limitBytes - usedBytes < Math.max(fullWithinBytes, limitBytes / 100);
+  return [
+    {
+      problem: `it is ${isFull ? 'full' : 'nearly full'}: it uses ${bytesText(usedBytes)}, and its size limit is ${bytesText(limitBytes)}`,
+      nextStep: `Delete rows, or raise the limit: obstandby tenant limit ${name} --size SIZE`,
+      isUrgent: isFull,
+    },
+  ];
+}

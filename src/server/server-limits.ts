@@ -1,0 +1,66 @@
+/** Collects what one server has near a limit or an expiry. Every server also reports the site's own. */
+import {
+  certificateWarnings,
+  countWarnings,
+  type LimitWarning,
+  tokenWarnings,
+} from '../api/status/limit-warnings.ts';
+import type { TokenInfo } from '../api/cluster/token-types.ts';
+import { apiTokensMax } from '../base/limits.ts';
+import { namedTenantsMax, tenantsMax } from '../cluster/limits.ts';
+import type { MysqlFrontEnd } from '../sql/front-end.ts';
+import type { Renewable } from './security/certificates.ts';
+
+interface ServerUsage {
+  readonly address: string;
+  readonly tenants: number;
+  readonly tokens: readonly TokenInfo[];
+  readonly certificates: readonly (Renewable | null)[];
+  readonly frontEnd: Pick<MysqlFrontEnd, 'connectionCount' | 'connectionsOfTenant' | 'limits'>;
+}
+
+export function serverWarnings(usage: ServerUsage, now: number): LimitWarning[] {
+  const { address, tenants, tokens, certificates, frontEnd } = usage;
+  const { connectionsMax, tenantConnectionsMax } = frontEnd.limits;
+  const raise = (key: string): string =>
+    `Use smaller connection pools, or raise ${key} in its configuration.`;
+  return [
+    ...countWarnings(
+      'Tenants of this site',
+      tenants,
+      tenantsMax,
+      'Drop unused ones, or create new ones at another site.',
+    ),
+    ...countWarnings(
+      'API tokens',
+      tokens.length,
+      apiTokensMax,
+      'Revoke those that are unused or expired; see obstandby token list',
+    ),
+    ...tokenWarnings(
+      tokens.map(({ name, expireTime = Number.POSITIVE_INFINITY }) => ({ name, expireTime })),
+      now,
+    ),
+    ...certificates.flatMap(each =>
+      each?.validity
+        ? certificateWarnings(`The ${each.listener} certificate of ${address}`, each.validity, now)
+        : [],
+    ),
+    ...countWarnings(
+      `SQL connections at ${address}`,
+      frontEnd.connectionCount,
+      connectionsMax,
+      raise('sql.connectionsMax'),
+    ),
+    ...[...frontEnd.connectionsOfTenant]
+      .flatMap(([tenant, count]) =>
+        countWarnings(
+          `SQL connections to ${tenant} at ${address}`,
+          count,
+          tenantConnectionsMax,
+          raise('sql.connectionsPerTenantMax'),
+        ),
+      )
+      .slice(0, namedTenantsMax),
+  ];
+}
