@@ -13,7 +13,7 @@
  * again from the milestones, which have no gaps from the first. This needs no clock, hint or LIST, only the
  * read-after-write consistency that `putIfAbsent` already requires.
  *
- * Maintains H3, H4 and H8. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
+ * Maintains H3 and H4. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
