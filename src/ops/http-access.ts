@@ -30,7 +30,7 @@ const cookieName = ({ headers }: HttpRequest): string =>
   `obstandby_session_${/:(\d+)$/.exec(headers.host ?? '')?.[1] ?? 'default'}`;
 
 /** The name of the data directory's token in messages and audit records. No named token can have it. */
-const ownTokenName = '(http.token)';
+export const ownTokenName = '(http.token)';
 
 export class HttpAccess {
   readonly #secret: string;

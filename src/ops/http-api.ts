@@ -31,10 +31,11 @@ import type { ConfigServer } from './config-server/config-server.ts';
 import { addConfigServerRoutes } from './config-server/http-routes.ts';
 import type { Monitor } from './dashboard/monitor.ts';
 import { addDashboardRoutes } from './dashboard/routes.ts';
-import { HttpAccess } from './http-access.ts';
+import { HttpAccess, ownTokenName } from './http-access.ts';
 import { started } from './http-checks.ts';
 import { apiAliveMs, httpBodyBytesMax, httpHandshakeMs, httpRequestMs } from './limits.ts';
 import { addProbes, type ProbeBackend } from './probes.ts';
+import { recoverableChanges } from './token-reach.ts';
 import { addTransferRoutes, type Transfers } from './transfer-routes.ts';
 
 /** The server state and operations that requests are served from. */
@@ -62,6 +63,8 @@ export interface HttpApiOptions {
   readonly tls?: Omit<ServerTls, 'authorities'>;
   /** The token is never logged. */
   readonly token: string;
+  /** Named tokens may make only the changes in `token-reach.ts`. */
+  readonly restrictTokens?: boolean;
   readonly backend: HttpApiBackend;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -86,6 +89,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   OBS_API_LOGIN_EXPIRED: 401,
   OBS_API_FORBIDDEN: 403,
   OBS_API_SCOPE: 403,
+  OBS_API_TOKEN_RESTRICTED: 403,
   OBS_SERVER_NO_SUCH_TENANT: 404,
   OBS_API_TOO_MANY_STREAMS: 429,
 };
@@ -218,6 +222,9 @@ export class HttpApi {
       const { changes } = operations[verb];
       const needs = !changes || sessionChanges.has(verb) ? 'session' : 'token';
       const { kind, token } = this.#access.check(request, needs, changes ? 'operate' : 'read');
+      const isRestricted = this.#options.restrictTokens === true && token.name !== ownTokenName;
+      if (isRestricted && changes && !recoverableChanges.has(verb))
+        throw new ObError('OBS_API_TOKEN_RESTRICTED', { name: token.name, verb });
       const parsed = operations[verb].input.safeParse(request.body ?? {});
       if (!parsed.success) {
         const problems = parsed.error.issues

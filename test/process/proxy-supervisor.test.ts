@@ -186,7 +186,8 @@ test('it stops cleanly, and serves from its cache when its only site is down', a
   for (let round = 0; round < 3; round++)
     await Promise.all(transactions.map(each => each.execute('SELECT 1')));
   const revoke = ['token', 'revoke', 'app', '--tenant', tenant, '--config', sites.b.configFile];
-  expect(await obstandby(...revoke)).toMatchObject({ code: 0 });
+  // The standby at the site that is down still has the token.
+  expect(await obstandby(...revoke)).toMatchObject({ code: 4 });
   for (const each of transactions) await expect(each.execute('SELECT 1')).rejects.toThrow(/token|session/);
   await expect(client.execute('SELECT 1')).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
   expect(await metrics()).toMatch(/^obstandby_proxy_config_server_up\{.*\} 0$/m);

@@ -134,6 +134,10 @@ export const serverErrors = {
     message: 'the request has no valid token',
     hint: 'Send "Authorization: Bearer <token>" with a token from obstandby token create, or with the content of http.token in the data directory.',
   },
+  OBS_API_TOKEN_RESTRICTED: {
+    message: "token '{name}' may not run {verb}, because this server sets http.restrictTokens",
+    hint: "Run the command on the server's machine with --config, which uses its http.token. Nothing was changed.",
+  },
   OBS_API_SCOPE: {
     message: "token '{name}' can only read",
     hint: 'Use a token with the scope operate: obstandby token create NAME --scope operate. Nothing was changed.',

@@ -70,7 +70,12 @@ export function addInvite(program: CliCommand): void {
     .description('Revoke an invitation; what has already joined with it stays')
     .examples('invite revoke 3f9c1a7e5b2d4c60')
     .runOnServer(async ({ api, output }, id: string) => {
+      const invitation = (await api.call('invitation-list', {})).find(each => each.id === id);
       await api.call('invitation-revoke', { id });
+      if (invitation?.state === 'used')
+        output.note(
+          `Warning: it was already used, and the ${invitation.kind} ${invitation.invitee} keeps its access until you remove it.`,
+        );
       output.result({ ok: true, id }, `Invitation ${id} revoked`);
     });
 }

@@ -173,6 +173,10 @@ export const configSchema = z.strictObject({
       tlsCaFile: filePath(
         'PEM CA certificates with which local commands verify this server. Not needed for a public CA or a self-signed certificate.',
       ),
+      restrictTokens: z.boolean().default(false).register(notes, {
+        description:
+          'Only http.token may drop, erase, purge, or change retention, pairings, servers and other settings. Named tokens may not.',
+      }),
     },
     'The admin API, /metrics and the dashboard.',
   ),

@@ -4,11 +4,12 @@ import type { Certificates } from '../security/certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
 
 export const httpListener = (
-  { host, port }: ServerConfig['http'],
+  { host, port, restrictTokens }: ServerConfig['http'],
   { http }: Certificates,
-): Pick<HttpApiOptions, 'host' | 'port' | 'tls'> => ({
+): Pick<HttpApiOptions, 'host' | 'port' | 'restrictTokens' | 'tls'> => ({
   host,
   port,
+  restrictTokens,
   ...(http === null ? {} : { tls: http.server }),
 });
 
