@@ -133,6 +133,11 @@ export const listedKeysMaxDefault = 1_000;
 export const listedBackupKeysMax = 64;
 /** A listing fails after this many consecutive pages without a new key. */
 export const emptyListPagesMax = 1_000;
+/** A listing of a bucket's versions: its first page, its pages, and the version ids that a reader keeps. */
+export const listedVersionsMin = 16;
+export const versionPagesMax = 100_000;
+export const knownVersionsMax = 100_000;
+export const copiedObjectsAtOnce = 8;
 
 // --- notification and polling ---
 export const archiverNoticeMs = 5;

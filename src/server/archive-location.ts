@@ -4,6 +4,7 @@ import { findTenant, type WantedTenant } from '../archive/archive-format.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
 import { type History, Inventory } from '../archive/catalogue/inventory.ts';
 import type { ArchiveHead } from '../archive/chain/archive-head.ts';
+import { type CopiedObjects, copyObjects } from '../archive/copy.ts';
 import { findSalvage } from '../archive/salvage.ts';
 import { parseStoreLocation } from '../archive/store/location.ts';
 import { openObjectStore } from '../archive/store/open.ts';
@@ -19,6 +20,26 @@ import { copyArchive } from '../replica/transfer/database-copy.ts';
 
 export { whyOutdated } from '../archive/catalogue/inventory.ts';
 export { takeTenant } from '../ops/site/restore-plan.ts';
+
+/** Copies a whole location. It needs no archive key. Throws OBS_ARCHIVE_*. */
+export async function copyLocation(
+  from: string,
+  to: string,
+  onProgress: (copied: CopiedObjects) => void,
+): Promise<CopiedObjects> {
+  const environment = { clock, random, variables: process.env, dataDirectory: null, isRaw: true };
+  if (parseStoreLocation(from, process.env).tenant !== null)
+    throw new ObError('OBS_CLI_USAGE', { what: 'a copy takes the whole location; leave out tenant=' });
+  // The timers of a retry would let the process exit.
+  using _keepAlive = setInterval(() => {}, 60_000);
+  const source = await openObjectStore(from, { ...environment, access: 'read' });
+  try {
+    const target = await openObjectStore(to, { ...environment, access: 'begin' });
+    return await copyObjects(source, target, onProgress).finally(() => target.close());
+  } finally {
+    await source.close();
+  }
+}
 
 /** Every method throws OBS_ARCHIVE_*. */
 export class ArchiveLocation implements AsyncDisposable {

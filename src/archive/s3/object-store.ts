@@ -14,6 +14,7 @@ import {
   GetBucketVersioningCommand,
   GetObjectCommand,
   ListObjectsV2Command,
+  ListObjectVersionsCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -28,6 +29,7 @@ import { retryDelayMs, type StoreSurroundings } from '../store/deadline.ts';
 import { printStoreLocation, type StoreAccess } from '../store/location.ts';
 import { S3Connection, type S3Location } from './connection.ts';
 import { type S3Failure, s3Failure } from './failure.ts';
+import { PastVersions } from './past-versions.ts';
 import { contentMd5, Transfer } from './transfer.ts';
 
 export interface S3StoreOptions extends StoreSurroundings {
@@ -43,6 +45,8 @@ export class S3ObjectStore implements ObjectStore {
   readonly #connection: S3Connection;
   readonly #bucket: string;
   readonly #prefix: string;
+  /** Set if the location has `as_of`. */
+  readonly #past: PastVersions | null;
   #versioning: Promise<boolean> | undefined;
 
   constructor(options: S3StoreOptions) {
@@ -52,10 +56,23 @@ export class S3ObjectStore implements ObjectStore {
     this.#prefix = location.prefix === '' ? '' : `${location.prefix}/`;
     this.name = printStoreLocation(location);
     this.#connection = new S3Connection(location, region);
+    this.#past =
+      location.asOf === undefined
+        ? null
+        : new PastVersions(this.name, location.asOf / 1_000, request =>
+            this.#retrying('ListBucketVersions', transfer =>
+              this.#connection.client.send(
+                new ListObjectVersionsCommand({ Bucket: this.#bucket, ...request }),
+                transfer.options,
+              ),
+            ),
+          );
   }
 
   /** The bucket exists, or is created if the location says create=true. */
   async preflight(access: StoreAccess): Promise<void> {
+    if (access !== 'read') this.#mustBeWritable();
+    await this.#mustHavePast();
     try {
       await this.list(tenantsPrefix, { max: 1 });
     } catch (error) {
@@ -63,6 +80,24 @@ export class S3ObjectStore implements ObjectStore {
       if (!mayCreate || !isObError(error, 'OBS_ARCHIVE_NO_DESTINATION')) throw error;
       await this.#retrying('CreateBucket', transfer => this.#createBucket(transfer));
     }
+  }
+
+  #mustBeWritable(): void {
+    if (this.#past !== null) throw new ObError('OBS_ARCHIVE_READ_ONLY', { dest: this.name });
+  }
+
+  async #mustHavePast(): Promise<void> {
+    const { location, clock } = this.#options;
+    if (location.asOf === undefined) return;
+    const invalid = (why: string): ObError =>
+      new ObError('OBS_ARCHIVE_URI_INVALID', {
+        location: this.name,
+        why,
+        nextStep: 'To read the bucket as it is now, leave out as_of.',
+      });
+    if (location.asOf > clock.wall()) throw invalid('as_of is in the future');
+    if (!(await this.#retrying('GetBucketVersioning', transfer => this.#mayKeepVersions(transfer))))
+      throw invalid('as_of needs a bucket with versioning');
   }
 
   async #createBucket(transfer: Transfer): Promise<void> {
@@ -79,20 +114,23 @@ export class S3ObjectStore implements ObjectStore {
     }
   }
 
-  async get(key: string): Promise<Uint8Array | undefined> {
-    checkKey(key);
-    return this.#retrying(`GET ${key}`, transfer => this.#get(key, transfer));
+  get(key: string): Promise<Uint8Array | undefined> {
+    return this.#read(key);
   }
 
   async getRange(key: string, start: number, length: number): Promise<Uint8Array | undefined> {
+    return length === 0 ? new Uint8Array(0) : this.#read(key, `bytes=${start}-${start + length - 1}`);
+  }
+
+  async #read(key: string, range?: string): Promise<Uint8Array | undefined> {
     checkKey(key);
-    if (length === 0) return new Uint8Array(0);
-    const range = `bytes=${start}-${start + length - 1}`;
-    return this.#retrying(`GET ${key}`, async transfer => {
+    const version = await this.#past?.versionOf(this.#prefix + key);
+    if (this.#past !== null && version === undefined) return undefined;
+    return this.#retrying(`${version === undefined ? 'GET' : 'GetObjectVersion'} ${key}`, async transfer => {
       try {
-        return await this.#get(key, transfer, range);
+        return await this.#get(key, transfer, range, version);
       } catch (error) {
-        if (s3Failure(error).status === 416) return new Uint8Array(0);
+        if (range !== undefined && s3Failure(error).status === 416) return new Uint8Array(0);
         throw error;
       }
     });
@@ -100,6 +138,7 @@ export class S3ObjectStore implements ObjectStore {
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<'created' | 'exists'> {
     checkKey(key);
+    this.#mustBeWritable();
     const { clock, random, timing } = this.#options;
     const giveUpAt = clock.now() + timing.operationMs;
     let why = 'no response';
@@ -119,11 +158,13 @@ export class S3ObjectStore implements ObjectStore {
 
   async put(key: string, bytes: Uint8Array, sha256?: string): Promise<void> {
     checkKey(key);
+    this.#mustBeWritable();
     await this.#retrying(`PUT ${key}`, transfer => this.#put(key, bytes, false, transfer, sha256));
   }
 
   async delete(key: string): Promise<void> {
     checkKey(key);
+    this.#mustBeWritable();
     await this.#retrying(`DELETE ${key}`, async transfer => {
       const command = new DeleteObjectCommand({ Bucket: this.#bucket, Key: this.#prefix + key });
       await this.#connection.client.send(command, transfer.options);
@@ -132,6 +173,14 @@ export class S3ObjectStore implements ObjectStore {
 
   async list(prefix: string, options: { after?: string; max?: number } = {}): Promise<string[]> {
     const max = options.max ?? listedKeysMaxDefault;
+    if (this.#past !== null) {
+      const found = await this.#past.list(
+        this.#prefix + prefix,
+        options.after ? this.#prefix + options.after : '',
+        max,
+      );
+      return found.map(key => key.slice(this.#prefix.length));
+    }
     const keys: string[] = [];
     let token: string | undefined;
     // A truncated page may be short or empty, for example where the bucket has many delete markers.
@@ -167,10 +216,16 @@ export class S3ObjectStore implements ObjectStore {
     return Promise.resolve();
   }
 
-  async #get(key: string, transfer: Transfer, range?: string): Promise<Uint8Array | undefined> {
+  async #get(
+    key: string,
+    transfer: Transfer,
+    range?: string,
+    version?: string,
+  ): Promise<Uint8Array | undefined> {
     const command = new GetObjectCommand({
       Bucket: this.#bucket,
       Key: this.#prefix + key,
+      VersionId: version,
       ...(range === undefined ? {} : { Range: range }),
     });
     try {
@@ -315,7 +370,8 @@ export class S3ObjectStore implements ObjectStore {
     if (cause === 'region')
       return new ObError('OBS_ARCHIVE_WRONG_REGION', { ...details, region: this.#connection.region });
     if (cause !== 'permission') return new ObError('OBS_ARCHIVE_DENIED', details);
-    const permission = permissions[what.split(' ')[0] ?? ''] ?? `s3:${what}`;
+    const [action = ''] = what.split(' ');
+    const permission = permissions[action] ?? `s3:${action}`;
     const nextStep = `Grant these credentials ${permission} for ${this.#bucket}/${this.#prefix}*, or use other credentials.`;
     return new ObError('OBS_ARCHIVE_DENIED', { ...details, nextStep });
   }

@@ -7,10 +7,12 @@
  * `host=` is OceanBase's name for the endpoint. Keys may instead come from AWS_ACCESS_KEY_ID and
  * AWS_SECRET_ACCESS_KEY, but only for the endpoint in AWS_ENDPOINT_URL_S3: a tenant's administrator can
  * specify any other endpoint and would receive them. `tenant=` selects one of several tenants in an archive,
- * by name, or by incarnation if several had that name. The printed form never includes keys.
+ * by name, or by incarnation if several had that name. `as_of=` reads a versioned bucket as it was at a time.
+ * The printed form never includes keys.
  */
 import { ObError } from '../../base/errors.ts';
 import { locationForms, locationUri } from '../../base/location.ts';
+import { momentText, parseMoment } from '../../base/moment.ts';
 
 interface S3Credentials {
   readonly accessKeyId: string;
@@ -48,6 +50,8 @@ export type StoreLocation =
       readonly region: string | null;
       /** By default, path style is used only if an endpoint is given. */
       readonly pathStyle?: boolean;
+      /** The time, in microseconds, of the bucket's past state to read. */
+      readonly asOf?: number;
       readonly keyFile?: string;
       /** If null, the SDK looks for credentials on this machine (instance role, shared file). */
       readonly credentials: S3Credentials | null;
@@ -64,6 +68,7 @@ const publicKeys = new Set([
   's3_region',
   'path_style',
   'delete_mode',
+  'as_of',
 ]);
 const s3Keys = new Set([...publicKeys, 'access_id', 'access_key'].filter(key => key !== 'mode'));
 
@@ -116,11 +121,20 @@ export function parseStoreLocation(
     endpoint,
     region: region ?? environment['AWS_REGION'] ?? environment['AWS_DEFAULT_REGION'] ?? null,
     ...(pathStyle === undefined ? {} : { pathStyle: pathStyle === 'true' }),
+    ...asOf(parameters.get('as_of'), invalid),
     ...encryption,
     credentials: credentials ?? ownCredentials(environment),
     create,
     tenant,
   };
+}
+
+function asOf(text: string | undefined, invalid: (why: string) => ObError): { asOf?: number } {
+  if (text === undefined) return {};
+  const moment = parseMoment(text);
+  if (moment?.hasZone !== true)
+    throw invalid('as_of must be a time with a zone, such as 2026-12-18T15:13:00Z');
+  return { asOf: moment.micros };
 }
 
 function directoryOf(
@@ -144,12 +158,17 @@ function directoryOf(
 }
 
 /** For people: without keys. */
-export const printStoreLocation = (location: StoreLocation): string =>
-  location.kind === 'file'
-    ? `file://${location.directory}`
-    : `s3://${location.bucket}${location.prefix === '' ? '' : `/${location.prefix}`}${
-        location.endpoint === null ? '' : `?endpoint=${location.endpoint}`
-      }`;
+export function printStoreLocation(location: StoreLocation): string {
+  if (location.kind === 'file') return `file://${location.directory}`;
+  const { bucket, prefix, endpoint, asOf: time } = location;
+  const query = [
+    endpoint === null ? [] : `endpoint=${endpoint}`,
+    time === undefined ? [] : `as_of=${momentText(time)}`,
+  ]
+    .flat()
+    .join('&');
+  return `s3://${bucket}${prefix === '' ? '' : `/${prefix}`}${query === '' ? '' : `?${query}`}`;
+}
 
 /**
  * Any text of a location, for people: without user info, and with those parameters only that are known to be

@@ -1,12 +1,12 @@
 /** Validates object store keys: relative, plain characters only, and no empty or hidden path components. */
 import { assert } from '../../base/assert.ts';
 
-/** Asserts that `key` consists of `[A-Za-z0-9._=-]` parts joined by `/`, none starting with a dot. */
+/** Whether `key` consists of `[A-Za-z0-9._=-]` parts joined by `/`, none starting with a dot. */
+export const isKey = (key: string): boolean =>
+  key.length <= 512 && /^[A-Za-z0-9_=-][A-Za-z0-9._=-]*(\/[A-Za-z0-9_=-][A-Za-z0-9._=-]*)*$/.test(key);
+
 export function checkKey(key: string): void {
-  assert(
-    key.length <= 512 && /^[A-Za-z0-9_=-][A-Za-z0-9._=-]*(\/[A-Za-z0-9_=-][A-Za-z0-9._=-]*)*$/.test(key),
-    `a store key: ${key}`,
-  );
+  assert(isKey(key), `a store key: ${key}`);
 }
 
 /** One copy, and a plain array rather than a Buffer. */

@@ -20,6 +20,8 @@ export interface StoreEnvironment {
   readonly dataDirectory: string | null;
   readonly timing?: StoreTiming;
   readonly access: StoreAccess;
+  /** Objects are read and written as they are stored, whatever key the location names. */
+  readonly isRaw?: boolean;
   /** When each store last passed the concurrent write probe. All opens on a server share this map. */
   readonly probedAt?: Map<string, number>;
 }
@@ -32,7 +34,8 @@ export interface StoreEnvironment {
  */
 export async function openObjectStore(location: string, environment: StoreEnvironment): Promise<ObjectStore> {
   const parsed = parseStoreLocation(location, environment.variables);
-  const key = parsed.keyFile === undefined ? null : await ArchiveKey.read(parsed.keyFile);
+  const key =
+    parsed.keyFile === undefined || environment.isRaw === true ? null : await ArchiveKey.read(parsed.keyFile);
   const store =
     parsed.kind === 'file'
       ? await existingFileStore(parsed, environment)

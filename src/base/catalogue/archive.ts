@@ -31,6 +31,14 @@ export const archiveErrors = {
     message: 'access to archive {dest} was denied: {why}',
     hint: 'Check the credentials or the owner and mode of the directory, then set LOG_ARCHIVE_DEST again.',
   },
+  OBS_ARCHIVE_READ_ONLY: {
+    message: 'archive {dest} is a past state of its bucket, and cannot be written',
+    hint: 'Copy it to an empty location, and use that: obstandby archive copy --from URI --to URI.',
+  },
+  OBS_ARCHIVE_COPY_REFUSED: {
+    message: 'the archive cannot be copied to {dest}: {why}',
+    hint: 'Copy to an empty location outside the source. If a site still writes to the source, stop it, or add as_of=TIME for a versioned bucket.',
+  },
   OBS_ARCHIVE_WRONG_REGION: {
     message: 'archive {dest} is not in region {region}: {why}',
     hint: "Add the bucket's region to the location (region=NAME), or set AWS_REGION for the server.",

@@ -1,4 +1,4 @@
-/** `obstandby archive dest|start|stop|defer|enable|status|list|verify|purge`: log archiving. */
+/** `obstandby archive dest|start|stop|defer|enable|status|list|verify|copy|purge`: log archiving. */
 import type { OperationResult } from '../../api/operations.ts';
 import { isGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
@@ -140,6 +140,26 @@ export function addArchive(program: CliCommand): void {
         if (!isObError(error, 'OBS_ARCHIVE_TENANT_AMBIGUOUS')) throw error;
       }
       return inspectLocation('verify', output, from, name, options);
+    });
+
+  archive
+    .command('copy')
+    .requiredOption('--from <uri>', 'an archive that is not in use, or a versioned bucket with as_of=TIME')
+    .requiredOption('--to <uri>', 'an empty location; repeat the command to continue')
+    .option('--json', 'print the result as one line of JSON')
+    .description('Copy a whole archive, or a past state of its bucket, without a server')
+    .examples("archive copy --from 's3://backups/site-a?as_of=2026-12-18T15:13:00Z' --to s3://backups/site-c")
+    .run(async (output, { from, to }: { from: string; to: string }) => {
+      const { copyLocation } = await import('../../server/archive-location.ts');
+      const { objects, bytes } = await copyLocation(from, to, copied => {
+        if (copied.objects % 1_000 === 0)
+          output.note(`${copied.objects} objects, ${bytesText(copied.bytes)}`);
+      });
+      output.result(
+        { ok: true, objects, bytes },
+        `Copied ${objects} objects (${bytesText(bytes)}) to ${publicLocation(to)}`,
+      );
+      return 0;
     });
 
   withSelection(withTarget(archive.command('purge')))

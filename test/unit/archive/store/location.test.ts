@@ -16,6 +16,17 @@ test('a directory is absolute, not the root, and may be created', () => {
   });
 });
 
+test('as_of is a time with a zone, for a bucket, and is shown', () => {
+  const location = parseStoreLocation('s3://bucket/a?as_of=2026-12-18T17:13:00+02:00', {});
+  expect(printStoreLocation(location)).toBe('s3://bucket/a?as_of=2026-12-18T15:13:00Z');
+  for (const text of [
+    's3://bucket?as_of=2026-12-18T15:13:00',
+    's3://bucket?as_of=',
+    '/a?as_of=2026-12-18T15:13:00Z',
+  ])
+    expect(() => parseStoreLocation(text, {})).toThrow('as_of');
+});
+
 test("OceanBase's words for endpoint and keys are understood", () => {
   const text = 's3://bucket/a/b?host=s3.example.com&access_id=AK&access_key=a+b/c%3D&s3_region=eu-1';
   const location = parseStoreLocation(text, {});
