@@ -14,8 +14,8 @@ type Value = string | number | Buffer | null;
 const cellText = (value: Value): string =>
   Buffer.isBuffer(value) ? `x'${value.toString('hex')}'` : String(value ?? 'NULL');
 
-/** Matches text whose first line ends the shell. */
-const quitLine = /^\s*\.?(quit|exit)[ \t]*[\r\n]/;
+const afterCommentLines = (text: string): string => text.replace(/^\s*(?:(?:--|#)[^\n]*\n\s*)*/, '');
+const startsWithQuit = (text: string): boolean => /^\.?(quit|exit)[ \t]*[\r\n]/.test(afterCommentLines(text));
 
 export function throwSqlError(error: unknown): never {
   const { errno, message } = error as { errno?: number; message: string };
@@ -59,7 +59,7 @@ export class SqlShell {
         this.#output.error(error);
         this.#reader = new ScriptReader(() => this.#mode);
       }
-      lines.setPrompt(this.#reader.pending.trim() === '' ? prompt : '...> ');
+      lines.setPrompt(afterCommentLines(this.#reader.pending) === '' ? prompt : '...> ');
       lines.prompt();
     }
     await this.#runAll(this.#reader.end());
@@ -68,10 +68,10 @@ export class SqlShell {
   /** Returns false at `quit`. */
   async #runAll(statements: Iterable<string>): Promise<boolean> {
     for (const sql of statements) {
-      if (quitLine.test(`${sql}\n`)) return false;
+      if (startsWithQuit(`${sql}\n`)) return false;
       await this.#run(sql);
     }
-    return !quitLine.test(this.#reader.pending);
+    return !startsWithQuit(this.#reader.pending);
   }
 
   async #run(sql: string): Promise<void> {

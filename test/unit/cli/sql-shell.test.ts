@@ -63,7 +63,7 @@ describe.each([
   });
 });
 
-test.each(['quit\n', '.exit;', 'exit\r\n'])('%j ends the shell', async quit => {
+test.each(['quit\n', '.exit;', '# done\r\nexit\r\n'])('%j ends the shell', async quit => {
   await shell(`${insert('1')}\n${quit}${insert('2')}`);
   expect(await stored()).toEqual(['1']);
 });
