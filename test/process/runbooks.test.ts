@@ -10,6 +10,8 @@ import { delimiter, dirname, join } from 'node:path';
 import Database from 'better-sqlite3';
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
+import { listAll } from '../../src/archive/store/listing.ts';
+import { openObjectStore } from '../../src/archive/store/open.ts';
 import { must } from '../../src/base/assert.ts';
 import { TaskLimiter } from '../../src/base/task-limiter.ts';
 import { ApiClient } from '../../src/client/api-client.ts';
@@ -21,7 +23,10 @@ import { program } from '../../src/lab/local-process.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { startMinio } from '../../src/lab/minio.ts';
 import { pairSites, sitePassword as rootPassword } from '../../src/lab/paired-sites.ts';
-import { obstandby } from '../support/command.ts';
+import { nodeClock as clock } from '../../src/platform/clock.ts';
+import { nodeRandom as random } from '../../src/platform/random.ts';
+import { obstandby, runProgram } from '../support/command.ts';
+import { createLockedBucket } from '../support/locked-bucket.ts';
 import { isPresent } from '../support/requirement.ts';
 import { until } from '../support/wait.ts';
 
@@ -232,5 +237,69 @@ test.skipIf(!isPresent('the restore of a site', ['minio']))(
       ).toEqual(rows);
       client.close();
     }
+  },
+);
+
+test.skipIf(!isPresent('the restore from a locked bucket', ['minio']))(
+  'The archive was deleted or overwritten',
+  { tags: 'shard2', timeout: 300_000 },
+  async () => {
+    const { directory, blocks, next } = follow('The archive was deleted or overwritten');
+    await using minio = await startMinio(directory);
+    await createLockedBucket(minio, 'locked');
+    writeFileSync(join(directory, 'key'), randomBytes(32).toString('hex'), { mode: 0o600 });
+    const [old, ARCHIVE] = ['site-a', 'site-c'].map(
+      prefix => `${minio.location(`locked/${prefix}`)}&key_file=${join(directory, 'key')}`,
+    );
+    const settings = { archive: { inlineLog: 'new' }, tenant: { coolAfterMs: 3_000 } };
+    const [a, c] = ['site-a', 'site-c'].map(name => new LocalSite(name, directory, process.env, settings));
+    onTestFinished(async () => void (await Promise.all([a.kill(), c.kill()])));
+    await Promise.all([a.start(), c.start()]);
+    await a.api.call('archive-default', { dest: old });
+    const names = ['erased', 'overwritten'];
+    const untilArchived = (site: LocalSite) =>
+      until('the archive has every commit', async () =>
+        (await site.api.call('tenant-list', {})).every(
+          ({ archive, log }) => archive?.lastBackupTime && archive.archivedLsn === log.endLsn,
+        ),
+      );
+    for (const name of names) {
+      await a.api.call('tenant-create', { name, rootPassword });
+      await sql(a, name, create, insert(name));
+    }
+    await untilArchived(a);
+    await until(
+      'the catalogue has both',
+      async () =>
+        !/catalogue/.test((await runProgram(['archive', 'list', '--from', old], process.env)).output),
+    );
+    const variables = { PAST: `${old}&as_of=${new Date().toISOString()}`, ARCHIVE, T: 'erased' };
+
+    await a.api.call('tenant-erase', { name: 'erased', planOnly: false });
+    await a.kill();
+    const bucket = await openObjectStore(minio.location('locked/site-a'), {
+      clock,
+      random,
+      variables: {},
+      dataDirectory: null,
+      access: 'write',
+    });
+    for (const [index, key] of (await listAll(bucket, '')).entries())
+      await (index % 2 === 0 ? bucket.delete(key) : bucket.put(key, randomBytes(9)));
+    await bucket.close();
+
+    expect(await next(variables)).toMatch(/erased +done[^]*overwritten +done/);
+    await next(variables);
+    expect(await sql(c, 'erased_copy')).toEqual(['erased']);
+    await c.api.call('tenant-drop', { name: 'erased_copy', force: true });
+    await next(variables);
+    expect(blocks).toEqual([]);
+    for (const name of names) expect(await sql(c, name, insert('then'))).toEqual([name, 'then']);
+    await untilArchived(c);
+    await runProgram(
+      ['tenant', 'export', '--all', '--from', ARCHIVE, '--to', join(directory, 'files')],
+      process.env,
+    );
+    for (const name of names) expect(rowsIn(join(directory, 'files', `${name}.db`))).toEqual([name, 'then']);
   },
 );
