@@ -75,6 +75,10 @@ export interface TenantInfo {
   readonly dormant?: 'unopened' | 'unelected';
   /** Present while the tenant is cold: no replica runs until requested. The other fields are current. */
   readonly cold?: true;
+  /** Present for some seconds after it was cold, until it serves or follows. No action is required. */
+  readonly waking?: true;
+  /** Why an idle tenant has not become cold. The wording may change. */
+  readonly staysWarm?: string;
   /** Present if a cold tenant is known to have no column families. */
   readonly lacksFamilies?: true;
   /** The size of the database, free pages included. Absent if it is not known. */

@@ -66,7 +66,7 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
     if (tenant.status === 'CREATING' && down.length === 0) add(`${name} is still being created`);
     else if (gone.length * 2 >= full.length)
       add(`${name} has no leader: ${start}a majority of its full replicas must be running`);
-    else if (!present.some(replica => replica.dormant === true))
+    else if (!present.some(replica => replica.dormant === true || replica.waking === true))
       add(`${name} has no leader: an election is in progress`);
   }
   return steps;

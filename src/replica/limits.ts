@@ -140,3 +140,7 @@ export const waiverCallMs = 10_000;
 export const replayPauseMsMax = 250;
 /** Changed pages that are remembered for a columnstore. Beyond this it compares all pages. */
 export const watchedPagesMax = 1_048_576;
+/** A cold tenant that does not serve this long after its replica opened needs attention. */
+export const wakingMsMax = 10_000;
+/** A lasting failure of background work is logged again after this long. */
+export const sameFailureLoggedMs = 600_000;

@@ -48,9 +48,18 @@ export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo
   };
   const info: TenantInfo = replica.log.isDormant ? { ...known, dormant: 'unelected' } : known;
   const { damageInfo: damage, damagesFound } = replica;
-  if (damage === null) return withLease(host, { ...info, damagesFound });
+  if (damage === null) return withLease(host, { ...info, damagesFound, ...coolingInfo(userTenant, info) });
   const writesRefused = info.role === 'PRIMARY' ? damage.message : info.writesRefused;
   return { ...info, damagesFound, damage, writesRefused, nextStep: damage.hint, settling: false };
+}
+
+function coolingInfo(
+  { wasJustCold, staysWarm }: UserTenant,
+  { settling, standby, nextStep }: TenantInfo,
+): Pick<TenantInfo, 'waking' | 'staysWarm'> {
+  const isConnecting = standby?.syncStatus === 'NOT AVAILABLE' && standby.source !== null;
+  if (wasJustCold && nextStep === null && (settling || isConnecting)) return { waking: true };
+  return staysWarm === null ? {} : { staysWarm };
 }
 
 function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: TenantLeader): TenantInfo {

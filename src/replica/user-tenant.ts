@@ -12,18 +12,23 @@ import type { StoredTenant } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
+import { wakingMsMax } from './limits.ts';
 import { ForkState } from './rejoin/fork-state.ts';
+import type { ReplicaFile } from './storage/replica-file.ts';
 import { type ReplicaBirth, userLogStream } from './storage/replica-log.ts';
 import { leadsElsewhere, TenantReplica } from './tenant-replica.ts';
 
 export class UserTenant {
   readonly record: StoredTenant;
   readonly replica: TenantReplica;
+  /** Why it has not become cold although it is idle. The cooler keeps this current. */
+  staysWarm: string | null = null;
   readonly #host: TenantHost;
   readonly #forkState: ForkState;
   /** The replica was dormant, and no request has come for it since. */
   #isNew = false;
   #election = { since: Number.NEGATIVE_INFINITY, ended: Promise.resolve() };
+  #coldUntil = Number.NEGATIVE_INFINITY;
   #closed = false;
   #usedAt: number;
   #usedEnd = -1;
@@ -41,7 +46,11 @@ export class UserTenant {
    * Recovers the replica; one that is alone leads when this resolves. `birth`: of a log that is made now.
    * Throws what the log, the engine and the store throw.
    */
-  static async open(host: TenantHost, record: StoredTenant, birth?: ReplicaBirth): Promise<UserTenant> {
+  static async open(
+    host: TenantHost,
+    record: StoredTenant,
+    birth?: ReplicaBirth & Pick<ReplicaFile, 'cold'>,
+  ): Promise<UserTenant> {
     // A standalone server has no remote leader to report the delay.
     const delayMs = host.cluster === null ? await delayOf(host, record) : null;
     const forkState = new ForkState(host, record);
@@ -67,6 +76,7 @@ export class UserTenant {
     forkState.start();
     const userTenant = new UserTenant(host, record, replica, forkState);
     userTenant.#isNew = birth?.late !== undefined;
+    if (birth?.cold !== undefined) userTenant.#coldUntil = host.clock.now();
     return userTenant;
   }
 
@@ -102,6 +112,11 @@ export class UserTenant {
   /** The replica is or was dormant, and has no leader yet. */
   get isWaking(): boolean {
     return this.log.isDormant || (this.#isNew && this.log.state().leader === null);
+  }
+
+  /** It was cold so recently that it may not have a leader or its source yet, and nothing has failed. */
+  get wasJustCold(): boolean {
+    return this.#host.clock.now() - this.#coldUntil <= wakingMsMax && this.replica.problem === null;
   }
 
   /** The replica leads, but has not taken its role yet. */

@@ -21,7 +21,6 @@ export const sessionVariableBytesMax = 16_777_216;
 export const replacedPieceBytes = 64;
 /** Character comparisons charged as one byte of that budget. A search can cost the product of the lengths. */
 export const searchStepsPerByte = 64;
-export const usersMax = 10_000;
 /** Characters in a user name. OceanBase allows 64, but some drivers send 96. */
 export const userNameLengthMax = 96;
 export const passwordLengthMax = 256;

@@ -8,18 +8,13 @@
 import type { Cell } from '../base/cell.ts';
 import { isSurvivable, ObError } from '../base/errors.ts';
 import type { Lsn } from '../base/scalars.ts';
+import { usersMax } from '../base/tenant-usage.ts';
 import { deriveScramKeys, type ScramVerifier, scramVerifierOf } from '../codec/scram.ts';
 import { doubleHash } from '../mysql/scrambles.ts';
 import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import { inWriteTransaction, withInternalSession } from './internal-session.ts';
-import {
-  passwordLengthMax,
-  rememberedUsersMax,
-  scramIterations,
-  userNameLengthMax,
-  usersMax,
-} from './limits.ts';
+import { passwordLengthMax, rememberedUsersMax, scramIterations, userNameLengthMax } from './limits.ts';
 import { storeDialectSql } from './native/tenant-dialect.ts';
 import { holds, type PrivilegeSet, parsePrivileges, privilegesText } from './privileges.ts';
 import { initializeWholeDoubles } from './whole-doubles.ts';

@@ -50,6 +50,8 @@ export interface ReplicaInfo {
   readonly dormant?: true;
   /** Present while the tenant is cold. `role` and `leader` then show which replica would be elected. */
   readonly cold?: true;
+  /** Present for some seconds after it was cold, unless it leads. */
+  readonly waking?: true;
   /** Why the replica failed to open, or null. It stays closed until an operator acts. */
   readonly failure: TenantInfo['failure'];
   /** Present while a page of the replica fails its checksum. */

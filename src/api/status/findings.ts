@@ -151,6 +151,7 @@ function tenantFinding(
     const nextStep = isStopped && role === 'PRIMARY' ? null : (info.nextStep ?? step);
     return newFinding(severity, 'tenant', { problem, nextStep }, name);
   };
+  if (info.waking) return found('advice', 'it was cold, and is waking');
   const problem = attention(info);
   if (problem !== '') return found(info.dormant === undefined ? 'critical' : 'warning', problem);
   if (info.aheadSeconds !== undefined) {

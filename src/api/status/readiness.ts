@@ -26,6 +26,7 @@ export function obstacleOf(info: TenantInfo): Obstacle | null {
   const { status, dormant, role, roleEpoch, failure, writesRefused, standby } = info;
   // A missing lease and a fenced copy are reported by automatic failover itself.
   if (status !== 'NORMAL' || dormant !== undefined || info.lacksLease || info.fenced) return null;
+  if (info.waking) return null;
   if (failure !== null) return { kind: 'closed', problem: 'it failed to open' };
   if (roleEpoch === 0) return { kind: 'closed', problem: 'it has no leader' };
   if (role === 'PRIMARY')

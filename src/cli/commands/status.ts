@@ -115,6 +115,7 @@ export function addStatus(program: CliCommand): void {
           ...autoFailoverLines(autoFailover),
           ...siteLines(output, site, abridgeNames(output, unprotected)),
           ...pendingModeLines(output, tenants),
+          ...warmLines(tenants),
           ...archiveCostLines(tenants),
           ...steps.shown,
           ...steps.rest,
@@ -165,6 +166,12 @@ const siteLines = (output: Output, site: SiteInfo | null, unprotected: readonly 
   ...(site?.copies ?? []).map(({ tenant, step, detail }) => `Copying ${tenant} (${step}): ${detail}`),
   ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),
 ];
+
+const warmLines = (tenants: readonly TenantInfo[]): string[] =>
+  [...Map.groupBy(tenants, ({ staysWarm }) => staysWarm)].flatMap(([why, [first, ...others]]) => {
+    const more = others.length === 0 ? '' : ` and ${others.length} more`;
+    return why === undefined ? [] : `Idle but warm (${first?.name}${more}): ${why}`;
+  });
 
 function pendingModeLines(output: Output, tenants: readonly TenantInfo[]): string[] {
   const names = tenants.filter(({ protection }) => protection?.pending !== undefined).map(({ name }) => name);
@@ -273,6 +280,7 @@ function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly
     ['database', `applied to LSN ${info.applied.lsn}, durable to LSN ${info.applied.checkpointLsn}`],
     ['SCN', `sync ${info.syncScn}, replayable ${info.replayableScn}, readable ${info.readableScn}`],
   ];
+  if (info.staysWarm !== undefined) lines.push(['stays warm', info.staysWarm]);
   if (info.group !== undefined) lines.push(['group', `${info.group.name}: ${info.group.members.join(', ')}`]);
   if (info.protection !== undefined) lines.push(['protection', protectionText(info.protection)]);
   if (info.placement !== null) {

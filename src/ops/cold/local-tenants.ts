@@ -1,8 +1,8 @@
 /** Reports this server's cold replicas without waking them, and wakes those whose records are gone or due. */
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { unlessFailed } from '../../base/errors.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import {
   asFollower,
   type ColdStanding,
@@ -28,10 +28,12 @@ export class LocalColdTenants implements ColdReports {
   readonly #options: LocalColdTenantsOptions;
   /** What the reports of all tenants depended on at the last review. */
   #conditions = '';
+  readonly #failures: FailureLog;
   readonly #thawing = new Set<TenantId>();
 
   constructor(options: LocalColdTenantsOptions) {
     this.#options = options;
+    this.#failures = new FailureLog(options.host);
   }
 
   standing(id: TenantId): ColdStanding | null {
@@ -69,7 +71,9 @@ export class LocalColdTenants implements ColdReports {
     const { host, view } = this.#options;
     if (view.entries.get(id)?.role !== 'PRIMARY' || this.#thawing.has(id)) return;
     this.#thawing.add(id);
-    unlessFailed(host.store.startState(id, true)).then(() => this.#thawing.delete(id), host.onFatal);
+    this.#failures
+      .attempt('end the record of a tenant that another site asks for', host.store.startState(id, true))
+      .then(() => this.#thawing.delete(id), host.onFatal);
   }
 
   /** Looks at these tenants, or at all if something has changed that concerns them all. */

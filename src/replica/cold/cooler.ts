@@ -13,7 +13,7 @@ import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import type { Ticket } from '../../archive/watermark/format.ts';
 import { coldWriterPrefix, QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
-import { unlessFailed } from '../../base/errors.ts';
+import { isSurvivable } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type NodeId, scn, type TenantId } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
@@ -25,6 +25,7 @@ import { tenantInfo } from '../tenant-info.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { mayCool } from './eligibility.ts';
+import { FailureLog } from './failure-log.ts';
 import { coolingsAtOnceMax } from './limits.ts';
 import { type ColdSnapshot, isHeard } from './report.ts';
 import type { ColdView } from './view.ts';
@@ -90,14 +91,18 @@ function backupOf({ archive }: TenantLeader): ColdBackup | undefined {
 
 export class Cooler {
   readonly #options: CoolerOptions;
+  readonly #failures: FailureLog;
   readonly #retryAt = new WeakMap<UserTenant, number>();
 
   constructor(options: CoolerOptions) {
     this.#options = options;
+    this.#failures = new FailureLog(options.host);
   }
 
   async sweep(): Promise<void> {
     const { host, registry, coolAfterMs } = this.#options;
+    for (const tenant of registry.userTenants)
+      if (tenant.idleMs < coolAfterMs || tenant.leadership === null) tenant.staysWarm = idleClientOf(tenant);
     const due = registry.userTenants.filter(
       tenant =>
         tenant.idleMs >= coolAfterMs &&
@@ -106,7 +111,7 @@ export class Cooler {
     );
     const work = async (): Promise<void> => {
       for (let tenant = due.pop(); tenant !== undefined; tenant = due.pop()) {
-        await succeeds(this.#coolPrimary(tenant));
+        await this.#attempt(tenant, 'cool a tenant', this.#coolPrimary(tenant));
         this.#retryAt.set(tenant, host.clock.now() + coolAfterMs / 4);
       }
     };
@@ -157,10 +162,19 @@ export class Cooler {
     const archived = backupOf(attempt.leader);
     let standbyTicket: Ticket | undefined;
     const coolStandby = async (token: string | null): Promise<boolean> => {
-      if (standby?.localTenant !== name) return standby === undefined;
-      const reply = await unlessFailed(
+      if (standby === undefined) return true;
+      if (standby.localTenant !== name) {
+        tenant.staysWarm = 'its standby has another name';
+        return false;
+      }
+      const reply = await this.#attempt(
+        tenant,
+        'ask a standby to cool',
         askStandby(standby.site, { name, incarnation, epoch, end, token, archived }),
       );
+      if (reply === false)
+        tenant.staysWarm =
+          'its standby is in use or cannot cool; see obstandby status and tenant.coolAfterMs at that site';
       if (typeof reply !== 'number') return reply === true;
       standbyTicket = archived && {
         writer: coldWriterOf(standby.site, archiveKeyOf(archived.location)),
@@ -201,17 +215,43 @@ export class Cooler {
 
   /** The leader's status, or null if the tenant stays warm. */
   #judge(attempt: Attempt): TenantInfo | null {
-    const { host, view, votersOf } = this.#options;
     const { tenant, leader, registered, peer } = attempt;
-    const { head } = view;
-    if (head === null || (peer !== null && !isHeard(head, peer, host.clock.wall()))) return null;
-    const { members, learners, degraded, arbiter } = tenant.log.state().config;
-    const isPlaced = votersOf(tenant.record.id)?.toSorted().join() === members.toSorted().join();
-    if (!isPlaced || learners.length + degraded.length > 0 || arbiter !== null) return null;
-    if (!this.#isUndisturbed(attempt)) return null;
-    const info = tenantInfo(host, tenant);
-    if (!mayCool({ view: leader.role.view(), info, registered, peer })) return null;
+    tenant.staysWarm = this.#obstacleTo(attempt);
+    if (tenant.staysWarm !== null) return null;
+    const info = tenantInfo(this.#options.host, tenant);
+    tenant.staysWarm = mayCool({ view: leader.role.view(), info, registered, peer })
+      ? null
+      : 'its role, standby or archive has work';
+    if (tenant.staysWarm !== null) return null;
     return tenant.engine.state().mayHaveFamilies ? info : { ...info, lacksFamilies: true };
+  }
+
+  /** The reasons to stay warm that the tenant's status does not show. */
+  #obstacleTo(attempt: Attempt): string | null {
+    const { host, view, votersOf, coolAfterMs } = this.#options;
+    const [{ tenant, peer }, { head }] = [attempt, view];
+    if (coolAfterMs === 0) return 'its primary could become cold, but tenant.coolAfterMs is 0 at this site';
+    if (head === null) return 'the root service does not respond';
+    if (peer !== null && !isHeard(head, peer, host.clock.wall()))
+      return 'the site of its other copy is not paired, does not respond, or runs a release before 0.4.0';
+    const { members, learners, degraded, arbiter } = tenant.log.state().config;
+    if (learners.length + degraded.length > 0 || arbiter !== null)
+      return 'it has an arbiter, or a read-only or columnstore replica';
+    if (votersOf(tenant.record.id)?.toSorted().join() !== members.toSorted().join())
+      return 'its replicas are being moved, or a server runs a release before 0.4.0';
+    return this.#isUndisturbed(attempt)
+      ? null
+      : 'its database has not closed (tenant.closeAfterMs), or is at work';
+  }
+
+  /** A failure only keeps the tenant warm. */
+  #attempt<Value>(tenant: UserTenant, what: string, work: Promise<Value>): Promise<Value | undefined> {
+    return work.catch((error: unknown) => {
+      if (!isSurvivable(error)) throw error;
+      this.#failures.note(what, error);
+      tenant.staysWarm = `the server failed to ${what} (${error.code}); see its log`;
+      return undefined;
+    });
   }
 
   #isUndisturbed({ tenant, leader, request }: Attempt): boolean {
@@ -241,7 +281,10 @@ export class Cooler {
     const info = this.#judge(attempt);
     if (info === null) return false;
     const entry = await propose({ ...intent, id, end, peer, revision: leader.role.view().row.revision });
-    if (entry === null) return false;
+    if (entry === null) {
+      tenant.staysWarm = 'the root service has declined to record it as cold';
+      return false;
+    }
     host.reached(`cold:proposed ${tenant.record.name}`);
     const isReady = (await before(entry)) && this.#isUndisturbed(attempt);
     if (!isReady || leader.role.view().writesRefused !== null) {
@@ -253,17 +296,24 @@ export class Cooler {
     const others = this.#askReplicas(tenant, { ...request, close });
     const closing = this.#close(tenant, close, others);
     host.reached(`cold:closing ${tenant.record.name}`);
-    const isClosed = (await succeeds(closing)) && (await others);
+    const isClosed = (await this.#attempt(tenant, 'close a replica', closing)) === true && (await others);
     host.reached(`cold:closed ${tenant.record.name}`);
-    const isCold = isClosed && tenant.log.state().maxLsn === end.lsn && (await succeeds(after(entry)));
+    const isCold =
+      isClosed &&
+      tenant.log.state().maxLsn === end.lsn &&
+      (await this.#attempt(tenant, 'mark a tenant as cold', after(entry))) === true;
     if (isCold) host.logger.info({ tenant: tenant.record.name }, 'tenant became cold');
     else registry.want(id, 'owed');
     return isCold;
   }
 
-  async #askReplicas({ replica }: UserTenant, request: ReplicaRequest): Promise<boolean> {
-    const asks = replica.otherMembers.map(node => succeeds(this.#options.askReplica(node, request)));
-    return (await Promise.all(asks)).every(Boolean);
+  async #askReplicas(tenant: UserTenant, request: ReplicaRequest): Promise<boolean> {
+    const asks = tenant.replica.otherMembers.map(node =>
+      this.#attempt(tenant, 'ask another replica to cool', this.#options.askReplica(node, request)),
+    );
+    if ((await Promise.all(asks)).every(reply => reply === true)) return true;
+    tenant.staysWarm ??= 'another replica is in use or behind, or its server has another tenant.coolAfterMs';
+    return false;
   }
 
   async #close(
@@ -309,5 +359,9 @@ export class Cooler {
   }
 }
 
-/** A failure only keeps the tenant warm. */
-const succeeds = async (work: Promise<unknown>): Promise<boolean> => (await unlessFailed(work)) === true;
+/** A client that uses the tenant needs no explanation, but one that only stays connected does. */
+function idleClientOf({ replica, leadership }: UserTenant): string | null {
+  if (leadership === null || !replica.hasEngine) return null;
+  const { isSuspended, sessions } = replica.engine.state();
+  return isSuspended && sessions > 0 ? 'a client or a proxy keeps a connection open' : null;
+}

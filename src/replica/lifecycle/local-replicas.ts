@@ -51,6 +51,7 @@ export interface LocalReplica {
   readonly damage?: TenantInfo['failure'];
   /** The replica waits to be opened after a start, or for its turn to elect a leader. */
   readonly isDormant?: boolean;
+  readonly wasJustCold?: boolean;
   /** Set while it is cold. The server that would be elected then stands in for the leader in all reports. */
   readonly cold?: { readonly speaker: NodeId; readonly speaks: boolean };
   state(): LogState;

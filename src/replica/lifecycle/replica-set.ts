@@ -234,8 +234,9 @@ function localReplica(hosted: HostedReplica, host: ReplicaHost): LocalReplica {
     return { ...closed, cold, state: () => hosted.coldLog ?? closed.state() };
   }
   if (userTenant === undefined) return closedReplica(file, failure);
-  const { replica } = userTenant;
-  return openReplica(file.tenant.id, file.replicaId, replica, to => transferAfterWrites(replica, to, host));
+  const { replica, wasJustCold } = userTenant;
+  const open = openReplica(id, file.replicaId, replica, to => transferAfterWrites(replica, to, host));
+  return { ...open, wasJustCold };
 }
 
 function openReplica(

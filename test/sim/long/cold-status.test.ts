@@ -1,7 +1,12 @@
 /** What `status` says of tenants that are cold, or should be. */
 // @module-tag shard2
 import { expect, test } from 'vitest';
+import type { ClusterInfo } from '../../../src/api/cluster/cluster-types.ts';
+import type { SiteInfo } from '../../../src/api/site/site-types.ts';
+import { assessSite, needsAction } from '../../../src/api/status/findings.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import { clusterProblems } from '../../../src/ops/cluster-steps.ts';
 import { type CommandResult, runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -22,3 +27,46 @@ test('a cold tenant is full by the limit of the site that has become its primary
     const output = expect.stringMatching(/epoch 2, cold.*t0: it is full.*4\.0 KiB/s);
     expect(await status(b, 't0')).toEqual({ exitCode: 4, output });
   }).run());
+
+test('a tenant that is waking needs no attention at either site', () =>
+  new SiteRoles({ tenants: 1, cools: true, sizes: [1, 1] }, async world => {
+    await world.untilCold();
+    const found = new Set<string>();
+    const watch = async (site: Site): Promise<void> => {
+      for (
+        const end = world.scheduler.now + 1_000;
+        world.scheduler.now < end;
+        await world.scheduler.sleep(5)
+      ) {
+        const [tenants, cluster, info] = await Promise.all([
+          world.call<TenantInfo[]>(site, 'tenant-list'),
+          world.call<ClusterInfo>(site, 'cluster-status'),
+          world.call<SiteInfo>(site, 'site-status'),
+        ]);
+        const facts = { tenants, clusterProblems: clusterProblems(cluster), site: info, jobs: null, time: 0 };
+        const { findings } = assessSite({ ...facts, siteNames: {}, twoPrimaries: [] });
+        for (const { severity, problem } of findings.filter(needsAction))
+          found.add(`${site.name} ${severity}: ${problem}`);
+      }
+    };
+    await Promise.all([...world.sites.map(watch), world.mustWrite(world.a, 't0')]);
+    expect([...found], [...found].join('\n')).toEqual([]);
+  }).run());
+
+test('both sites say why tenants stay warm while one of them does not cool', () => {
+  const sites = new SiteRoles({ tenants: 2, cools: true }, async world => {
+    await world.scheduler.sleep(20_000);
+    const saying = (why: string) => ({
+      exitCode: 0,
+      output: expect.stringMatching(`Idle but warm \\(t. and 1 more\\): .*${why}`),
+    });
+    expect(await status(world.a)).toEqual(saying('its standby is in use or cannot cool'));
+    expect(await status(world.b)).toEqual(saying('tenant.coolAfterMs is 0 at this site'));
+    await world.mustWrite(world.a, 't0');
+    await world.scheduler.sleep(1_500);
+    expect((await status(world.a, 't0')).output).not.toContain('stays warm');
+    expect((await status(world.a, 't1')).output).toContain('stays warm');
+  });
+  for (const { config } of sites.b.servers) Object.assign(config.tenant, { coolAfterMs: 0 });
+  return sites.run();
+});
