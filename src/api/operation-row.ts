@@ -10,6 +10,17 @@ type ParametersOf<M extends Method> =
     ? Leading
     : Parameters<ServerOperations[M]>;
 
+/**
+ * How far a cold or dormant tenant wakes before an operation runs. Each stage includes those before it.
+ *
+ * - `elected`: it has a leader, which may be another server.
+ * - `leading`: this server leads it. For operations that must not wait for a tenant that cannot open.
+ * - `serving`: it has taken its role. A primary accepts writes and archives them, and a standby pulls log.
+ * - `following`: a standby has reconnected to its source, which has therefore woken too.
+ * - `followed`: the standbys of a primary have reconnected.
+ */
+export type WakeStage = 'elected' | 'leading' | 'serving' | 'following' | 'followed';
+
 /** How a call reaches the server that must run it. */
 export interface ForwardedRoute<Arity extends number = number> {
   /** The leader of the root service, or the leader of the tenant that the first parameter names. */
@@ -21,6 +32,8 @@ export interface ForwardedRoute<Arity extends number = number> {
    * itself.
    */
   readonly repeatable: boolean;
+  /** Every call at a tenant's leader wakes the tenant, by default until it is `serving`. */
+  readonly wakes?: Exclude<WakeStage, 'elected'>;
 }
 
 /** `here`: the server that receives the call runs it, by a method written out in `ops/router.ts`. */

@@ -345,7 +345,7 @@ export const operations = {
     changes: true,
     method: 'forgetFollower',
     parameters: ({ name, site }) => [name, site],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'followed' },
   }),
   'tenant-protection': operation({
     summary: 'Set the protection mode of a primary tenant.',
@@ -387,7 +387,7 @@ export const operations = {
     changes: false,
     method: 'verify',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'followed' },
   }),
   'standby-create': operation({
     summary: 'Create a standby tenant from a primary or an archive.',
@@ -408,7 +408,7 @@ export const operations = {
     changes: true,
     method: 'setLogRestoreSource',
     parameters: ({ name, source }) => [name, source],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'following' },
   }),
   'standby-recover': operation({
     summary: 'Set the point up to which a standby applies log.',
@@ -422,7 +422,7 @@ export const operations = {
       name,
       typeof until === 'number' ? { kind: 'scn', scn: scn(until) } : { kind: until },
     ],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'following' },
   }),
   'archive-dest': operation({
     summary: 'Set or clear the archive destination of a tenant.',
@@ -482,7 +482,7 @@ export const operations = {
     changes: true,
     method: 'backup',
     parameters: ({ name, ...options }) => [name, defined(options)],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'following' },
   }),
   restore: operation({
     summary: 'Restore a base backup and archived log into a new standby tenant.',
@@ -558,7 +558,7 @@ export const operations = {
     changes: true,
     method: 'switchoverToStandby',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'followed' },
   }),
   'switchover-to-primary': operation({
     summary: 'Promote a standby whose primary was demoted: the second half of a switchover.',
@@ -588,21 +588,21 @@ export const operations = {
     changes: true,
     method: 'activateStandby',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'leading' },
   }),
   resume: operation({
     summary: 'Finish an interrupted role change.',
     ...tenantOnly,
     changes: true,
     method: 'resume',
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: false, wakes: 'leading' },
   }),
   rollback: operation({
     summary: 'Undo a switchover whose new primary has not opened yet.',
     ...tenantOnly,
     changes: true,
     method: 'rollback',
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: false, wakes: 'leading' },
   }),
   'site-status': operation({
     summary: 'Show the pairings and the default archive of the site, and what they still need.',
@@ -668,21 +668,21 @@ export const operations = {
     changes: true,
     method: 'drill',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'following' },
   }),
   'role-history': operation({
     summary: 'List the latest role changes of a tenant, with their steps.',
     ...tenantOnly,
     changes: false,
     method: 'roleHistory',
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true, wakes: 'leading' },
   }),
   certificate: operation({
     summary: 'Show the loss certificate of the last failover.',
     ...tenantOnly,
     changes: false,
     method: 'lossCertificate',
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true, wakes: 'leading' },
   }),
   ...invitationOperations,
   ...autoFailoverOperations,
@@ -718,10 +718,10 @@ export const internalRoutes = {
   jobPage: { runsAt: 'root', arity: 2, repeatable: true },
   arbitrationFacts: { runsAt: 'root', arity: 0, repeatable: true },
   serverEvents: { runsAt: 'root', arity: 1, repeatable: true },
-  openTenant: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
+  openTenant: { runsAt: 'tenant-leader', arity: 1, repeatable: false, wakes: 'leading' },
   storeTenantToken: { runsAt: 'tenant-leader', arity: 3, repeatable: false },
-  memberCommand: { runsAt: 'tenant-leader', arity: 3, repeatable: false },
-  memberStandbys: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
+  memberCommand: { runsAt: 'tenant-leader', arity: 3, repeatable: false, wakes: 'leading' },
+  memberStandbys: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'followed' },
 } as const satisfies { [M in keyof InternalCalls]: ForwardedRoute<Parameters<InternalCalls[M]>['length']> };
 
 type Rows = typeof operations;

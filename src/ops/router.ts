@@ -46,6 +46,7 @@ import { expiryOf, withExpiry } from '../base/token-expiry.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
+import type { WhileAwake } from './while-awake.ts';
 import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
 import { isLedElsewhere } from '../rpc/leader-calls.ts';
 import { parseBody } from '../rpc/node-body.ts';
@@ -64,12 +65,7 @@ import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
 import type { ServerConditions } from './server-conditions.ts';
 
 export interface LocalOperations extends LeaderOperations, LocalTenants {
-  /** Resolves once this server is no longer in the middle of taking over as the tenant's leader. */
-  settled(name: string): Promise<void>;
-  /** Throws OBS_TENANT_NOT_LEADER, naming the leader, unless this server leads the tenant. */
-  mustLead(name: string): void;
-  /** Keeps the tenant warm until the returned function is called. */
-  beginOperation?(name: string): () => void;
+  readonly whileAwake: WhileAwake;
   /** Whether the tenant has a replica here that failed to open. */
   isClosed(name: string): boolean;
 }
@@ -149,30 +145,31 @@ async function serve(
   progress: Progress,
 ): Promise<unknown> {
   const { verb: method, parameters } = parseBody(forwardedCall, decryptJson(box, 'operation', sealed));
-  const { runsAt, arity, repeatable } = must(routes.get(method), 'the route of a forwarded method');
+  const {
+    runsAt,
+    arity,
+    repeatable,
+    wakes = 'serving',
+  } = must(routes.get(method), 'the route of a forwarded method');
   const given = Array.from({ length: arity }, (_, index) => parameters[index]);
   const target = (runsAt === 'root' ? root() : local) as unknown as Readonly<
     Record<string, (...all: unknown[]) => Promise<unknown>>
   >;
-  if (runsAt === 'tenant-leader') {
-    await local.settled(String(given[0]));
-    local.mustLead(String(given[0]));
-  }
-  const end = runsAt === 'tenant-leader' ? local.beginOperation?.(String(given[0])) : undefined;
-  try {
-    return (await target[method]?.(...given, progress)) ?? null;
-  } catch (error) {
-    if (!isObError(error)) throw error;
-    const mayRepeat =
-      repeatable || (method === 'createTenant' && identifiedCreation.safeParse(given[0]).success);
-    if (mayRepeat && runsAt === 'root' && interruptions.has(error.code))
-      throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null }, error);
-    // The call may have taken partial effect, so the caller must not retry it at the next leader.
-    if (!isLedElsewhere(error) || mayRepeat) throw error;
-    throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node: self, what: method }, error);
-  } finally {
-    end?.();
-  }
+  const run = async (): Promise<unknown> => {
+    try {
+      return (await target[method]?.(...given, progress)) ?? null;
+    } catch (error) {
+      if (!isObError(error)) throw error;
+      const mayRepeat =
+        repeatable || (method === 'createTenant' && identifiedCreation.safeParse(given[0]).success);
+      if (mayRepeat && runsAt === 'root' && interruptions.has(error.code))
+        throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null }, error);
+      // The call may have taken partial effect, so the caller must not retry it at the next leader.
+      if (!isLedElsewhere(error) || mayRepeat) throw error;
+      throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node: self, what: method }, error);
+    }
+  };
+  return runsAt === 'root' ? run() : local.whileAwake(String(given[0]), wakes, run);
 }
 
 /** Has one method for each row that is forwarded. */

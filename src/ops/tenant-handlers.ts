@@ -31,10 +31,8 @@ import type { PurgeOutcome } from '../archive/purge.ts';
 import type { StoreAccess } from '../archive/store/location.ts';
 import type { ArchiveAudit } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
-import { admitPollMs, storePreflightMs, storePreflightRequestMs, tenantOpenMs } from '../base/limits.ts';
+import { storePreflightMs, storePreflightRequestMs } from '../base/limits.ts';
 import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars.ts';
-import { standbyReturnMs } from '../cluster/limits.ts';
-import { sleep } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { withHostStore } from '../replica/sites/host-store.ts';
@@ -51,6 +49,7 @@ import {
   unfencedArchiveInfo,
 } from '../replica/tenant-info.ts';
 import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
+import { type WhileAwake, wakeGate } from './while-awake.ts';
 import { ScratchWork } from '../replica/creation/scratch-work.ts';
 import { rewindTenant } from '../replica/transfer/rewind.ts';
 import { type UserTenant, untilWritable } from '../replica/user-tenant.ts';
@@ -65,7 +64,7 @@ import { listTenantArchive, purgeTenantArchive, verifyTenantArchive } from './ar
 import type { LocalOperations } from './router.ts';
 import { backUpTenant } from './tenant-backup.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
-import { inheritProtection, setProtection, waitUntil } from './tenant-protection.ts';
+import { inheritProtection, setProtection } from './tenant-protection.ts';
 
 type TokenTenant = Pick<UserTenant, 'engine'> & { readonly name: string };
 
@@ -91,6 +90,7 @@ export interface TenantHandlersOptions {
 const silent: Progress = () => {};
 
 export class TenantHandlers implements LocalOperations {
+  readonly whileAwake: WhileAwake;
   readonly verifier: Verifier;
   readonly restoreTests: RestoreTests;
   readonly drills: Drills;
@@ -103,6 +103,7 @@ export class TenantHandlers implements LocalOperations {
   readonly #columnstores: ColumnstorePort | null;
 
   constructor(options: TenantHandlersOptions) {
+    this.whileAwake = wakeGate(options.host, options.registry);
     this.verifier = new Verifier(options.host);
     this.#host = options.host;
     this.#registry = options.registry;
@@ -140,27 +141,6 @@ export class TenantHandlers implements LocalOperations {
 
   isClosed(name: string): boolean {
     return this.#registry.findClosed(name) !== undefined;
-  }
-
-  /** Wakes a dormant tenant. If this server is becoming its leader, waits until that succeeds or fails. */
-  async settled(name: string): Promise<void> {
-    await this.#registry.whenElected(name);
-    const { clock } = this.#host;
-    const deadline = clock.now() + tenantOpenMs;
-    for (;;) {
-      const userTenant = this.#registry.find(name);
-      if (userTenant === undefined || userTenant.leadership !== null || !userTenant.replica.leads) return;
-      if (userTenant.replica.problem !== null || clock.now() >= deadline) return;
-      await sleep(clock, admitPollMs);
-    }
-  }
-
-  mustLead(name: string): void {
-    this.#registry.get(name).lead();
-  }
-
-  beginOperation(name: string): () => void {
-    return this.#registry.get(name).beginOperation();
   }
 
   // --- SQL ---
@@ -237,14 +217,11 @@ export class TenantHandlers implements LocalOperations {
 
   async forgetFollower(name: string, site: string): Promise<void> {
     const userTenant = this.#registry.get(name);
-    const isConnected = (): boolean =>
-      this.#host.followers(userTenant.record.incarnation).some(each => each.site === site && each.connected);
-    if (userTenant.wasJustWoken) {
-      await waitUntil(this.#host, standbyReturnMs, isConnected);
-      userTenant.lead();
-    }
+    const isConnected = this.#host
+      .followers(userTenant.record.incarnation)
+      .some(each => each.site === site && each.connected);
     // A reachable standby can be promoted, so opening without contacting it could create a second primary.
-    if (isConnected()) throw new ObError('OBS_SERVER_FOLLOWER_CONNECTED', { tenant: name, site });
+    if (isConnected) throw new ObError('OBS_SERVER_FOLLOWER_CONNECTED', { tenant: name, site });
     if (!(await this.#host.store.forgetFollower(userTenant.record.id, site))) {
       throw new ObError('OBS_SERVER_NO_SUCH_FOLLOWER', { tenant: name, site });
     }

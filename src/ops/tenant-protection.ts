@@ -4,8 +4,6 @@
  */
 import type { ProtectionInfo, ProtectionOrder } from '../api/site/protection-types.ts';
 import { ObError } from '../base/errors.ts';
-import { admitPollMs } from '../base/limits.ts';
-import { sleep } from '../platform/clock.ts';
 import type { TenantHost } from '../replica/host.ts';
 import type { TenantLeader } from '../replica/leader/tenant-leader.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
@@ -41,7 +39,7 @@ export async function setProtection(
   const { timeoutMs = before.timeoutMs, provisionalReads = before.provisionalReads } = order;
   const setting = { mode, maxLagMs, timeoutMs, standby, provisionalReads, origin: 'tenant' } as const;
   await role.command({ kind: 'protection', change: { kind: 'set', setting } });
-  await waitUntil(host, protectionEffectMs, () => {
+  await userTenant.until(protectionEffectMs, () => {
     if (userTenant.leadership !== leader) return true;
     if (!choosesStandby) return protection.level !== 'pre-maximum-performance';
     const poll = protection.polls.find(each => isSameStandby(each.standby, standby));
@@ -106,7 +104,7 @@ async function chooseStandby(
   // A held poll may be seconds old. Once answered, its standby reports again.
   for (const { answer } of protection.polls) answer();
   let judged = judge();
-  await waitUntil(host, protectionReportMs, () => {
+  await userTenant.until(protectionReportMs, () => {
     judged = judge();
     return judged.length > 0 && judged.every(({ isSettled }) => isSettled);
   });
@@ -123,9 +121,4 @@ async function chooseStandby(
   if (fit.some(each => each.site !== chosen.site))
     throw unfit(`several qualify, so name one with --standby: ${fit.map(each => each.site).join(', ')}`);
   return chosen;
-}
-
-export async function waitUntil({ clock }: TenantHost, waitMs: number, isDone: () => boolean): Promise<void> {
-  const deadline = clock.now() + waitMs;
-  while (!isDone() && clock.now() < deadline) await sleep(clock, admitPollMs);
 }

@@ -339,7 +339,7 @@ function refusalText({ local }: TenantLeader, decided: string | null): string | 
 }
 
 /** True for a primary that is about to accept writes without an operator's help. */
-function isSettling({ local, role }: TenantLeader): boolean {
+export function isSettling({ local, role }: TenantLeader): boolean {
   const view = role.view();
   if (view.writesRefused !== null) return isConfirming(view);
   return local.refusal === null && !local.writable;

@@ -29,6 +29,7 @@ export class UserTenant {
   #isNew = false;
   #election = { since: Number.NEGATIVE_INFINITY, ended: Promise.resolve() };
   #coldUntil = Number.NEGATIVE_INFINITY;
+  #cooledAt = Number.NEGATIVE_INFINITY;
   #closed = false;
   #usedAt: number;
   #usedEnd = -1;
@@ -145,9 +146,14 @@ export class UserTenant {
     };
   }
 
-  /** A request has recently found it dormant, so its standbys may not have reconnected. */
+  /** Its standby is about to close. If a request interrupts the cooling, the standby must wake again. */
+  noteCooling(): void {
+    this.#cooledAt = this.#host.clock.now();
+  }
+
+  /** A request has recently found it dormant or cooling, so its standbys may not have reconnected. */
   get wasJustWoken(): boolean {
-    return this.#host.clock.now() - this.#election.since <= tenantOpenMs;
+    return this.#host.clock.now() - Math.max(this.#election.since, this.#cooledAt) <= tenantOpenMs;
   }
 
   /**
@@ -176,32 +182,32 @@ export class UserTenant {
     return this.#election.ended;
   }
 
-  async #awaitElection(): Promise<void> {
-    const { clock } = this.#host;
+  #awaitElection(): Promise<void> {
     const { replica, log } = this;
-    const deadline = clock.now() + admitWaitMs;
     let end: number | null = null;
-    while (!this.#closed && replica.problem === null && clock.now() < deadline) {
+    return this.until(admitWaitMs, () => {
+      if (replica.problem !== null) return true;
       const state = log.state();
       end ??= state.leader === null || log.isDormant ? null : state.end.lsn;
-      if (end !== null && replica.hasEngine && !this.isTakingLead) {
-        const { applied, delayMs } = replica.apply;
-        if (applied.lsn >= end || replica.apply.isLimited || (delayMs > 0 && Number.isFinite(delayMs)))
-          return;
-        replica.apply.hurry();
-      }
-      await sleep(clock, admitPollMs);
-    }
+      if (end === null || !replica.hasEngine || this.isTakingLead) return false;
+      const { applied, delayMs, isLimited } = replica.apply;
+      if (applied.lsn >= end || isLimited || (delayMs > 0 && Number.isFinite(delayMs))) return true;
+      replica.apply.hurry();
+      return false;
+    });
   }
 
   /** Waits for a leader term that is starting here. If there is none, it throws the same errors as `lead`. */
   async whenLed(): Promise<TenantLeader> {
-    const { clock } = this.#host;
-    const deadline = clock.now() + tenantOpenMs;
-    while (this.leadership === null && clock.now() < deadline) {
-      await sleep(clock, admitPollMs);
-    }
+    await this.until(tenantOpenMs, () => this.leadership !== null);
     return this.lead();
+  }
+
+  /** Waits until the condition holds, the tenant closes, or the time is up. */
+  async until(withinMs: number, isMet: () => boolean): Promise<void> {
+    const { clock } = this.#host;
+    const deadline = clock.now() + withinMs;
+    while (!this.#closed && !isMet() && clock.now() < deadline) await sleep(clock, admitPollMs);
   }
 
   get role(): TenantLeader['role'] {

@@ -1,6 +1,8 @@
 /** `obstandby reinstate` and `obstandby drill`, for one tenant or for all that the command applies to. */
 import type { DrillOutcome, ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import { whyNotFollowing } from '../../api/tenant-batch.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import { isObError } from '../../base/errors.ts';
 import { bytesText } from '../../base/quantities.ts';
 import {
   forEachTenant,
@@ -81,10 +83,42 @@ export function reinstateMany(
       return { state: 'skipped', detail: 'it is the primary' };
     const reason = whyNotFollowing(info);
     if (reason !== null) return { state: 'skipped', detail: reason };
-    const outcome = await api.call('reinstate', { name, planOnly });
+    let outcome: ReinstateOutcome;
+    try {
+      outcome = outcomeWhileCold(info) ?? (await api.call('reinstate', { name, planOnly }));
+    } catch (error) {
+      const detail = await dropDetail(api, name, error);
+      if (detail === null) throw error;
+      return { state: 'skipped', detail };
+    }
     const state = outcome.action === 'none' ? 'skipped' : planOnly ? 'planned' : 'done';
     return { state, detail: reinstateLines(outcome, planOnly).join('; '), ...outcome };
   });
+}
+
+/** A cold standby that hears its primary's site has all of the log, so it need not wake. */
+function outcomeWhileCold({ cold, standby, databaseBytes = 0 }: TenantInfo): ReinstateOutcome | null {
+  if (cold !== true || standby?.syncStatus !== 'NORMAL') return null;
+  return {
+    action: 'none',
+    primary: null,
+    forkLsn: null,
+    lostTransactions: 0,
+    databaseBytes,
+    saved: null,
+    transferredBytes: 0,
+  };
+}
+
+/** Null unless the failure came from a drop. A site that returns removes some dropped tenants by itself. */
+async function dropDetail(api: CommandContext['api'], name: string, error: unknown): Promise<string | null> {
+  if (isObError(error, 'OBS_SITE_TENANT_DROPPED'))
+    return `dropped at its primary; to delete this copy: obstandby tenant drop ${name} --yes`;
+  const isGone = await api.call('tenant-show', { name }).then(
+    ({ status }) => status === 'DROPPING',
+    (failure: unknown) => isObError(failure, 'OBS_SERVER_NO_SUCH_TENANT'),
+  );
+  return isGone ? 'dropped while this command ran' : null;
 }
 
 export function drillMany(

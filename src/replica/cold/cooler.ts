@@ -285,6 +285,7 @@ export class Cooler {
       tenant.staysWarm = 'the root service has declined to record it as cold';
       return false;
     }
+    tenant.noteCooling();
     host.reached(`cold:proposed ${tenant.record.name}`);
     const isReady = (await before(entry)) && this.#isUndisturbed(attempt);
     if (!isReady || leader.role.view().writesRefused !== null) {

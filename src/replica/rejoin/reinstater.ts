@@ -64,11 +64,10 @@ export class Reinstater {
   }
 
   /** Decides what the tenant needs. Unless `planOnly`, a tenant that needs no rewind starts to follow. */
-  async begin(order: z.output<typeof reinstateOrderSchema>, sourceText: string): Promise<ReinstateResponse> {
-    const tenant = await this.#led(order.tenantId);
+  async begin(tenant: UserTenant, planOnly: boolean, sourceText: string): Promise<ReinstateResponse> {
     const { plan, source } = await findDivergence(this.#host, tenant, sourceText);
     if (plan.action === 'rewind') await this.#mustHaveSpace(tenant, plan);
-    if (plan.action === 'follow' && !order.planOnly) {
+    if (plan.action === 'follow' && !planOnly) {
       await mustKeepConfirming(this.#host, tenant, source);
       await tenant.pull.setSource(source);
       await tenant.pull.start();
@@ -78,13 +77,13 @@ export class Reinstater {
 
   /** Saves the diverged state and creates the replacement replica. */
   async rewind(
-    order: z.output<typeof rewindOrderSchema>,
+    tenant: UserTenant,
+    order: Replacement,
     sourceText: string,
     progress: Progress,
   ): Promise<RewindResponse> {
     try {
       return await this.scratch.run(async (scratch, signal) => {
-        const tenant = await this.#led(order.tenantId);
         const divergence = await findDivergence(this.#host, tenant, sourceText);
         if (divergence.plan.action !== 'rewind') throw failed(order.record, 'its state changed meanwhile');
         await this.#mustHaveSpace(tenant, divergence.plan);
@@ -146,13 +145,6 @@ export class Reinstater {
       return record;
     });
     return must<ReinstateOutcome>(outcome, 'the outcome of a finished copy');
-  }
-
-  async #led(id: StoredTenant['id']): Promise<UserTenant> {
-    const tenant = this.#registry.replica(id)?.userTenant;
-    if (tenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
-    await tenant.whenLed();
-    return tenant;
   }
 
   /** For the saved database, the new replica, and the state that the report compares with. */

@@ -21,7 +21,7 @@ interface Components {
 const sealedSource = z.object({ source: z.string() });
 
 export function composeRejoin(
-  { host, registry, local: { drills }, events, box }: Components,
+  { host, registry, local: { drills, whileAwake }, events, box }: Components,
   calls: NodeCalls,
 ): { removeLeftovers(): Promise<unknown>; close(): Promise<unknown> } {
   const reinstater = new Reinstater(host, registry);
@@ -29,11 +29,15 @@ export function composeRejoin(
     parseBody(sealedSource, decryptJson(box, 'root order', sealed)).source;
   calls.onRequest('tenant.reinstate', body => {
     const order = parseBody(reinstateOrderSchema, body);
-    return reinstater.begin(order, sourceOf(order.sealed));
+    return whileAwake(order.tenantId, 'following', tenant =>
+      reinstater.begin(tenant, order.planOnly, sourceOf(order.sealed)),
+    );
   });
   calls.onRequest('tenant.rewind', async (body, _from, progress) => {
     const order = parseBody(rewindOrderSchema, body);
-    const response = await reinstater.rewind(order, sourceOf(order.sealed), progress);
+    const response = await whileAwake(order.tenantId, 'leading', tenant =>
+      reinstater.rewind(tenant, order, sourceOf(order.sealed), progress),
+    );
     const detail = { ...response.outcome.saved };
     events.record({ module: 'ROLE', event: 'DIVERGED_DATA_SAVED', tenant: order.record.name, detail });
     return response;

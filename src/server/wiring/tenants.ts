@@ -183,11 +183,8 @@ export class TenantComponents {
           },
           caller,
           { logger: this.host.logger, record: event => this.events.record(event) },
-          async () => {
-            await this.local.settled(name);
-            const tenant = this.registry.get(name);
-            return openExport(this.host, staging, tenant, until).finally(tenant.beginOperation());
-          },
+          () =>
+            this.local.whileAwake(name, 'elected', tenant => openExport(this.host, staging, tenant, until)),
         ),
     };
     this.replicas = new ReplicaSet({
@@ -242,7 +239,7 @@ export class TenantComponents {
     const changeGroup = (request: GroupRequest): Promise<GroupOutcome> =>
       this.groups.control().change(request);
     this.site = new SiteComponents({
-      settled: name => this.local.settled(name),
+      settled: name => this.local.whileAwake(name, 'leading', async () => {}),
       newListing: () => comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids)),
       serveCold: (request, peer) => this.cold.serveSite(request, peer),
       changeGroup,

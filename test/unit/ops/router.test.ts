@@ -50,7 +50,7 @@ function servers(
       self,
       calls,
       replicas: {} as LocalReplicas,
-      local: { settled: () => Promise.resolve(), mustLead: silent, ...local } as LocalOperations,
+      local: { whileAwake: (_name, _stage, work) => work(), ...local } as LocalOperations,
       root: () => {
         if (root !== undefined) return root as RootOperations;
         throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null });
@@ -119,12 +119,10 @@ test('a removal reports an unknown address, a lost connection, and a failure at 
 
 test('one that was not begun goes on to whoever leads, and so does one that only reads', async () => {
   const asked: NodeId[] = [];
-  const mustLead = (): void => {
-    throw lost;
-  };
+  const whileAwake = () => Promise.reject(lost);
   const archivelog = (of: NodeId) => () => Promise.resolve(void asked.push(of));
   const operations = servers({
-    a: { local: { mustLead, archivelog: archivelog(a) }, root: { tenantJobs: () => Promise.reject(lost) } },
+    a: { local: { whileAwake, archivelog: archivelog(a) }, root: { tenantJobs: () => Promise.reject(lost) } },
     b: { local: { archivelog: archivelog(b) }, root: { tenantJobs: () => Promise.resolve([]) } },
   });
   await operations.archivelog('shop');

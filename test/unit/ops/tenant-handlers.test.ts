@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { roleEpoch, wallMicros } from '../../../src/base/scalars.ts';
-import { standbyReturnMs } from '../../../src/cluster/limits.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import type { TenantHost } from '../../../src/replica/host.ts';
 import type { TenantRegistry } from '../../../src/replica/lifecycle/tenant-registry.ts';
@@ -62,21 +61,4 @@ test('an opening that stopped after its decision is finished', async () => {
   const { plane, commands } = planeOver(newPrimaryRow(identity, wallMicros(0)));
   await plane.openTenant('orders');
   expect(commands).toEqual(['resume']);
-});
-
-test('a standby is not forgotten before it could reconnect to a tenant that was dormant', async () => {
-  let now = 0;
-  const host = {
-    dataDirectory: '/unused',
-    clock: { now: () => now, after: (ms, call) => ((now += ms), call()) },
-    followers: () => (now < 1_000 ? [] : [{ site: 'b', connected: true }]),
-    store: { forgetFollower: async () => true },
-  };
-  const registry = { get: () => ({ record: {}, wasJustWoken: true, lead: () => {} }) };
-  const handlers = new TenantHandlers({ host, registry });
-  await expect(handlers.forgetFollower('orders', 'b')).rejects.toMatchObject({
-    code: 'OBS_SERVER_FOLLOWER_CONNECTED',
-  });
-  await handlers.forgetFollower('orders', 'gone');
-  expect(now).toBe(1_000 + standbyReturnMs);
 });

@@ -1,0 +1,100 @@
+/**
+ * The one way in which an operation reaches a tenant's leader. It wakes the tenant as far as the operation's
+ * route asks, and keeps it warm until the operation ends, so handlers need not know about cold tenants.
+ *
+ * Must never refuse an operation because a wake is stuck: it may be the one that repairs the tenant. After a
+ * bounded wait, the handler judges the tenant as it would a warm one in that state.
+ */
+import type { WakeStage } from '../api/operation-row.ts';
+import { ObError } from '../base/errors.ts';
+import { tenantOpenMs } from '../base/limits.ts';
+import type { TenantId } from '../base/scalars.ts';
+import { standbyReturnMs } from '../cluster/limits.ts';
+import { protectionOf } from '../role/protection/record.ts';
+import { decidedOrder } from '../role/row.ts';
+import type { TenantHost } from '../replica/host.ts';
+import type { TenantLeader } from '../replica/leader/tenant-leader.ts';
+import { isSettling } from '../replica/tenant-info.ts';
+import type { UserTenant } from '../replica/user-tenant.ts';
+import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
+
+/** Throws as `TenantRegistry.get` does, and OBS_TENANT_NOT_LEADER, before `work` has begun. */
+export type WhileAwake = <Result>(
+  tenant: string | TenantId,
+  stage: WakeStage,
+  work: (tenant: UserTenant) => Promise<Result>,
+) => Promise<Result>;
+
+export function wakeGate(host: TenantHost, registry: TenantRegistry): WhileAwake {
+  return async (key, stage, work) => {
+    const replica = registry.replica(key);
+    if (replica === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: key });
+    const { name } = replica.file.tenant;
+    registry.want(key, 'client');
+    await replica.dormant?.opened.promise;
+    const tenant = replica.userTenant;
+    if (tenant === undefined)
+      throw registry.absence(name) ?? new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
+    const end = tenant.beginOperation();
+    try {
+      await reach(host, tenant, stage);
+      if (stage !== 'elected') tenant.lead();
+      return await work(tenant);
+    } finally {
+      end();
+    }
+  };
+}
+
+async function reach(host: TenantHost, tenant: UserTenant, stage: WakeStage): Promise<void> {
+  const { replica, record } = tenant;
+  await tenant.whenElected();
+  const { wasJustWoken } = tenant;
+  await tenant.until(
+    tenantOpenMs,
+    () => tenant.leadership !== null || !replica.leads || replica.problem !== null,
+  );
+  if (stage === 'elected' || stage === 'leading' || !wasJustWoken) return;
+
+  const leader = tenant.lead();
+  await tenant.until(tenantOpenMs, () => leader.isClosed || replica.problem !== null || hasTakenRole(leader));
+  if (stage === 'serving') return;
+
+  await tenant.until(standbyReturnMs, () => leader.isClosed || !awaitsSource(leader));
+  if (stage === 'following' || !leader.serves) return;
+
+  const standbys = await host.store.followers(record.id);
+  const isConnected = ({ site }: { site: string }): boolean =>
+    host.followers(record.incarnation).some(each => each.site === site && each.connected);
+  await tenant.until(standbyReturnMs, () => leader.isClosed || standbys.every(isConnected));
+}
+
+/** True also once it has a reason why it cannot, such as a restart check that gets no response. */
+function hasTakenRole(leader: TenantLeader): boolean {
+  if (leader.isTakingRole) return false;
+  const { pull } = leader;
+  const { row } = leader.role.view();
+  if (row.switchoverStatus !== 'NORMAL' || row.fenced !== null || decidedOrder(row) !== undefined)
+    return true;
+  return row.role === 'PRIMARY' ? !isSettling(leader) : row.role !== 'STANDBY' || pull.status() !== null;
+}
+
+/** A standby learns from its source's first report whether commits wait for it. */
+function awaitsSource({ pull, standbyProtection, role }: TenantLeader): boolean {
+  const status = pull.status();
+  if (
+    status === null ||
+    status.status === 'RESTORE SUSPEND' ||
+    role.view().row.role !== 'STANDBY' ||
+    !pull.source?.service
+  )
+    return false;
+  if (status.transport === 'network') return standbyProtection.report === null;
+  const isConnecting =
+    pull.awaitsSource ||
+    pull.session.connection !== null ||
+    status.status === 'NOT AVAILABLE' ||
+    status.status === 'WAIT LOG STREAM CREATED';
+  // One failed login must not lift the guards of a standby that confirms commits.
+  return isConnecting || protectionOf(role.view().row).mode !== 'maximum-performance';
+}
