@@ -214,7 +214,7 @@ export class ClusterComponents {
     calls.onRequest('tenant.info', async body => {
       const { tenantId } = parseBody(ofTenant, body);
       mustLead(tenantId);
-      return local.tenantInfo(tenantId, true);
+      return local.whileAwake(tenantId, 'followed', async () => local.tenantInfo(tenantId, true));
     });
     calls.onRequest('tenant.finish', async body => {
       const { tenantId, autoVacuum, collation, sealed } = parseBody(finishOrderSchema, body);
