@@ -7,7 +7,12 @@ import {
 } from '../../api/site/catalogue-types.ts';
 import type { RoleChangeOutcome, SiteFinding, SiteRoleChange } from '../../api/site/site-types.ts';
 import { type ActionResult, matchesGlob, runBatch } from '../../api/tenant-batch.ts';
-import { type Catalogue, keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
+import {
+  type Catalogue,
+  type CatalogueRecord,
+  keyOf,
+  type TenantRecord,
+} from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { within } from '../../platform/clock.ts';
@@ -191,6 +196,11 @@ export class SiteCatalogue {
     for (const copy of store.copiesOf(incarnation))
       if (copy.epoch < epoch && !copy.isChangingRole && copy.droppedIn === null)
         await store.unmark(copy, epoch);
+  }
+
+  /** Stores a record as unconfirmed, so that it closes the copies here and deletes none. */
+  learnFromArchive(location: string, record: CatalogueRecord): Promise<void> {
+    return this.#ports.store.learn(publicLocation(location), [record], 'archive');
   }
 
   /** Remembers a backup outside the tenant's archive, so that an erase finds it. */

@@ -81,7 +81,7 @@ export class SiteRestore {
       const readAt = clock.now();
       const unknown = except.find(name => !histories.some(each => each.name === name));
       if (unknown !== undefined) throw new ObError('OBS_SITE_NO_MATCH', { pattern: unknown });
-      await this.#dropErased(inventory, journal);
+      const closed = await this.#closeErased(inventory, journal);
       const planned = await planTenants({ store, clock }, histories, pattern, untilScn);
       const tenants = await this.#begin(
         journal,
@@ -95,7 +95,7 @@ export class SiteRestore {
       ];
       if (untilScn !== null && !takeOver)
         warnings.push('Until the takeover, passwords and tenant tokens are as they were at that time.');
-      if (!takeOver) return { tenants: restored, warnings };
+      if (!takeOver) return { tenants: [...restored, ...closed], warnings };
       if (!primaryDown) await mustBeAbandoned({ ...this.#options, store }, this.#heads, readAt);
       const outcomes = await this.#withArchive('write', async writable => {
         await site.update(({ restore }) => ({ restore: restore && { ...restore, isTakenOver: true } }));
@@ -106,7 +106,7 @@ export class SiteRestore {
       const source = { location: this.#location, stored: inventory.stored };
       if (inventory.catalogue)
         warnings.push(...(await catalogue.adopt(inventory.catalogue, records, source)));
-      return { tenants: outcomes.tenants, warnings };
+      return { tenants: [...outcomes.tenants, ...closed], warnings };
     });
   }
 
@@ -137,23 +137,23 @@ export class SiteRestore {
     throw refusal(`this site has tenants from a restore of ${restore.place} to ${point}`);
   }
 
-  /** A rehearsal may have restored a tenant that was erased since. */
-  async #dropErased(
-    { catalogue }: Inventory,
-    { untilScn, cuts, isTakenOver }: RestoreJournal,
-  ): Promise<void> {
-    const { operations, store } = this.#options;
+  /** A rehearsal may have restored a tenant that was erased since. Only an operator deletes that copy. */
+  async #closeErased(inventory: Inventory, { untilScn, cuts }: RestoreJournal): Promise<TenantOutcome[]> {
+    const { catalogue, store } = this.#options;
     const roles = await store.roles();
-    const erased = isTakenOver ? [] : (catalogue?.records.filter(record => record.kind === 'erased') ?? []);
+    const erased = inventory.catalogue?.records.filter(record => record.kind === 'erased') ?? [];
+    const outcomes: TenantOutcome[] = [];
     for (const { name, tenantId, incarnation: own } of this.#local.values()) {
-      const isErased = erased.some(
+      const record = erased.find(
         ({ incarnation }) =>
           own === incarnation || hasOrigin(own, originOf(incarnation, untilScn ?? cuts[incarnation])),
       );
-      if (!isErased || roles.get(tenantId)?.role !== 'STANDBY') continue;
-      await operations.dropTenant(name, { force: true, ifExists: true });
-      this.#local.delete(name);
+      if (record === undefined || roles.get(tenantId)?.role !== 'STANDBY') continue;
+      await catalogue.learnFromArchive(this.#location, { ...record, incarnation: own });
+      const detail = `the archive says that it was erased, so the copy here is closed; to delete it: obstandby tenant drop ${name} --force`;
+      outcomes.push({ tenant: name, state: 'incomplete', detail, ms: 0 });
     }
+    return outcomes;
   }
 
   /** Stores the journal. Until the takeover, a run replaces the standbys that the archive has outdated. */

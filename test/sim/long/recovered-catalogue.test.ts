@@ -40,6 +40,13 @@ test.each(['available', 'silent'] as const)(
       const { random } = must(survivor.serving, 'a server').parts.host;
       const { incarnation } = await show(world, a, 't0');
       await succeed(a, 'token create leaked');
+      const createInZone1 = async (name: string): Promise<void> => {
+        await succeed(a, `tenant create ${name} --locality F@zone1`);
+        await executeAt(must(a.servers[0].serving, 'a server'), name, createTable);
+        await world.mustWrite(a, name);
+      };
+      await createInZone1('apart');
+      await scheduler.sleep(10_000);
       await world.untilCold();
       survivor.kill();
       await scheduler.sleep(8_000);
@@ -47,9 +54,7 @@ test.each(['available', 'silent'] as const)(
       world.kill(b);
       for (const line of ['tenant erase t0 --yes', 'token revoke leaked']) await run(a, line);
       await succeed(a, 'tenant drop t1 --yes');
-      await succeed(a, 'tenant create new --locality F@zone1');
-      await executeAt(must(a.servers[0].serving, 'a server'), 'new', createTable);
-      await world.mustWrite(a, 'new');
+      await createInZone1('new');
       await scheduler.sleep(10_000);
       world.kill(a);
 
@@ -71,7 +76,9 @@ test.each(['available', 'silent'] as const)(
       await takeStep(world, a, 't1', 'tenant drop t1 --force');
       await succeed(a, 'tenant undrop t1');
       await takeStep(world, a, 'new', 'tenant undrop new');
-      for (const name of ['t1', 'new']) await untilFollowed(world, a, b, name);
+      await succeed(a, 'tenant drop apart --force');
+      expect((await run(a, 'tenant undrop apart')).output).toContain('Tenant apart is back');
+      for (const name of ['t1', 'new', 'apart']) await untilFollowed(world, a, b, name);
       expect(await findings(world, a)).toEqual([]);
     }).run(),
 );

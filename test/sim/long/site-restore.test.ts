@@ -300,6 +300,10 @@ test('the standbys of a lost site poll in turns, and follow it when it returns',
     await world.mustWrite(a, 't0');
     await world.eventually('t0 follows', async () => (await world.missing(b, 't0')).length === 0);
     await run(a, 'tenant erase t1 --yes');
+    expect(await restore(world, '', 4)).toMatch(/t1 +incomplete .* tenant drop t1 --force/);
+    expect(await world.missing(b, 't1')).toEqual([]);
+    expect(await run(b, 'failover t1', 1)).toContain('OBS_SITE_TENANT_DROPPED');
+    await run(b, 'tenant drop t1 --force');
     await restore(world);
     expect(await rolesOf(world)).not.toContain('t1 STANDBY');
   }),

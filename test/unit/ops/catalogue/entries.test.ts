@@ -1,5 +1,15 @@
 import { expect, test } from 'vitest';
-import { type Copy, type Drop, fateOf, keepMsOf, unseenDrop } from '../../../../src/ops/catalogue/entries.ts';
+import {
+  archivedEntry,
+  type Copy,
+  type Drop,
+  fateOf,
+  isUnconfirmed,
+  keepMsOf,
+  receivedEntry,
+  recoveredEntry,
+  unseenDrop,
+} from '../../../../src/ops/catalogue/entries.ts';
 import { tenantRecordOf } from '../../../support/catalogue-records.ts';
 
 const ordinary: Drop = { isArchived: true, withStandbys: true, data: 'retained' };
@@ -32,4 +42,28 @@ test('retention applies only where an operator has asked for it', () => {
     keepMsOf(dropped, jobs('1d', 2, true), 1),
     keepMsOf({ ...dropped, drop: unseenDrop }, jobs('1d', 2), 1),
   ]).toEqual([1, 2, 3, null, null, null, null]);
+});
+
+const living = { record: tenantRecordOf('x', { epoch: 1, version: 5 }), origin: 'a' };
+const { incarnation, name, site } = living.record;
+const erasedIn = (epoch: number) => ({ kind: 'erased', incarnation, epoch }) as const;
+const expired = { ...living.record, version: 6, drop: { ...ordinary, data: 'expired' as const } };
+
+test.each([
+  ['an erasure', erasedIn(2), erasedIn(2)],
+  ['an erasure in a far higher epoch', erasedIn(99), erasedIn(2)],
+  ['an expiry', expired, expired],
+])('%s in an archive orders no deletion until a paired site sends one', (_, archived, sent) => {
+  const read = archivedEntry(living, archived, 'a');
+  expect([isUnconfirmed(read), read?.cleanup]).toEqual([true, undefined]);
+  expect(receivedEntry(read, living.record, 'a', [])).toBeUndefined();
+  const confirmed = receivedEntry(read, sent, 'a', []);
+  expect([isUnconfirmed(confirmed), confirmed?.cleanup?.names]).toEqual([false, [name]]);
+});
+
+test('a recovered site yields to its own archived drop, and outranks its other archived records', () => {
+  const held = { ...living, origin: null, isHeld: true };
+  const learn = (change: object) => recoveredEntry(held, { ...living.record, ...change }, 'file:///a', site);
+  expect(learn({ version: 4, drop: ordinary })).toMatchObject({ isHeld: false, record: { drop: ordinary } });
+  expect(learn({ version: 9, group: 'later' })).toEqual({ ...held, record: { ...held.record, version: 10 } });
 });
