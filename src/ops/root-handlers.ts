@@ -128,7 +128,18 @@ export class RootHandlers
     progress: Progress,
   ): Promise<ReinstateOutcome> {
     checkTenantName(name);
-    const outcome = await this.#root.tenants.reinstate(name, options, progress);
+    const tenant = this.#root.rootState.tenant(name);
+    const outcome = await this.#root.tenants
+      .reinstate(name, options, progress)
+      .catch(async (error: unknown) => {
+        if (
+          options.source === '' &&
+          isObError(error) &&
+          (await this.#options.site().catalogue.wasDropped(tenant))
+        )
+          throw new ObError('OBS_SITE_TENANT_DROPPED', { tenant: name }, error);
+        throw error;
+      });
     if (outcome.saved !== null) await this.#untilReplicated(name, progress);
     return outcome;
   }

@@ -29,6 +29,7 @@ import {
   droppedRecord,
   dropTimeOf,
   endedIn,
+  isEndedBy,
   isUnconfirmed,
   missingAt,
   nameOf,
@@ -215,6 +216,20 @@ export class SiteCatalogue {
     const { site, store } = this.#ports;
     if (this.#sysEnd < 0) await store.update();
     await Promise.all(site().pairings.map(pairing => this.archives.refresh(pairing, retry)));
+  }
+
+  /** Whether this copy's primary was dropped or erased. It first asks the other sites for news. */
+  async wasDropped({ id, incarnation }: StoredTenant): Promise<boolean> {
+    const { store, clock } = this.#ports;
+    await Promise.all([within(clock, refreshWaitMs, this.sites.send('reachable')), this.refresh()]);
+    const entry = store.entry(incarnation);
+    return store
+      .copiesOf(incarnation)
+      .some(
+        copy =>
+          copy.id === id &&
+          ((copy.droppedIn ?? 0) >= copy.epoch || (entry !== undefined && isEndedBy(entry.record, copy))),
+      );
   }
 
   /** Takes in a comparison with the paired sites. */

@@ -12,7 +12,7 @@ import {
 } from '../../role/observer/eligibility.ts';
 import { isMember } from '../../role/group/membership.ts';
 import type { SiteCore } from '../../role/observer/site-core.ts';
-import { holdsWrites, type RoleRow } from '../../role/row.ts';
+import { holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
 import { ColdOrders } from './cold-orders.ts';
 import { promotionsParallel, reinstatementsParallel } from './limits.ts';
 import type { FailoverPorts } from './ports.ts';
@@ -134,12 +134,12 @@ export async function unfencedTenants(ports: FailoverPorts, peer: string, user: 
   return left.map(({ tenant }) => tenant);
 }
 
-/** Reinstates the tenants that the other site has fenced. */
+/** Reinstates the tenants that the other site has fenced, unless it has dropped them since. */
 export async function reinstateTenants(
   ports: FailoverPorts,
   peer: string,
 ): Promise<readonly TenantOutcome[]> {
-  const fenced = (await ports.store.rows()).filter(row => row.fenced?.by.site === peer);
+  const fenced = (await ports.store.rows()).filter(row => row.fenced?.by.site === peer && !isDropped(row));
   return forEach(ports, fenced, reinstatementsParallel, ({ tenant }) =>
     ports.operations.reinstate(tenant, { source: '', planOnly: false }, () => {}),
   );

@@ -113,10 +113,15 @@ const jobs: Readonly<Record<JobKind, Job>> = {
   async reinstate(operations, { name, fenced, standby }) {
     if (fenced !== true && standby?.syncStatus !== 'STANDBY LOG NOT MATCH')
       return skipped('its log has not diverged');
-    const { primary, saved } = await operations.reinstate(name, { source: '', planOnly: false });
-    return succeeded(
-      `follows ${primary ?? 'its source'}${saved === null ? '' : `; saved ${saved.database}`}`,
-    );
+    try {
+      const { primary, saved } = await operations.reinstate(name, { source: '', planOnly: false });
+      return succeeded(
+        `follows ${primary ?? 'its source'}${saved === null ? '' : `; saved ${saved.database}`}`,
+      );
+    } catch (error) {
+      if (!isObError(error, 'OBS_SITE_TENANT_DROPPED')) throw error;
+      return skipped('it was dropped at its primary');
+    }
   },
 
   async 'expire-cells'(operations, { name, role, fenced, lacksFamilies }) {
