@@ -1,0 +1,95 @@
+/** Only latency and the field `cold` may show that an operation found its tenant cold. */
+// @module-tag shard3
+import { expect, onTestFinished, test } from 'vitest';
+import { isOperationName, operations } from '../../../src/api/operations.ts';
+import { must } from '../../../src/base/assert.ts';
+import { Cooler } from '../../../src/replica/cold/cooler.ts';
+import { runCommand } from '../clusters/cli.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+import { applyPatches, wrap } from '../patch.ts';
+import { tenantsNamedBy } from '../twins/inputs.ts';
+import { differences } from '../twins/twins.ts';
+
+const all = Object.keys(operations).filter(isOperationName);
+
+test('every operation on a tenant treats a cold one as a warm one', async () => {
+  const named = all.filter(each => tenantsNamedBy(each) > 0);
+  expect(await differences({ operations: named, tenants: Math.ceil(named.length / 2.5) })).toEqual([]);
+});
+
+test('every operation on a site treats a cold tenant as a warm one', async () => {
+  const unnamed = all.filter(each => tenantsNamedBy(each) === 0);
+  expect(await differences({ operations: unnamed, tenants: 1 })).toEqual([]);
+});
+
+test('the guards of a synchronous standby hold while it is cold', async () => {
+  const mode = 'maximum-availability';
+  const prepare = async (world: SiteRoles): Promise<void> => {
+    await world.call(world.a, 'protection-policy', { mode });
+    await world.untilAll(world.b, 'are protected', ({ protection }) => protection?.level === mode);
+  };
+  const guarded = ['standby-recover', 'tenant-drop', 'standby-source'] as const;
+  expect(await differences({ operations: guarded, tenants: 3, prepare })).toEqual([]);
+});
+
+test('mutant: a row that does not wait for the standby to reconnect is caught', async () => {
+  const { route } = operations['standby-forget'];
+  const original = { ...route };
+  Object.assign(route, { wakes: 'leading' });
+  onTestFinished(() => void Object.assign(route, original));
+  expect(await differences({ operations: ['standby-forget'], tenants: 2 })).toContain(
+    'standby-forget at a: result.error.code: OBS_SERVER_FOLLOWER_CONNECTED (warm)',
+  );
+});
+
+test('a standby is not forgotten while its primary is about to follow it into the cold', () =>
+  new SiteRoles({ tenants: 1, cools: true, hasArchive: false }, async world => {
+    const { a, b, scheduler } = world;
+    const standbyClosed = Promise.withResolvers<void>();
+    const slowResponse = wrap(
+      Cooler.prototype,
+      it => it.serveStandby,
+      async (real, ...call) => {
+        const response = await real(...call);
+        if (typeof response !== 'number') return response;
+        standbyClosed.resolve();
+        return scheduler.sleep(500).then(() => response);
+      },
+    );
+    onTestFinished(applyPatches([slowResponse]));
+    await standbyClosed.promise;
+    await scheduler.sleep(100);
+    const forget = (site: string) => world.call(a, 'standby-forget', { name: 't0', site });
+    await expect(forget(b.id)).rejects.toMatchObject({ code: 'OBS_SERVER_FOLLOWER_CONNECTED' });
+
+    // The wait for a standby that is lost has an end.
+    await world.untilCold();
+    world.kill(b);
+    await expect(forget(b.id)).resolves.toBeNull();
+  }).run());
+
+test.for([0, 30_000])('reinstate --all passes cold and dropped tenants, %i ms after the return', afterMs =>
+  new SiteRoles({ tenants: 5, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    world.kill(a);
+    await world.changeRoles(b, { kind: 'failover' });
+    await world.mustWrite(b, 't1');
+    await world.call(b, 'tenant-drop', { name: 't2' });
+    await world.call(b, 'tenant-drop', { name: 't3', withStandbys: true });
+    await world.call(b, 'tenant-erase', { name: 't4', planOnly: false });
+    await scheduler.sleep(15_000);
+    await world.start(a);
+    await scheduler.sleep(afterMs);
+    const { exitCode, output } = await runCommand(must(a.servers[0]?.serving, 'a server'), [
+      'reinstate',
+      '--all',
+    ]);
+    expect(exitCode, output).toBe(0);
+    expect(output).toMatch(/t2 +skipped .* dropped at its primary/);
+    if (afterMs > 0) expect(await world.call(a, 'tenant-show', { name: 't0' })).toMatchObject({ cold: true });
+    await world.changeRoles(a, { kind: 'switchover', pattern: 't1' });
+    await world.mustWrite(a, 't1');
+    expect(await world.missing(a, 't1')).toEqual([]);
+  }).run(),
+);
