@@ -121,8 +121,13 @@ export class ClusterStatus {
     // No server reports a tenant whose servers are all down. One being created or dropped may lack replicas.
     for (const entry of entries) {
       const { tenantId, status } = entry;
-      if (tenantId === sysTenant.id || status !== 'NORMAL' || best.has(tenantId)) continue;
-      best.set(tenantId, { info: silentTenantInfo(entry), from: null });
+      const report = best.get(tenantId);
+      if (status !== 'NORMAL') {
+        // A replica does not know that its tenant is unfinished, and may yet be removed.
+        if (report?.info.status === 'NORMAL')
+          best.set(tenantId, { ...report, info: { ...report.info, status } });
+      } else if (tenantId !== sysTenant.id && report === undefined)
+        best.set(tenantId, { info: silentTenantInfo(entry), from: null });
     }
     return [...best.values()]
       .sort((one, other) => one.info.tenantId - other.info.tenantId)

@@ -36,6 +36,15 @@ export function tenantSettings(
   return { rootPassword, dialect: options.dialect ?? 'sqlite', ...placementOf(options) };
 }
 
+/** Returns the incarnation of each tenant, by name. */
+export async function takenNames({ api }: CommandContext): Promise<Map<string, string>> {
+  // The server removes the remains of an interrupted adoption when their name is used again.
+  const listed = (await api.call('tenant-list', {})).filter(
+    ({ status }) => status !== 'CREATING' && status !== 'DROPPING',
+  );
+  return new Map(listed.map(({ name, incarnation }) => [name, incarnation]));
+}
+
 /** Returns the exit code. */
 export async function adoptAll(
   context: CommandContext,
@@ -45,11 +54,7 @@ export async function adoptAll(
 ): Promise<number> {
   const { api, output } = context;
   const settings = tenantSettings(context, options);
-  // The server removes the remains of an interrupted adoption when their name is used again.
-  const listed = (await api.call('tenant-list', {})).filter(
-    ({ status }) => status !== 'CREATING' && status !== 'DROPPING',
-  );
-  const incarnations = new Map(listed.map(({ name, incarnation }) => [name, incarnation]));
+  const incarnations = await takenNames(context);
   const warnings: string[] = [];
   let outage: ObError | undefined;
 

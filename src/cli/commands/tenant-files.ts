@@ -25,7 +25,7 @@ export async function adoptFiles(
 ): Promise<number> {
   const { api, output } = context;
   const { adopt } = await import('../transfer.ts');
-  const { adoptAll, tenantSettings } = await import('../batch/adoption.ts');
+  const { adoptAll, takenNames, tenantSettings } = await import('../batch/adoption.ts');
   const { filesIn, tenantNameOf } = await import('../../server/sqlite/sqlite-folder.ts');
   if (statSync(source, { throwIfNoEntry: false })?.isDirectory() === true) {
     const files = filesIn(source, given === undefined ? '' : `${given}_`);
@@ -36,7 +36,7 @@ export async function adoptFiles(
   }
   const tenant = given ?? tenantNameOf(basename(source));
   const settings = { name: tenant, ...tenantSettings(context, options) };
-  const exists = (await api.call('tenant-list', {})).some(({ name }) => name === tenant);
+  const exists = (await takenNames(context)).has(tenant);
   if (exists && options.ifNotExists !== true) throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant });
   const warnings = exists ? [] : await adopt(api, source, settings, output.progress);
   output.result(
