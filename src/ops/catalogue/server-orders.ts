@@ -1,6 +1,6 @@
 /** What the catalogue asks of a tenant's leader, and of every server. */
 import { join } from 'node:path';
-import { ObError } from '../../base/errors.ts';
+import { ObError, unlessFailed } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { within } from '../../platform/clock.ts';
 import type { TenantHost } from '../../replica/host.ts';
@@ -58,12 +58,19 @@ async function archiveLastCommits({ clock }: TenantHost, tenant: UserTenant): Pr
     if (!(await within(clock, dropFlushMs, drained)))
       throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: tenant.record.name });
     await archive.flushTo(log.state().end.lsn, dropFlushMs);
+    // A tenant whose log is full can still be dropped.
+    if (local.writable) await unlessFailed(archivePresentTime(tenant));
   } catch (error) {
     resume();
     throw error;
   }
   clock.after(dropHoldMs, resume);
   return archive.fault === null;
+}
+
+/** Makes the times restorable that lie between an idle tenant's last watermark and now. */
+async function archivePresentTime({ archive, log }: UserTenant): Promise<void> {
+  await archive.flushTo(log.append({ kind: 'keep-alive', body: [] }).endLsn, dropDrainMs);
 }
 
 /** Deletes what `cluster recover` and `reinstate` have saved. The SCN in a file's name is a time. */
