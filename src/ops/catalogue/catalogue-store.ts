@@ -269,13 +269,16 @@ export class CatalogueStore {
     if (primary !== undefined) {
       // The rows of a recovered cluster may be from before the drop.
       if (before && isUnconfirmed(before) && isEndedBy(before.record, primary)) return undefined;
-      const next = primaryEntry(before, primary, siteId);
+      // A tenant that has survived an interrupted drop takes writes again, so the terms no longer hold.
+      const terms = before?.dropping && { dropping: this.drops.get(incarnation) };
+      const next = { ...primaryEntry(before, primary, siteId), ...terms };
       // A stale primary leaves the newer record as it is.
       return next.record === before?.record || supersedes(next.record, before?.record) ? next : undefined;
     }
     const known = tenantOf(before);
     if (before?.isHeld !== true || known === undefined) return undefined;
-    const drop = this.drops.get(incarnation) ?? (copies.length === 0 ? unseenDrop : null);
+    const drop =
+      this.drops.get(incarnation) ?? (copies.length === 0 ? (before.dropping ?? unseenDrop) : null);
     return {
       ...before,
       isHeld: false,

@@ -60,6 +60,8 @@ export interface Entry {
   readonly inherits?: (Pick<TenantRecord, 'jobs' | 'site'> & { readonly origin: string }) | undefined;
   /** The tenant tokens that were revoked while it was dropped, and that its data may still have. */
   readonly revokes?: readonly string[] | undefined;
+  /** The terms of a drop in progress, for the case that a crash interrupts it. */
+  readonly dropping?: Drop | undefined;
   readonly cleanup?: Cleanup | undefined;
 }
 
@@ -210,7 +212,7 @@ export function primaryEntry(before: Entry | undefined, copy: Copy, site: string
   };
 }
 
-/** A drop that this site did not see through: an earlier release made it, or a crash interrupted it. */
+/** A drop whose terms were not stored: an earlier release made it, or the disk was full. */
 export const unseenDrop: Drop = { isArchived: false, withStandbys: false, data: 'kept' };
 
 export const droppedRecord = (record: TenantRecord, drop: Drop, now: number): TenantRecord => ({
