@@ -1,5 +1,6 @@
 /** Drops a primary so that it can be brought back, and brings it back. */
 import type { DropOptions, UndropRequest } from '../../api/site/catalogue-types.ts';
+import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { claimOf } from '../../archive/erase.ts';
@@ -7,12 +8,20 @@ import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { type Copy, type Drop, dropTimeOf, type Entry, isRetained, lostRecord, tenantOf } from './entries.ts';
+import { continuedArchive } from './handovers.ts';
 import type { CataloguePorts } from './ports.ts';
 import { applyRevocations } from './revocations.ts';
 import { applyJobs, applyToTenant, noteOn } from './settings.ts';
 
 export const archiveSource = (location: string, incarnation: string): string =>
   `LOCATION=${location}${location.includes('?') ? '&' : '?'}tenant=${incarnation}`;
+
+/** The site's own default, or else the archive that it has taken over from a paired site. */
+function defaultArchiveOf({ site, store }: CataloguePorts, tenant: string): string | null {
+  const { defaultArchive, pairings } = site();
+  const matching = pairings.filter(({ pattern }) => matchesGlob(pattern, tenant));
+  return defaultArchive ?? matching.flatMap(each => continuedArchive(each, store.entries) ?? [])[0] ?? null;
+}
 
 /** Stops the primary's writes and archives its last commits. Throws OBS_SITE_REMOVAL_REFUSED. */
 export async function prepareDrop(
@@ -24,7 +33,7 @@ export async function prepareDrop(
   const { name: tenant, dest } = copy;
   // The site may not have got round to the archive of a new tenant, or may be starting it right now.
   const isOwed = dest === null || (!dest.enabled && site().archiving.includes(copy.incarnation));
-  const owed = isOwed && withStandbys ? (dest?.location ?? site().defaultArchive) : null;
+  const owed = isOwed && withStandbys ? (dest?.location ?? defaultArchiveOf(ports, tenant)) : null;
   let isArchived = false;
   try {
     if (owed !== null) await operations.setLogArchiveDest(tenant, `LOCATION=${owed}`);

@@ -7,8 +7,10 @@ import { z } from 'zod';
 import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from '../../archive/catalogue/records.ts';
 import { ObError } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
+import type { Handovers } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Attempts } from './attempts.ts';
+import { handoversOf } from './handovers.ts';
 import { erasePollMs, erasingMax, oneWayPollMs, pageBytesMax } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 
@@ -56,6 +58,10 @@ export class SiteExchange {
     return site().pairings.filter(
       each => each.secret !== null && (each.from !== null || store.links.has(each.site)),
     );
+  }
+
+  get handovers(): Handovers {
+    return handoversOf(this.#ports.site().pairings, this.#ports.store.entries);
   }
 
   /** Calls the sites that are owed a call, those that are not known to be away, or all. */

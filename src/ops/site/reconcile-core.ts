@@ -25,7 +25,16 @@ export interface RemoteTenant {
   readonly at?: { readonly id: string; readonly site: string };
 }
 
+/** The pairings with which roles have changed in the past. */
+export interface Handovers {
+  /** This site has continued their archive. */
+  readonly archiveFrom: ReadonlySet<string>;
+  /** They have taken over a tenant of this site. */
+  readonly tenantsTo: ReadonlySet<string>;
+}
+
 export interface Observation {
+  readonly handovers?: Handovers;
   readonly state: SiteState;
   readonly local: readonly TenantInfo[];
   /** The remote tenants, by pairing. A site that did not respond is absent. */
@@ -41,13 +50,14 @@ export interface Plan {
   readonly findings: readonly SiteFinding[];
 }
 
-export function planOf({ state, local, remote }: Observation): Plan {
+export function planOf(observation: Observation): Plan {
+  const { state, remote } = observation;
   const plans = state.pairings.map(pairing => {
     const listed = remote.get(pairing.site);
-    return listed === undefined ? { tasks: [], findings: [] } : pairingPlan(pairing, listed, local);
+    return listed === undefined ? { tasks: [], findings: [] } : pairingPlan(pairing, listed, observation);
   });
   return {
-    tasks: [...plans.flatMap(({ tasks }) => tasks), ...archiveTasks({ state, local, remote })],
+    tasks: [...plans.flatMap(({ tasks }) => tasks), ...archiveTasks(observation)],
     findings: plans.flatMap(({ findings }) => findings),
   };
 }
@@ -66,7 +76,11 @@ export function unreadyOf({ local, remote }: Omit<Observation, 'state'>): Unread
   return [...unreadyAmong(local), ...elsewhere];
 }
 
-function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: readonly TenantInfo[]): Plan {
+function pairingPlan(
+  pairing: Pairing,
+  listed: readonly RemoteTenant[],
+  { local, handovers }: Observation,
+): Plan {
   const here = new Map(local.map(info => [info.name, info]));
   const incarnations = new Set(local.map(({ incarnation }) => incarnation));
   const listedNames = new Set(listed.map(({ name }) => name));
@@ -76,6 +90,7 @@ function pairingPlan(pairing: Pairing, listed: readonly RemoteTenant[], local: r
   // The issuing site starts following once a role change makes the other site primary of a shared tenant.
   const follows =
     pairing.isFollower ||
+    (shared.size === 0 && handovers?.tenantsTo.has(pairing.site)) ||
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
   const tasks: Task[] = [];
   const findings: SiteFinding[] = [];
@@ -159,7 +174,7 @@ export const hasDestination = (archive: TenantInfo['archive']): boolean =>
  */
 function tenantsToArchive(
   pairing: Pairing,
-  { local, remote }: Observation,
+  { local, remote, handovers }: Observation,
   primaries: TenantInfo[],
 ): TenantInfo[] {
   const matching = primaries.filter(({ name }) => matchesGlob(pairing.pattern, name));
@@ -170,6 +185,7 @@ function tenantsToArchive(
     info => info.role === 'STANDBY' && (listed.has(info.incarnation) || usesCredential(info, pairing)),
   );
   if (pairing.from === null) return taken.length > 0 && !stillFollows ? matching : taken;
+  if (!stillFollows && handovers?.archiveFrom.has(pairing.site)) return matching;
   // A lost site lists nothing.
   return taken.length > 0 || promoted.some(({ archive }) => archive !== null || !stillFollows)
     ? matching

@@ -10,6 +10,7 @@ import type { ServicePorts } from '../../platform/service-ports.ts';
 import {
   ComparisonPace,
   hasDestination,
+  type Handovers,
   type Observation,
   planOf,
   type RemoteTenant,
@@ -26,6 +27,7 @@ export interface ReconcilerOptions extends ServicePorts {
   readonly list: (pairing: Pairing) => Promise<readonly RemoteTenant[]>;
   /** The number of the catalogue's last change. */
   readonly changes: () => number;
+  readonly handovers: () => Handovers;
   readonly onObserved?: (observation: Observation) => Promise<void>;
 }
 
@@ -100,7 +102,8 @@ export class Reconciler {
       const local = await this.#options.local();
       if (revision !== this.#revision) return;
       this.#pace.compared({ local, remote }, changes, clock.now());
-      const { tasks, findings } = planOf({ state: store.state, local, remote });
+      const handovers = this.#options.handovers();
+      const { tasks, findings } = planOf({ state: store.state, local, remote, handovers });
       // A task that ended while the tenants were read may not show in them yet.
       const stillBusy = new Set(this.#queue.pending);
       this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));

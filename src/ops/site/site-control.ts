@@ -146,6 +146,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       list: async pairing => this.catalogue.withHistory(await this.#observe(pairing)),
       local: options.ports.tenants,
       changes: () => this.catalogue.changes,
+      handovers: () => this.catalogue.sites.handovers,
       onObserved: async observation => {
         await this.catalogue.observe(observation);
         await this.#policies.apply(observation);
