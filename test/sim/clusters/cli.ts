@@ -5,6 +5,7 @@
 import { type OperationName, operations, runOperation } from '../../../src/api/operations.ts';
 import type { Progress } from '../../../src/api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../../../src/base/errors.ts';
+import { scn } from '../../../src/base/scalars.ts';
 import { CliCommand } from '../../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../../src/cli/every-command.ts';
 import { ApiClient } from '../../../src/client/api-client.ts';
@@ -16,12 +17,16 @@ export interface CommandResult {
   readonly output: string;
 }
 
+const unreachable = (): Error =>
+  new ObError('OBS_API_UNREACHABLE', { url: 'simulated', why: 'ECONNREFUSED' });
+
 /** Throws if the command line does not accept the words. */
 export async function runCommand(serving: Serving, words: readonly string[]): Promise<CommandResult> {
   const { clusterName, siteId, siteNames } = serving.parts.host;
   Object.assign(ApiClient.prototype, {
     about: () => Promise.resolve({ state: 'SERVING', clusterName, siteId, siteNames: siteNames.all() }),
     call: (name: OperationName, input: unknown, progress?: Progress) => call(serving, name, input, progress),
+    ...fileTransfers(serving),
   });
   Object.assign(process.env, { OBSTANDBY_TOKEN: 'unused', OBSTANDBY_PASSWORD: 'secret' });
   const program = new CliCommand('obstandby').exitOverride();
@@ -38,6 +43,27 @@ export async function runCommand(serving: Serving, words: readonly string[]): Pr
   }
 }
 
+function fileTransfers({ process, parts: { transfers } }: Serving): Partial<ApiClient> {
+  const unknown = (verb: string) => () => new ObError('OBS_API_OUTCOME_UNKNOWN', { verb });
+  const uploadLost = () => new ObError('OBS_ADOPT_UPLOAD', { why: 'the connection was lost' });
+  const request = async <Result>(start: () => Promise<Result>, lost: () => Error): Promise<Result> => {
+    if (!process.isAlive) throw unreachable();
+    return process.serve(start(), lost);
+  };
+  return {
+    beginUpload: bytes => request(() => transfers.staging.beginUpload(bytes), unknown('uploads')),
+    uploadChunk: (...chunk) => request(() => transfers.staging.append(...chunk), uploadLost),
+    async download(name, untilScn, warn) {
+      const until = untilScn === undefined ? null : scn(untilScn);
+      const caller = { via: 'token', name: 'simulated', from: '' } as const;
+      const exported = await request(() => transfers.openExport(name, until, caller), unknown('export'));
+      await using file = exported.file;
+      if (exported.warning !== null) warn(exported.warning);
+      return ReadableStream.from([await file.readFile()]);
+    },
+  };
+}
+
 /** One API call. Results and errors pass through JSON, as they do over HTTP. */
 export async function call(
   { process, parts }: Serving,
@@ -45,7 +71,7 @@ export async function call(
   input: unknown,
   progress: Progress = () => {},
 ): Promise<unknown> {
-  if (!process.isAlive) throw new ObError('OBS_API_UNREACHABLE', { url: 'simulated', why: 'ECONNREFUSED' });
+  if (!process.isAlive) throw unreachable();
   const running = runOperation(parts.control.operations, name, operations[name].input.parse(input), progress);
   try {
     const value = await process.serve(running, () => new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: name }));
