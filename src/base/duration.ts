@@ -28,3 +28,15 @@ export function parseDuration(text: string, defaultUnit?: 's'): number | null {
   } while (term.lastIndex < full.length);
   return totalMs > Number.MAX_SAFE_INTEGER ? null : Math.round(totalMs);
 }
+
+/** The exact duration in its largest whole unit, as `parseDuration` reads it. */
+export function durationText(ms: number): string {
+  const sizes = [
+    ['d', 86_400_000],
+    ['h', 3_600_000],
+    ['m', 60_000],
+    ['s', 1_000],
+  ] as const;
+  const [unit, unitMs] = sizes.find(([, size]) => ms % size === 0) ?? ['ms', 1];
+  return `${ms / unitMs}${unit}`;
+}

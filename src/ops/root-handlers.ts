@@ -280,8 +280,11 @@ export class RootHandlers
     }));
   }
 
-  jobPage(filter: JobFilter, after: number): Promise<JobPage> {
-    return this.#options.scheduler().page(filter, after);
+  async jobPage(filter: JobFilter, after: number): Promise<JobPage> {
+    const page = await this.#options.scheduler().page(filter, after);
+    if (filter.problemsOnly) return page;
+    const { windows } = this.#options.site().catalogue;
+    return { ...page, jobs: page.jobs.map(job => windows.shown(job)) };
   }
 
   jobHistory(filter: JobHistoryFilter): Promise<readonly JobRun[]> {
@@ -293,6 +296,7 @@ export class RootHandlers
   }
 
   scheduleJob(kind: JobKind, tenant: string | null, schedule: JobSchedule | null): Promise<void> {
+    if (kind === 'retention') return this.#options.site().catalogue.windows.schedule(tenant, schedule);
     return this.#options.scheduler().setSchedule(kind, tenant, schedule);
   }
 
@@ -306,7 +310,12 @@ export class RootHandlers
 
   readonly site: SiteOperations['site'] = async () => {
     const copies = [...this.#root.tenants.copies].map(([tenant, report]) => ({ ...report, tenant }));
-    return { ...(await this.#options.site().site()), ...(copies.length > 0 && { copies }) };
+    const control = this.#options.site();
+    return {
+      ...(await control.site()),
+      advice: control.catalogue.advice,
+      ...(copies.length > 0 && { copies }),
+    };
   };
   readonly issueCredential: SiteOperations['issueCredential'] = (...all) =>
     this.#options.site().issueCredential(...all);

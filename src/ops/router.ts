@@ -324,11 +324,16 @@ export class Router extends Forwarder implements ServerOperations {
   override readonly site = async (): Promise<SiteInfo> => {
     const { problem: why } = this.#options.node;
     if (why !== null) throw new ObError('OBS_CLUSTER_NO_LEADER', { what: 'the root service', why });
-    const [info, findings] = await Promise.all([
+    const [info, findings, advice] = await Promise.all([
       forward(this.#options, 'site', []) as Promise<SiteInfo>,
       this.#options.conditions.findings(),
+      this.#options.conditions.advice(),
     ]);
-    return { ...info, findings: [...findings, ...info.findings] };
+    return {
+      ...info,
+      findings: [...findings, ...info.findings],
+      advice: [...advice, ...(info.advice ?? [])],
+    };
   };
 
   acceptClock(address: string | null): Promise<void> {

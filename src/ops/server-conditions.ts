@@ -1,6 +1,7 @@
 /** Collects what is wrong with the machines of a cluster for `status`, and confirms steps of their clocks. */
 import { z } from 'zod';
 import type { SiteFinding } from '../api/site/site-types.ts';
+import { sharedSettingsSchema } from '../archive/catalogue/records.ts';
 import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { clockCheckMs, rootCallMs } from '../base/limits.ts';
@@ -12,12 +13,15 @@ import { Periodic } from '../platform/periodic.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
+import { configDifferences } from './catalogue/differences.ts';
 import { conditionCallMs } from './limits.ts';
 
 const conditionSchema = z.object({
   wall: z.number(),
   step: z.object({ ms: z.number(), acceptedInMs: z.number() }).nullable(),
   shortage: z.string().nullable(),
+  /** Absent before release 0.5.0. */
+  configuration: z.object({ compared: sharedSettingsSchema, unapplied: z.string().nullable() }).optional(),
 });
 type Condition = z.output<typeof conditionSchema>;
 
@@ -32,6 +36,7 @@ export interface ServerConditionsOptions {
   readonly servers: () => readonly Server[];
   readonly clock: Clock;
   readonly budget?: Pick<ResourceBudget, 'shortage'> | undefined;
+  readonly configuration: NonNullable<Condition['configuration']>;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -49,6 +54,10 @@ export class ServerConditions {
         wall: clock.wall(),
         step: clock.steady?.time().step ?? null,
         shortage: options.budget?.shortage ?? null,
+        configuration: {
+          compared: options.configuration.compared,
+          unapplied: options.configuration.unapplied,
+        },
       }),
     );
     calls.onRequest('node.accept-clock', async () => clock.steady?.confirm());
@@ -72,6 +81,29 @@ export class ServerConditions {
         ...(shortage === null ? [] : [shortageFinding(name, shortage)]),
       ];
     });
+  }
+
+  /** The servers whose configuration is not in force, or differs from that of this one. */
+  async advice(): Promise<SiteFinding[]> {
+    const servers = this.#options.servers();
+    const advice: SiteFinding[] = [];
+    for (const { address, configuration } of await this.#ask(servers)) {
+      const subject = servers.length > 1 ? `server ${address}` : 'server';
+      const keys = configDifferences(configuration?.compared, this.#options.configuration.compared);
+      if (configuration?.unapplied)
+        advice.push({
+          subject,
+          problem: `its changed configuration is not in force: ${configuration.unapplied}`,
+          nextStep: 'Check the file with obstandby doctor, and restart that server.',
+        });
+      if (keys !== '')
+        advice.push({
+          subject,
+          problem: `its configuration differs in ${keys}, and the values of the current leader apply`,
+          nextStep: 'Give all servers of this site the same values, and restart them one at a time.',
+        });
+    }
+    return advice;
   }
 
   /** Confirms the system clock of the server with that address, or of this one. */

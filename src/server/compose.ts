@@ -203,12 +203,21 @@ async function start(
   await directory.announce({ ...addresses, ...httpAnnouncement(config.http, httpAddress) });
   shutdown.add(
     'configuration watch',
-    watchConfig(options.configPath, options.config, logger, next => {
-      context.listeners.sql?.changeLimits(reloadableLimits(next));
-      Object.assign(parts.host.settings, reloadableSettings(next));
-      context.listeners.peer?.holdLess();
-      logger.setLevel(next.logLevel);
-    }),
+    watchConfig(
+      options.configPath,
+      options.config,
+      logger,
+      next => {
+        context.listeners.sql?.changeLimits(reloadableLimits(next));
+        Object.assign(parts.host.settings, reloadableSettings(next));
+        context.listeners.peer?.holdLess();
+        logger.setLevel(next.logLevel);
+        parts.settings.reload(next);
+      },
+      why => {
+        parts.settings.unapplied = why;
+      },
+    ),
   );
   logger.info(
     { ...addresses, site: directory.siteId, tenants: parts.registry.userTenants.length },

@@ -43,6 +43,16 @@ export function parseArchiveDest(text: string): ArchiveDest | null {
   };
 }
 
+/** The options that differ from their defaults, in the form that `parseArchiveDest` reads. */
+export const archiveOptionsText = ({ binding, pieceSwitchIntervalMs, lagTargetMs }: ArchiveDest): string =>
+  [
+    binding === 'Optional' ? [] : `BINDING=${binding}`,
+    pieceSwitchIntervalMs === dayMs ? [] : `PIECE_SWITCH_INTERVAL=${pieceSwitchIntervalMs}ms`,
+    lagTargetMs === null ? [] : `LAG_TARGET=${lagTargetMs}ms`,
+  ]
+    .flat()
+    .join(' ');
+
 function duration(
   items: ReadonlyMap<string, string>,
   key: string,

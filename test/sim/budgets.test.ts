@@ -17,9 +17,9 @@ const name = 'shop';
 const budgets = {
   adopt: { archive: 73, login: 0, flush: 36, sysCommit: 12 },
   standby: { archive: 16, login: 4, flush: 24, sysCommit: 11 },
-  switchover: { archive: 95, login: 4, flush: 11, sysCommit: 22 },
+  switchover: { archive: 95, login: 4, flush: 11, sysCommit: 23 },
   restart: { archive: 70, login: 3, flush: 19, sysCommit: 3 },
-  failover: { archive: 89, login: 0, flush: 11, sysCommit: 8 },
+  failover: { archive: 93, login: 0, flush: 11, sysCommit: 8 },
   return: { archive: 34, login: 5, flush: 13, sysCommit: 9 },
 };
 

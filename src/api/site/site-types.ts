@@ -116,6 +116,8 @@ export interface SiteInfo {
   /** The last report of each copy to this site that is in progress. Absent if there is none. */
   readonly copies?: readonly (StepReport & { readonly tenant: string })[];
   readonly findings: readonly SiteFinding[];
+  /** Differences in settings, which may be intended. Absent before release 0.5.0. */
+  readonly advice?: readonly SiteFinding[];
   /** As of the last comparison with the paired sites. Absent before release 0.4.0. */
   readonly unready?: readonly UnreadyTenant[];
   /** A bulk role change that was interrupted. */

@@ -78,6 +78,7 @@ export function assessSite(facts: SiteFacts): {
       return problem === null ? [] : newFinding('warning', 'job', problem, job.tenant);
     }),
     ...(site ? siteProblems(site) : []).map(each => newFinding('warning', 'site', each)),
+    ...(site?.advice ?? []).map(each => newFinding('advice', 'site', ofSubject(each))),
     ...tenants.flatMap(info => tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
     ...limitFindings(facts),
   ];

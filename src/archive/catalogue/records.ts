@@ -24,6 +24,18 @@ const settings = {
   parameters: z.record(text, text),
 };
 
+const retentionWindow = z.object({
+  /** Every site keeps at least this much. Null if for ever. */
+  keepMs: count.nullable(),
+  /** The window by the settings of the site that wrote the record, which may be longer. */
+  siteKeepMs: count.optional(),
+  /** The id of an earlier primary site whose window is unknown. Until it is known, nothing is deleted. */
+  awaits: text.optional(),
+});
+
+/** Values of the configuration, by key. */
+export const sharedSettingsSchema = z.record(text, z.union([text, z.number(), z.boolean()]));
+
 export const tenantRecord = z.object({
   kind: z.literal('tenant'),
   incarnation: id,
@@ -49,6 +61,10 @@ export const tenantRecord = z.object({
     .nullable(),
   /** The locations that it has archived to, without credentials. The last is the latest. */
   archives: z.array(text),
+  /** Release 0.4.0 ignores this field and the next, and leaves them out of the records that it rewrites. */
+  window: retentionWindow.optional(),
+  /** The options of its archive destination that are not the defaults, as in LOG_ARCHIVE_DEST. */
+  archiveOptions: text.optional(),
   group: text.nullable(),
   /** Null if no mode was ever set. */
   protection: z
@@ -66,7 +82,15 @@ export const tenantRecord = z.object({
 /** All that remains of an erased tenant. It replaces the tenant's records of the epochs before `epoch`. */
 const erasedRecord = z.object({ kind: z.literal('erased'), incarnation: id, epoch: count });
 
-const siteRecord = z.object({ kind: z.literal('site'), site: text, name: text, version: count, ...settings });
+const siteRecord = z.object({
+  kind: z.literal('site'),
+  site: text,
+  name: text,
+  version: count,
+  /** Absent before release 0.5.0. */
+  config: sharedSettingsSchema.optional(),
+  ...settings,
+});
 
 /** An API token. A revocation is final. */
 const tokenRecord = z.object({
@@ -88,6 +112,8 @@ export const catalogueRecord = z.discriminatedUnion('kind', [
 
 export type CatalogueRecord = z.output<typeof catalogueRecord>;
 export type TenantRecord = z.output<typeof tenantRecord>;
+export type RetentionWindow = z.output<typeof retentionWindow>;
+export type SharedSettings = z.output<typeof sharedSettingsSchema>;
 export type SiteRecord = z.output<typeof siteRecord>;
 export type TokenRecord = z.output<typeof tokenRecord>;
 

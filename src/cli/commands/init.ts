@@ -22,6 +22,7 @@ interface InitOptions {
   readonly port: string;
 }
 
+export const defaultKeep = '14d';
 const passwordFile = 'sys.password';
 const passwordBytes = 24;
 
@@ -35,7 +36,7 @@ export function addInit(program: CliCommand): void {
       '--archive <uri>',
       'where every tenant is archived and backed up: a directory or s3://bucket/prefix',
     )
-    .option('--keep <duration>', 'how far back a tenant can be restored', '14d')
+    .option('--keep <duration>', 'how far back a tenant can be restored', defaultKeep)
     .option('--host <address>', 'address at which other sites and servers reach this machine', '127.0.0.1')
     .option('--port <port>', 'port for MySQL clients; the other ports keep their distance from it', '2881')
     .option('--libsql', 'also serve libSQL clients, on port 2890')

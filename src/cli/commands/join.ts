@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { addressText, isWildcardHost, netAddress } from '../../base/address.ts';
+import { durationText } from '../../base/duration.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
@@ -31,7 +32,7 @@ import {
 } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
 import type { Output } from '../output.ts';
-import { portsFrom, writeFirstFiles } from './init.ts';
+import { defaultKeep, portsFrom, writeFirstFiles } from './init.ts';
 import { localSettings, runProxyCommand } from './proxy.ts';
 import { serve } from './server.ts';
 
@@ -44,7 +45,7 @@ interface JoinOptions {
   readonly port?: string;
   readonly data?: string;
   readonly archive?: string;
-  readonly keep: string;
+  readonly keep?: string;
   readonly libsql?: boolean;
   readonly caFile?: string;
 }
@@ -90,7 +91,10 @@ export function addJoin(program: CliCommand): void {
     )
     .option('--data <dir>', 'data directory (default: data, beside the configuration)')
     .option('--archive <uri>', "for a site: its archive once it is primary (default: the inviting site's)")
-    .option('--keep <duration>', 'for a site: how far back a tenant can be restored', '14d')
+    .option(
+      '--keep <duration>',
+      `for a site: how far back a tenant can be restored (default: as at the inviting site, or ${defaultKeep})`,
+    )
     .option('--json', 'print one line of JSON when ready, and one when joined')
     .description('Accept an invitation, and run the standby site, server, proxy or observer that it is for')
     .addHelpText(
@@ -144,8 +148,9 @@ async function joinAsSite(joining: Joining): Promise<number> {
   const { output, options, text, invitation, steps, machine, path, newFile } = joining;
   let written: readonly string[] = [];
   if (newFile !== null) {
-    await withRetries(joining, () => machine.check());
+    const { retentionMs } = await withRetries(joining, () => machine.check());
     const own = {
+      keep: options.keep ?? (retentionMs > 0 ? durationText(retentionMs) : defaultKeep),
       name: invitation.invitee,
       host: options.host ?? machine.host,
       routeTo: options.host === undefined ? invitation.addresses.split(';')[0] : undefined,

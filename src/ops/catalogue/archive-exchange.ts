@@ -15,6 +15,7 @@ import type { StoredEntry } from './catalogue-store.ts';
 import { endedIn } from './entries.ts';
 import { archivesAtOnce, auditMs, refreshValidMs, refreshWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
+import type { RetentionWindows } from './windows.ts';
 
 export class ArchiveExchange {
   /** By location. */
@@ -22,6 +23,7 @@ export class ArchiveExchange {
   /** By pairing. */
   readonly reads: Attempts;
   readonly #ports: CataloguePorts;
+  readonly #windows: RetentionWindows;
   /** The number up to which each location has this site's records. An unlisted one is read and compared. */
   readonly #written = new Map<string, number>();
   readonly #read = new Map<string, { readonly keys: ReadonlySet<string>; readonly at: number }>();
@@ -29,8 +31,9 @@ export class ArchiveExchange {
   #plannedFor = '';
   #auditedAt: number;
 
-  constructor(ports: CataloguePorts) {
+  constructor(ports: CataloguePorts, windows: RetentionWindows) {
     this.#ports = ports;
+    this.#windows = windows;
     this.writes = new Attempts(ports.clock);
     this.reads = new Attempts(ports.clock);
     this.#auditedAt = ports.clock.now();
@@ -91,8 +94,10 @@ export class ArchiveExchange {
             news.map(({ record }) => record),
             () => random.uuid(),
           );
-        if (written !== undefined && (await write(entries.filter(entry => entry.number > written)))) return;
-        const there = (await readCatalogue(archive)) ?? new Catalogue();
+        const changed = entries.filter(entry => entry.number > (written ?? 0));
+        const read = await this.#windows.read(archive, location, changed);
+        if (written !== undefined && (await write(changed))) return;
+        const there = read ?? (await readCatalogue(archive)) ?? new Catalogue();
         await write(entries.filter(({ record }) => there.isNews(record)));
       });
       this.#written.set(location, number);

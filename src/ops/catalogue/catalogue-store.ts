@@ -3,7 +3,14 @@
  * of its tenants, so it opens none of them. Triggers note which rows have changed.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { type CatalogueRecord, keyOf, type SiteRecord, supersedes } from '../../archive/catalogue/records.ts';
+import {
+  type CatalogueRecord,
+  keyOf,
+  type SharedSettings,
+  type SiteRecord,
+  supersedes,
+} from '../../archive/catalogue/records.ts';
+import { locationUri } from '../../base/location.ts';
 import { tenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -14,6 +21,7 @@ import type { SecretBox } from '../../rpc/secret-box.ts';
 import { catalogueSchema } from '../../sys/catalogue-schema.ts';
 import type { SysRow, SysSession } from '../../sys/sys-session.ts';
 import { readTokens } from '../../sys/token-table.ts';
+import type { SiteState } from '../site/site-store.ts';
 import {
   archivedEntry,
   type Copy,
@@ -23,13 +31,16 @@ import {
   endedIn,
   isEndedBy,
   isUnconfirmed,
+  ownTenantOf,
   primaryEntry,
   receivedEntry,
   type Settings,
   tenantOf,
   unseenDrop,
+  withWindow,
 } from './entries.ts';
 import { catalogueRowsMax } from './limits.ts';
+import { editedWindow, primaryWindow, type SiteLookup } from './window-core.ts';
 
 export interface CatalogueStoreOptions {
   readonly session: SysSession;
@@ -40,6 +51,9 @@ export interface CatalogueStoreOptions {
   readonly logger: Logger;
   /** The tokens of invited proxies, which each site admits by itself. */
   readonly proxyTokens: () => readonly string[];
+  readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
+  /** Returns the same object until the configuration changes. */
+  readonly config: () => SharedSettings;
 }
 
 /** `number` grows with every change of a record, so a reader can ask for the changes since it last read. */
@@ -92,6 +106,9 @@ export class CatalogueStore {
   readonly #stale = new Set<string>();
   /** The last change of the rows that was read. Null until everything has been. */
   #scanned: number | null = null;
+  #scannedConfig: SharedSettings | null = null;
+  /** The record of a site has changed, on which the windows of the primaries depend. */
+  #isSiteChanged = false;
 
   constructor(options: CatalogueStoreOptions) {
     this.#options = options;
@@ -109,10 +126,15 @@ export class CatalogueStore {
     return this.#entries.get(key);
   }
 
-  site(id: string): SiteRecord | undefined {
+  /** The configuration has changed since the last update. */
+  get isReconfigured(): boolean {
+    return this.#scannedConfig !== this.#options.config();
+  }
+
+  readonly site = (id: string): SiteRecord | undefined => {
     const record = this.entry(`site ${id}`)?.record;
     return record?.kind === 'site' ? record : undefined;
-  }
+  };
 
   copiesOf(incarnation: string): readonly Copy[] {
     return this.#copies.get(incarnation) ?? [];
@@ -147,9 +169,17 @@ export class CatalogueStore {
             { tenant: record.name, site: origin },
             'another site had opened an erased tenant; erase it there',
           );
+        if (entry !== undefined && record.kind === 'site') return [entry, ...this.#repeatedFor(record)];
         return entry ?? [];
       }),
     );
+  }
+
+  /** While that site ran release 0.4.0, it stored this site's record without the configuration. */
+  #repeatedFor({ site, config }: SiteRecord): Entry[] {
+    const [own, known] = [this.site(this.#options.siteId), this.site(site)];
+    const isUpgraded = known !== undefined && known.config === undefined && config !== undefined;
+    return own && isUpgraded ? [{ record: { ...own, version: own.version + 1 }, origin: null }] : [];
   }
 
   amend(key: string, change: (entry: Entry) => Partial<Entry>): Promise<void> {
@@ -230,11 +260,28 @@ export class CatalogueStore {
     for (let at = 0; at < ids.length; at += catalogueRowsMax)
       await this.#readCopies(ids.slice(at, at + catalogueRowsMax));
     this.#scanned = Number(changes?.['last'] ?? this.#scanned ?? 0);
-    const shared = ids.includes(0) ? await this.#siteEntries() : [];
+    const shared = ids.includes(0) || this.isReconfigured ? await this.#siteEntries() : [];
+    const own = shared.map(({ record }) => record).find(record => record.kind === 'site');
+    if (own !== undefined) await this.#applyEdit(own);
+    const sites: SiteLookup = id => (id === own?.site ? own : this.site(id));
+    if (own !== undefined || this.#isSiteChanged)
+      for (const incarnation of this.#copies.keys()) this.#stale.add(incarnation);
+    this.#isSiteChanged = false;
     await this.#save([
       ...shared,
-      ...[...this.#stale].flatMap(incarnation => this.#entryOf(incarnation) ?? []),
+      ...[...this.#stale].flatMap(incarnation => this.#entryOf(incarnation, sites) ?? []),
     ]);
+  }
+
+  /** Runs before the site's new record is stored, so that a crash cannot hide an edited window. */
+  #applyEdit(own: SiteRecord): Promise<void> {
+    return this.#save(
+      this.entries.flatMap(entry => {
+        const record = ownTenantOf(entry);
+        const window = record && editedWindow(record, this.site(own.site), own);
+        return window === undefined ? [] : withWindow(entry, window);
+      }),
+    );
   }
 
   async #readCopies(ids: readonly number[]): Promise<void> {
@@ -260,8 +307,8 @@ export class CatalogueStore {
     this.revision += 1;
   }
 
-  #entryOf(incarnation: string): Entry | undefined {
-    const { siteId, clock } = this.#options;
+  #entryOf(incarnation: string, sites: SiteLookup): Entry | undefined {
+    const { clock } = this.#options;
     const [before, copies] = [this.entry(incarnation), this.copiesOf(incarnation)];
     const [primary] = copies
       .filter(({ isPrimary }) => isPrimary)
@@ -271,7 +318,7 @@ export class CatalogueStore {
       if (before && isUnconfirmed(before) && isEndedBy(before.record, primary)) return undefined;
       // A tenant that has survived an interrupted drop takes writes again, so the terms no longer hold.
       const terms = before?.dropping && { dropping: this.drops.get(incarnation) };
-      const next = { ...primaryEntry(before, primary, siteId), ...terms };
+      const next = { ...this.#primaryEntry(before, primary, sites), ...terms };
       // A stale primary leaves the newer record as it is.
       return next.record === before?.record || supersedes(next.record, before?.record) ? next : undefined;
     }
@@ -286,6 +333,18 @@ export class CatalogueStore {
     };
   }
 
+  #primaryEntry(before: Entry | undefined, copy: Copy, sites: SiteLookup): Entry {
+    const { siteId: site } = this.#options;
+    const { pairings, defaultArchive } = this.#options.site();
+    const partner = pairings.find(({ id }) => id !== undefined && id !== site)?.id;
+    const history = { known: tenantOf(before), isHeld: before?.isHeld === true, partner };
+    const entry = primaryEntry(before, copy, site, primaryWindow({ ...copy, ...history, site }, sites));
+    const defaults = [defaultArchive, ...pairings.map(each => each.archive ?? each.reportedArchive)];
+    const location = copy.dest?.location;
+    const isDefault = location !== undefined && defaults.some(each => locationUri(each ?? '') === location);
+    return isDefault ? { ...entry, defaultLocation: location } : entry;
+  }
+
   async #siteEntries(): Promise<Entry[]> {
     const { session, siteId: site, clusterName: name, proxyTokens } = this.#options;
     const [[row], tokens] = await Promise.all([
@@ -294,11 +353,13 @@ export class CatalogueStore {
     ]);
     const known = this.site(site);
     const version = known?.version ?? 0;
+    this.#scannedConfig = this.#options.config();
     const own: SiteRecord = {
       kind: 'site',
       site,
       name,
       version,
+      config: this.#scannedConfig,
       jobs: parsed(row, 'jobs'),
       parameters: parsed(row, 'parameters'),
     };
@@ -347,6 +408,7 @@ export class CatalogueStore {
   #keep(entry: StoredEntry): void {
     this.#entries.set(keyOf(entry.record), entry);
     this.#stale.add(keyOf(entry.record));
+    this.#isSiteChanged ||= entry.record.kind === 'site';
     this.number = Math.max(this.number, entry.number);
     this.revision += 1;
   }

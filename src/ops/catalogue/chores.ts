@@ -10,6 +10,7 @@ import { expiryGraceMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 import { applyRevocations } from './revocations.ts';
 import { applyJobs, applyToSite } from './settings.ts';
+import { keptMs, windowOf } from './window-core.ts';
 
 const choresAtOnce = 4;
 
@@ -40,7 +41,8 @@ export class Chores {
   keepMs(record: TenantRecord): number | null {
     const { store, siteId, retentionMs } = this.#ports;
     if (store.entry(record.incarnation)?.origin !== null) return null;
-    return keepMsOf(record, store.site(siteId)?.jobs ?? [], retentionMs());
+    const ownMs = keepMsOf(record, store.site(siteId)?.jobs ?? [], retentionMs());
+    return keptMs(windowOf(record, store.site), ownMs);
   }
 
   async run(): Promise<void> {

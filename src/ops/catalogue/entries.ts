@@ -7,9 +7,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
-import { type CatalogueRecord, supersedes, type TenantRecord } from '../../archive/catalogue/records.ts';
+import {
+  type CatalogueRecord,
+  type RetentionWindow,
+  supersedes,
+  type TenantRecord,
+} from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import type { TenantId } from '../../base/scalars.ts';
+import { archiveOptionsText } from '../../sys/archive-dest.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import type { Pairing } from '../site/site-store.ts';
 
@@ -39,6 +45,14 @@ interface Cleanup {
   readonly awaitsSites: boolean;
 }
 
+/** A tenant's settings at a paired site. */
+export interface RemoteSettings {
+  /** The pairing. */
+  readonly origin: string;
+  readonly jobs?: Settings['jobs'] | undefined;
+  readonly archive?: { readonly location: string; readonly options: string } | undefined;
+}
+
 /** Only `record` leaves the site. */
 export interface Entry {
   readonly record: CatalogueRecord;
@@ -62,6 +76,10 @@ export interface Entry {
   readonly revokes?: readonly string[] | undefined;
   /** The terms of a drop in progress, for the case that a crash interrupts it. */
   readonly dropping?: Drop | undefined;
+  /** The settings of the previous primary, each until an operator changes it here. */
+  readonly previous?: RemoteSettings | undefined;
+  /** The last destination of the tenant that was the default of this site. */
+  readonly defaultLocation?: string;
   readonly cleanup?: Cleanup | undefined;
 }
 
@@ -171,6 +189,44 @@ const confirms = (record: CatalogueRecord, before: Entry): boolean =>
 const isGone = (record: CatalogueRecord): boolean =>
   record.kind === 'erased' || (record.kind === 'tenant' && record.drop?.data === 'expired');
 
+/** The record of a tenant whose archive this site purges: a primary, or a dropped one that has data left. */
+export function ownTenantOf(entry: Entry): TenantRecord | undefined {
+  const record = entry.origin === null ? tenantOf(entry) : undefined;
+  return entry.isHeld === true || record?.drop?.data === 'retained' ? record : undefined;
+}
+
+export function withWindow(entry: Entry, next: RetentionWindow): Entry {
+  const { record } = entry;
+  if (record.kind !== 'tenant') return entry;
+  // The rows of a primary keep `siteKeepMs` current.
+  const window = entry.isHeld === true ? { ...next, siteKeepMs: record.window?.siteKeepMs ?? 0 } : next;
+  if (isDeepStrictEqual(window, record.window)) return entry;
+  return { ...entry, record: { ...record, window, version: record.version + 1 } };
+}
+
+export function remoteSettings(
+  origin: string,
+  { jobs, archives, archiveOptions: options = '' }: TenantRecord,
+): RemoteSettings {
+  const location = archives.at(-1);
+  return { origin, jobs, archive: location === undefined ? undefined : { location, options } };
+}
+
+function previousOf(before: Entry | undefined, { jobs, dest }: Copy): RemoteSettings | undefined {
+  const known = tenantOf(before);
+  if (before === undefined || known === undefined) return undefined;
+  if (before.origin !== null) return remoteSettings(before.origin, known);
+  const isRescheduled = before.inherits === undefined && !isDeepStrictEqual(jobs, known.jobs);
+  const isRedirected = before.dest !== undefined && !isDeepStrictEqual(dest, before.dest);
+  return (
+    before.previous && {
+      ...before.previous,
+      ...(isRescheduled && { jobs: undefined }),
+      ...(isRedirected && { archive: undefined }),
+    }
+  );
+}
+
 /** Puts `location` last, in place of the same one with other credentials. */
 export const withLocation = (all: readonly string[], location: string): string[] => [
   ...all.filter(each => publicLocation(each) !== publicLocation(location)),
@@ -178,11 +234,17 @@ export const withLocation = (all: readonly string[], location: string): string[]
 ];
 
 /** The entry of a tenant that is primary at `site`. */
-export function primaryEntry(before: Entry | undefined, copy: Copy, site: string): Entry {
+export function primaryEntry(
+  before: Entry | undefined,
+  copy: Copy,
+  site: string,
+  window: RetentionWindow,
+): Entry {
   const { name, incarnation, epoch, group, protection, jobs, parameters, dest, placement, createTime } = copy;
   const known = tenantOf(before);
   const { periods = [], archives = [], version = 0 } = known ?? {};
   const end = periods.length === 0 ? 0 : (periods.at(-1)?.to ?? null);
+  const archiveOptions = dest === null ? '' : archiveOptionsText(dest);
   const record: TenantRecord = {
     kind: 'tenant',
     incarnation,
@@ -196,15 +258,19 @@ export function primaryEntry(before: Entry | undefined, copy: Copy, site: string
     parameters,
     periods: end === null ? periods : [...periods, { from: Math.max(end, createTime), to: null }],
     drop: null,
+    window,
+    ...(archiveOptions !== '' && { archiveOptions }),
     archives: dest?.enabled === true ? withLocation(archives, publicLocation(dest.location)) : archives,
   };
   const origin = before?.origin ?? null;
+  const previous = previousOf(before, copy);
   return {
     ...before,
     record: known && isDeepStrictEqual(record, known) ? known : { ...record, version: version + 1 },
     origin: null,
     isHeld: true,
     placement,
+    ...(previous && { previous }),
     ...(dest?.enabled === true && { dest, locations: withLocation(before?.locations ?? [], dest.location) }),
     ...(known && origin !== null && { inherits: { jobs: known.jobs, site: known.site, origin } }),
     ...(known?.drop?.revokedTokens && { revokes: [...(before?.revokes ?? []), ...known.drop.revokedTokens] }),

@@ -44,8 +44,12 @@ export interface CataloguePorts {
   readonly operations: ServerOperations;
   readonly tokens: Pick<ApiTokens, 'add' | 'revoke'>;
   readonly followers: SysStore['followers'];
+  /** `archive.location` of the configuration. */
+  readonly configuredArchive: string | null;
   /** `jobs.retentionMs` of the configuration. */
   readonly retentionMs: () => number;
+  /** Unlike the operator's `scheduleJob`, this never shortens the retention window of an archive. */
+  readonly setSchedule: ServerOperations['scheduleJob'];
   /** `role.inheritSettings` of the configuration. */
   readonly inheritsSettings: () => boolean;
   /** Changes with every commit of the sys tenant. */

@@ -22,7 +22,7 @@ export async function noteOn(what: string, work: Promise<unknown>): Promise<stri
 }
 
 export async function applyJobs(
-  { operations, store, siteId }: CataloguePorts,
+  { operations, setSchedule, store, siteId }: CataloguePorts,
   copy: Copy | null,
   jobs: Settings['jobs'],
 ): Promise<string[]> {
@@ -37,7 +37,7 @@ export async function applyJobs(
     notes.push(
       ...(await noteOn(
         `the ${kind} schedule of ${tenant ?? 'the site'}`,
-        operations.scheduleJob(kind, tenant, job.schedule),
+        setSchedule(kind, tenant, job.schedule),
       )),
     );
   }

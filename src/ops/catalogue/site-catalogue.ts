@@ -21,9 +21,11 @@ import type { StoredTenant } from '../../sys/sys-store.ts';
 import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant, sourceOf } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
+import { archiveDifferences } from './archive-differences.ts';
 import { ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { failureOf } from './attempts.ts';
 import { Chores } from './chores.ts';
+import { configDifferences, settingDifferences } from './differences.ts';
 import { archiveSource, droppedAmong, prepareDrop, undrop } from './drops.ts';
 import {
   droppedRecord,
@@ -46,6 +48,8 @@ import { Recovery } from './recovery.ts';
 import { applyRevocations, Revocations } from './revocations.ts';
 import { applyParameters, applyToSite, applyToTenant, noteOn } from './settings.ts';
 import { SiteExchange } from './site-exchange.ts';
+import { windowOf } from './window-core.ts';
+import { RetentionWindows } from './windows.ts';
 
 interface Missing extends MissingTenant {
   readonly record: TenantRecord;
@@ -54,6 +58,7 @@ interface Missing extends MissingTenant {
 
 export class SiteCatalogue {
   readonly archives: ArchiveExchange;
+  readonly windows: RetentionWindows;
   readonly #ports: CataloguePorts;
   readonly sites: SiteExchange;
   readonly #erasure: Erasure;
@@ -109,7 +114,8 @@ export class SiteCatalogue {
   constructor(ports: CataloguePorts) {
     this.#ports = ports;
     this.sites = new SiteExchange(ports);
-    this.archives = new ArchiveExchange(ports);
+    this.windows = new RetentionWindows(ports);
+    this.archives = new ArchiveExchange(ports, this.windows);
     this.#erasure = new Erasure(ports, this.sites, this.archives);
     this.#chores = new Chores(ports, this.#erasure);
     this.#revocations = new Revocations(ports, this.sites, this.archives);
@@ -154,6 +160,12 @@ export class SiteCatalogue {
       ...this.#recovery.findings,
       ...this.#chores.findings,
     ];
+  }
+
+  /** The settings that differ between the sites, or from the configuration. */
+  get advice(): SiteFinding[] {
+    const facts = { ...this.#ports, ...this.#ports.site() };
+    return [...settingDifferences(facts), ...archiveDifferences(facts)];
   }
 
   async serve(user: string, request: unknown): Promise<object> {
@@ -341,6 +353,8 @@ export class SiteCatalogue {
     const site = catalogue.site(bySite[0]?.[0] ?? '');
     if (site !== undefined) await applyParameters(this.#ports, 0, site);
     notes.push(...(await applyToSite(this.#ports, site, catalogue.tokens)));
+    const keys = configDifferences(site?.config, store.site(siteId)?.config);
+    if (keys !== '') notes.push(`The configuration of ${site?.name} differed in ${keys}.`);
     const restored: TenantRecord[] = [];
     for (const record of tenants) {
       const copy = copies.get(record.name);
@@ -354,6 +368,7 @@ export class SiteCatalogue {
       await applyRevocations(this.#ports, copy.incarnation);
       notes.push(...(await applyToTenant(this.#ports, copy, record)));
     }
+    await this.windows.adopt(catalogue, restored);
     for (const [name, records] of Map.groupBy(restored, ({ group }) => group)) {
       const members = records.map(record => record.name);
       if (name !== null)
@@ -368,7 +383,8 @@ export class SiteCatalogue {
     const passed = new Set(tenants.map(({ incarnation }) => incarnation));
     await store.update(() =>
       catalogue.tenants.flatMap(found => {
-        const record = { ...found, archives: archivesOf(found) };
+        const window = windowOf(found, id => catalogue.site(id));
+        const record = { ...found, window, archives: archivesOf(found) };
         const { incarnation, periods, drop, epoch } = record;
         const entry = store.entry(incarnation);
         const own = entry?.isHeld === true ? tenantOf(entry) : undefined;
@@ -399,7 +415,7 @@ export class SiteCatalogue {
   async #tick(): Promise<void> {
     const { store, sysEnd, onFatal } = this.#ports;
     const end = sysEnd();
-    if (end !== this.#sysEnd && (await failureOf(store.update())) !== null) return;
+    if ((end !== this.#sysEnd || store.isReconfigured) && (await failureOf(store.update())) !== null) return;
     this.#sysEnd = end;
     if (store.wasRecovered) this.#recovery.run().catch(onFatal);
     for (const work of [this.sites.send('due'), this.archives.send(), this.#chores.run()])

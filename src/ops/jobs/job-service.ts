@@ -37,6 +37,8 @@ export interface JobServiceOptions extends ServicePorts {
   readonly calls: NodeCalls;
   readonly leaders: LeaderCalls;
   readonly operations: JobOperations;
+  /** What retention keeps of the tenant's archive, given the window of its schedule. Null if everything. */
+  readonly keepMs: (tenant: string, ownMs: number | null) => Promise<number | null>;
   readonly load?: LoadShedder | undefined;
 }
 
@@ -66,7 +68,11 @@ export class JobService {
     this.#options = options;
     calls.onRequest('jobs.begin', async body => {
       const { runId, ...worker } = parseBody(beginRequest, body);
-      return { assignment: await this.scheduler().begin(runId, worker) };
+      const assignment = await this.scheduler().begin(runId, worker);
+      if (assignment?.kind !== 'retention') return { assignment };
+      return {
+        assignment: { ...assignment, keepMs: await options.keepMs(assignment.tenant, assignment.keepMs) },
+      };
     });
     calls.onRequest('jobs.finish', async body => {
       const { runId, attempt, report } = parseBody(finishRequest, body);

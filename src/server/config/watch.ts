@@ -11,12 +11,16 @@ import { configKeys, type ServerConfig } from './schema.ts';
 
 const settleMs = 200;
 
-/** Returns the function that stops watching. `onChange` gets the new values of reloadable keys. */
+/**
+ * Returns the function that stops watching. `onChange` gets the new values of reloadable keys, and
+ * `onUnapplied` the reason why the file is not wholly in force, or null once it is.
+ */
 export function watchConfig(
   path: string | null,
   initial: ServerConfig,
   logger: Logger,
   onChange: (config: ServerConfig) => void = () => {},
+  onUnapplied: (why: string | null) => void = () => {},
 ): () => Promise<void> {
   let current = initial;
   const watcher = watch(path ?? [], {
@@ -30,14 +34,18 @@ export function watchConfig(
     } catch (error) {
       if (!isObError(error)) throw error;
       logger.error({ code: error.code, path }, `the changed configuration was not applied: ${error.message}`);
+      onUnapplied('the file is invalid or unreadable');
       return;
     }
-    const changed = configKeys().filter(
-      key => !key.isSection && !Object.is(valueAt(current, key.path), valueAt(next, key.path)),
-    );
-    const waiting = changed.filter(key => !key.reloadable).map(key => key.path);
+    const changedSince = (config: ServerConfig, isReloadable: boolean): string[] =>
+      configKeys()
+        .filter(key => !key.isSection && key.reloadable === isReloadable)
+        .map(key => key.path)
+        .filter(key => !Object.is(valueAt(config, key), valueAt(next, key)));
+    const waiting = changedSince(initial, false);
+    onUnapplied(waiting.length === 0 ? null : `a restart is required for ${waiting.join(', ')}`);
     if (waiting.length > 0) logger.warn({ keys: waiting }, 'these configuration changes require a restart');
-    const taken = changed.filter(key => key.reloadable).map(key => key.path);
+    const taken = changedSince(current, true);
     if (taken.length > 0) {
       logger.info({ keys: taken }, 'configuration changes applied');
       onChange(next);

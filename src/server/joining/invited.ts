@@ -63,9 +63,10 @@ export class InvitedMachine {
     this.#invitation = invitation;
   }
 
-  /** Throws unless the invitation is open. */
-  async check(): Promise<void> {
-    await callInviter(this.#invitation, { kind: 'check' }, z.unknown(), { net: this.#net });
+  /** Throws unless the invitation is open. `retentionMs` is 0 if the inviting site reports no window. */
+  check(): Promise<{ readonly retentionMs: number }> {
+    const response = z.object({ retentionMs: z.int().min(0).default(0) });
+    return callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net });
   }
 
   /** Stores the cluster secret, and returns the cluster's settings. */

@@ -25,8 +25,16 @@ import { parseBody } from '../../rpc/node-body.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
+import type { ServerSettings } from '../config/shared-settings.ts';
 import { userRestorer } from '../restored-users.ts';
 import type { SiteComponentsOptions } from './site.ts';
+
+declare module './site.ts' {
+  interface SiteComponentsOptions {
+    readonly settings: ServerSettings;
+    readonly setSchedule: CataloguePorts['setSchedule'];
+  }
+}
 
 /** A paired site's request, and the same on its way to the root service. */
 export const catalogueOp = 'catalogue.exchange';
@@ -109,7 +117,7 @@ export function serveCatalogue(
 }
 
 export function leadCatalogue(
-  { host, box, node, calls, operations, tokens, config }: SiteComponentsOptions,
+  { host, box, node, calls, operations, tokens, config, settings, setSchedule }: SiteComponentsOptions,
   engine: TenantEngine,
   site: SiteStore,
   askSite: CataloguePorts['askSite'],
@@ -117,12 +125,21 @@ export function leadCatalogue(
   const session = new SysSession(engine);
   return new SiteCatalogue({
     ...host,
-    store: new CatalogueStore({ ...host, session, box, proxyTokens: () => site.state.proxies }),
+    store: new CatalogueStore({
+      ...host,
+      session,
+      box,
+      proxyTokens: () => site.state.proxies,
+      site: () => site.state,
+      config: () => settings.shared,
+    }),
     site: () => site.state,
     root: () => node.root(),
     operations,
     tokens,
     followers: id => host.store.followers(id),
+    setSchedule,
+    configuredArchive: config.archive.location,
     retentionMs: () => config.jobs.retentionMs,
     inheritsSettings: () => config.role.inheritSettings,
     sysEnd: () => engine.state().appliedLsn,

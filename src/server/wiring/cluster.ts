@@ -21,7 +21,7 @@ import { JobService, type JobSettings } from '../../ops/jobs/job-service.ts';
 import { RootHandlers } from '../../ops/root-handlers.ts';
 import { type LocalOperations, Router } from '../../ops/router.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
-import { ServerConditions } from '../../ops/server-conditions.ts';
+import { ServerConditions, type ServerConditionsOptions } from '../../ops/server-conditions.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ResourceBudget } from '../../platform/resource-budget.ts';
@@ -45,6 +45,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly works: Provisioner;
   readonly local: LocalOperations;
   readonly jobs: JobSettings;
+  readonly configuration: ServerConditionsOptions['configuration'];
   readonly site: () => SiteControl;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
@@ -116,6 +117,7 @@ export class ClusterComponents {
     this.jobs = new JobService({
       ...options,
       settings: options.jobs,
+      keepMs: (tenant, ownMs) => options.site().catalogue.windows.keepMs(tenant, ownMs),
       address: () => options.description().address,
       leaders: this.node.leaders,
       operations: this.operations,

@@ -75,6 +75,7 @@ import { SiteComponents } from './site.ts';
 import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { firstSysPassword } from '../config/server-config.ts';
+import { ServerSettings } from '../config/shared-settings.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
 import { BindingRecorder } from '../inherited-binding.ts';
 import { watchForReplacement } from '../survivor/replacement-watch.ts';
@@ -104,6 +105,7 @@ export class TenantComponents {
   readonly replicas: ReplicaSet;
   readonly control: ClusterComponents;
   readonly site: SiteComponents;
+  readonly settings: ServerSettings;
   readonly failover: FailoverComponents;
   readonly groups: GroupComponents;
   readonly cold: ColdComponents;
@@ -129,6 +131,7 @@ export class TenantComponents {
     const { config, directory, settings, cluster } = options;
     const { nodeId: self, siteId } = directory;
     this.#options = options;
+    this.settings = new ServerSettings(config);
     const sysPassword = firstSysPassword(config);
     this.box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
@@ -240,6 +243,8 @@ export class TenantComponents {
       this.groups.control().change(request);
     this.site = new SiteComponents({
       settled: name => this.local.whileAwake(name, 'leading', async () => {}),
+      settings: this.settings,
+      setSchedule: (...change) => this.control.jobs.scheduler().setSchedule(...change),
       newListing: () => comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids)),
       serveCold: (request, peer) => this.cold.serveSite(request, peer),
       changeGroup,
@@ -422,6 +427,7 @@ export class TenantComponents {
       }),
       local: this.local,
       jobs: config.jobs,
+      configuration: this.settings,
       site: () => this.site.control(),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),

@@ -11,6 +11,7 @@ async function cluster(errorsMs: number[], shortage: string | null = null) {
   const handlers = new Map();
   const machines = errorsMs.map(errorMs => Object.assign(new MachineClock(), { errorMs }));
   const clocks = await Promise.all(machines.map(machine => machine.startServer()));
+  const configurations = clocks.map(() => ({ compared: { 'jobs.retentionMs': hourMs }, unapplied: null }));
   const all = clocks.map((clock, index) => {
     const self = servers[index].nodeId;
     const calls = {
@@ -22,14 +23,26 @@ async function cluster(errorsMs: number[], shortage: string | null = null) {
       calls,
       clock,
       budget: { shortage },
+      configuration: configurations[index],
       servers: () => servers,
       onFatal: expect.unreachable,
     });
   });
   for (const each of all) each.start();
   const pass = () => Promise.all(machines.toReversed().map(machine => machine.pass(1_000)));
-  return { machines, conditions: all.at(-1), pass };
+  return { machines, configurations, conditions: all.at(-1), pass };
 }
+
+test('advice names a server with other settings, and one with an edit that is not in force', async () => {
+  const { configurations, conditions } = await cluster([0, 0]);
+  expect(await conditions.advice()).toEqual([]);
+  configurations[0].compared['jobs.retentionMs'] = 48 * hourMs;
+  configurations[1].unapplied = 'a restart is required for archive.location';
+  expect(await conditions.advice()).toMatchObject([
+    { subject: 'server a:1', problem: expect.stringContaining('jobs.retentionMs (2d there, 1h here)') },
+    { subject: 'server b:1', problem: expect.stringContaining('archive.location') },
+  ]);
+});
 
 test('a step is reported at every server, until the operator accepts it', async () => {
   const { machines, conditions, pass } = await cluster([0, 0]);

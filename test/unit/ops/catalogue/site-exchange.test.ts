@@ -9,6 +9,7 @@ import { SecretBox } from '../../../../src/rpc/secret-box.ts';
 import { sysAdditions, sysMigrations } from '../../../../src/sys/sys-schema.ts';
 
 const count = 3_000;
+const config = {};
 const pairing = { ...issuedPairing('other', 'secret'), from: 'other:2882' };
 
 async function siteOf(
@@ -30,6 +31,8 @@ async function siteOf(
     clusterName: siteId,
     clock,
     proxyTokens: () => [],
+    site: () => ({ pairings: [pairing], defaultArchive: null }),
+    config: () => config,
   });
   await store.update();
   const exchange = new SiteExchange({ store, siteId, clock, askSite, site: () => ({ pairings: [pairing] }) });

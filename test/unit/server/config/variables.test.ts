@@ -173,6 +173,30 @@ test.each([true, false])('a reload keeps the overrides (with a file: %s)', async
   expect(onChange.mock.calls).toMatchObject([[{ logLevel: 'debug', role: { drainMs: 2000 } }]]);
 });
 
+test('an edit that needs a restart is reported until it is undone', async () => {
+  const edit = (text: string) => fileWith('edited.yaml', `dataDirectory: /data\n${text}`);
+  const [path, onUnapplied] = [edit(''), vi.fn()];
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const stop = watchConfig(path, readConfig(path), logger, () => {}, onUnapplied);
+  for (const text of [
+    'jobs: {retentionMs: 90d}',
+    'jobs: {retentionMs: 90d}\nlogLevel: warn',
+    'jobs: [',
+    '',
+  ]) {
+    edit(text);
+    process.listeners('SIGHUP').at(-1)?.('SIGHUP');
+  }
+  await stop();
+  const waiting = 'a restart is required for jobs.retentionMs';
+  expect(onUnapplied.mock.calls.flat()).toEqual([
+    waiting,
+    waiting,
+    'the file is invalid or unreadable',
+    null,
+  ]);
+});
+
 test('a command finds the local server by its variable, and refuses a file that names another', () => {
   fileWith('server.json', '{"httpAddress": "127.0.0.1:9"}');
   fileWith('http.token', 'token');
