@@ -12,10 +12,12 @@
  *     catalogue/<key id>/{small,full}-<nonce>.<hash>   the catalogue of the sites that write here
  *     quiet/<incarnation>/<epoch>-<SCN>{.<writer>.<ticket>,=final}   marker of an idle tenant
  *     quiet/<incarnation>/<epoch>-<SCN>.<writer>.<ticket>.beacon     see `beacon.ts`
+ *     quiet/<incarnation>/0-awake                      see `watermark/cold-markers.ts`
  *     clock/<incarnation>/<from>-<to>                  times for which a wrong clock spoiled the SCNs
  *     watermarks/<writer>                              how long this writer's tenants stayed idle
  *     watermarks/<writer>.{anchor,notice}-<number>     see `watermark/writer.ts`
  *     watermarks/<writer>.call                         a notice for a beacon is waiting
+ *     watermarks/<writer>.failover-<id>                cold tenants that the paired site has taken over
  *
  * The names of segments and backup chunks include a hash of their content, so a repeated or late write stores
  * the same bytes.

@@ -31,8 +31,17 @@ const serverEntrySchema = clusterServerSchema.extend({
 });
 export type ServerEntry = Readonly<z.output<typeof serverEntrySchema>>;
 
+/** Returns a test for the servers that run a release before this one. */
+export function predates(release: `${number}.${number}`): (server: Pick<ServerEntry, 'version'>) => boolean {
+  const rankOf = (version: string): number => {
+    const [major, minor] = version.split('.');
+    return Number(major) * 1_000 + Number(minor);
+  };
+  return ({ version }) => rankOf(version) < rankOf(release);
+}
+
 /** Releases up to 0.2.0 lack the functions of collations, and columnstore replicas. */
-export const runsOlderRelease = ({ version }: ServerEntry): boolean => /^0\.[12]\./.test(version);
+export const runsOlderRelease: (server: ServerEntry) => boolean = predates('0.3');
 
 const replicaPlaceSchema = z.object({
   node: nodeShape,

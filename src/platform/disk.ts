@@ -54,10 +54,11 @@ export interface Disk {
   makeDirectory(path: string): Promise<void>;
   removeDirectory(path: string): Promise<void>;
   freeBytes(path: string): Promise<number>;
-  /** When a file was last written, in milliseconds since 1970. Only a hint, so a disk need not know it. */
-  modifiedMs?(path: string): Promise<number>;
-  /** Opens no descriptor, whose closing would drop SQLite's locks. Only a hint too. */
-  fileBytes?(path: string): Promise<number>;
+  /**
+   * A file's size, and when it was last written in milliseconds since 1970. A disk need not know them. Opens
+   * no descriptor, whose closing would drop SQLite's locks.
+   */
+  stat?(path: string): Promise<{ readonly bytes: number; readonly modifiedMs: number }>;
 }
 
 /** Operating system files. Durable writes use an O_DSYNC descriptor, so each takes one thread pool call. */
@@ -135,8 +136,10 @@ export const nodeDisk: Disk = {
     const { bavail, bsize } = await fs.promises.statfs(path);
     return bavail * bsize;
   },
-  fileBytes: async path => (await fs.promises.stat(path)).size,
-  modifiedMs: async path => (await fs.promises.stat(path)).mtimeMs,
+  async stat(path) {
+    const { size, mtimeMs } = await fs.promises.stat(path);
+    return { bytes: size, modifiedMs: Math.round(mtimeMs) };
+  },
 };
 
 const durableFlags = constants.O_RDWR | constants.O_DSYNC;

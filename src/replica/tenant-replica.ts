@@ -265,7 +265,8 @@ export class TenantReplica {
     const { isActive, end } = this.log.state();
     return {
       ...policy,
-      readIndex: isActive ? end.lsn : null,
+      // A primary that has yet to open may lack commits, so its followers must not answer as standbys.
+      readIndex: isActive && this.leadership?.isUnopened !== true ? end.lsn : null,
       closed: this.scns.end,
     };
   }

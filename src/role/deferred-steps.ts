@@ -11,6 +11,7 @@ import { isArchiveFailure } from './archive-failure.ts';
 import { type CommandResult, runCommand } from './commands.ts';
 import { type FailoverOrder, type Handover, hasGiven, taken } from './deferred.ts';
 import { heedEpoch } from './fencing/fence.ts';
+import { clearedWhileCold } from './fencing/restart-check.ts';
 import { enterAppend, refuseShorterLog } from './opening.ts';
 import { runOperation } from './operation.ts';
 import type { ChainHead } from './ports.ts';
@@ -71,18 +72,30 @@ function* claimArchive(context: RoleContext, primary: RoleRow): Procedure<void> 
   yield* refuseShorterLog(context, cut);
   // A cold tenant is handed over only to a site that has its archive as the destination.
   const archive = yield* call('archive', 'configured');
+  const isOptional = clearedWhileCold(context).archive;
   try {
-    if (archive === null || (yield* isClaimed(context, primary, archive))) return;
-    const answer = yield* call('archive', 'claim', { epoch, site: primary.site, operationId });
-    if (answer.kind === 'lost') yield* isClaimed(context, primary, archive);
+    if (archive === null || (yield* isClaimed(context, primary, archive, isOptional))) return;
+    const answer = yield* call(
+      'archive',
+      'claim',
+      { epoch, site: primary.site, operationId },
+      false,
+      isOptional,
+    );
+    if (answer.kind === 'lost') yield* isClaimed(context, primary, archive, false);
   } catch (error) {
     if (!isArchiveFailure(error)) throw error;
   }
 }
 
 /** Whether the archive has this primary's claim. Throws if it shows a history unknown to the handover. */
-function* isClaimed(context: RoleContext, primary: RoleRow, archive: string): Procedure<boolean> {
-  const head = yield* call('archive', 'head');
+function* isClaimed(
+  context: RoleContext,
+  primary: RoleRow,
+  archive: string,
+  isOptional: boolean,
+): Procedure<boolean> {
+  const head = yield* call('archive', 'head', false, isOptional);
   if (head.epoch === primary.epoch && head.site === primary.site) return true;
   const conflict = context.openAnyway() ? null : conflictWith(head, primary, archive);
   if (conflict === null) return false;

@@ -11,7 +11,8 @@ import { possibleTargets } from './switchover/target-notice.ts';
 import { unwrittenEpochsMax } from './limits.ts';
 import type { AutomaticOrder } from './observer/eligibility.ts';
 import { judgeAutomatic } from './observer/promotion.ts';
-import { afterFailover, isSynchronous, protectionOf, withoutPromise } from './protection/record.ts';
+import { hasPendingWork } from './pending-work.ts';
+import { afterFailover, protectionOf, withoutPromise } from './protection/record.ts';
 import { type HeldLease, judgeProtection, type ProtectionVerdict } from './protection/verdict.ts';
 import {
   decidedOrder,
@@ -44,20 +45,17 @@ export interface FailoverOrder extends Handover {
   readonly heardAt?: WallMicros;
   /** This site has found the tenant in the archive that it continues, so the tenant may stay cold. */
   readonly isArchived?: true;
+  /** That archive had no more log than this standby, and has the notice of the failover (Z9, Z10). */
+  readonly isLevel?: true | undefined;
   readonly overrides: readonly FailoverOverride[];
   readonly automatic?: AutomaticOrder;
   /** As judged when the order was stored (Z6). */
   readonly protection?: ProtectionVerdict | undefined;
 }
 
-/** The tenant's next leader has part of a role change to do. */
-export const isDeferred = (row: RoleRow): boolean =>
-  (row.order ?? row.handover ?? row.unopened ?? row.unfollowed) !== undefined;
-
 /** The row has nothing that only a leader could settle, and involves no third site. */
 const isPlain = (row: RoleRow): boolean =>
-  (row.operation ?? row.sealed ?? row.fenced ?? row.unfenced ?? row.unfencedArchive ?? row.group) ===
-    undefined &&
+  !hasPendingWork(row, 'leader') &&
   !isDropped(row) &&
   row.recoveryUntilScn === scnUnlimited &&
   (row.siblings ?? []).length + possibleTargets(row).length === 0;
@@ -151,16 +149,21 @@ export function taken(row: RoleRow, request: Handover | FailoverOrder): RoleRow 
   return { ...primary, ...afterFailover(row, time), certificate, replaced: from };
 }
 
-/**
- * The order's archive is readable, so an override of it is spent: it may hold commits that the standby lacks
- * (Z4). It holds no acknowledged ones if the primary was bound to wait for this standby.
- */
-export function withArchiveFound(row: RoleRow): RoleRow | null {
+/** Records that the standby of a decided order has everything that its archive has. */
+export function asLevel(row: RoleRow): RoleRow | null {
   const order = decidedOrder(row);
-  if (order === undefined) return null;
-  const hasAll = order.automatic !== undefined && isSynchronous(protectionOf(row).mode);
-  const overrides = order.overrides.filter(guard => hasAll || guard !== 'archive');
-  return { ...row, order: { ...order, overrides, isArchived: true } };
+  return order === undefined ? null : { ...row, order: { ...order, isArchived: true, isLevel: true } };
+}
+
+/** Another site has claimed the archive, so the order cannot be carried out without reading it. */
+export const asClaimed = (row: RoleRow): RoleRow | null =>
+  row.order?.isLevel === true ? { ...row, order: { ...row.order, isLevel: undefined } } : null;
+
+/** Lets a decided order skip an archive that has been lost since. */
+export function skippingArchive(row: RoleRow): RoleRow | null {
+  const order = decidedOrder(row);
+  if (order === undefined || order.overrides.includes('archive')) return null;
+  return { ...row, order: { ...order, overrides: [...order.overrides, 'archive'] } };
 }
 
 /** A row with a decided order, as clients and operators see it. */

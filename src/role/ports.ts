@@ -151,7 +151,10 @@ export interface ChainHead extends EpochClaim {
   readonly isColdPair?: boolean;
 }
 
-/** The chain where this site can claim an epoch: its restore source's LOCATION, or else its own archive. */
+/**
+ * The chain where this site can claim an epoch: its restore source's LOCATION, or else its own archive.
+ * A call with `isOptional` gives up quickly, because a client waits and the caller can do without it.
+ */
 export interface ArchiveFence {
   /** Returns the chain's name without secrets, or null if there is none. Does not access the storage. */
   configured(): Promise<string | null>;
@@ -159,7 +162,7 @@ export interface ArchiveFence {
    * Reads the newest claim and the chain's state. Rejects with kind `unavailable` if the storage does not
    * respond. With `mayBeKnown`, it only opens the storage if the head was read a moment ago.
    */
-  head(mayBeKnown?: boolean): Promise<ChainHead>;
+  head(mayBeKnown?: boolean, isOptional?: boolean): Promise<ChainHead>;
   /**
    * Claims an epoch if it is above the head's. `lost` names the head that was there. Claiming again what is
    * the head is `claimed`. After a rejection the claim may or may not be there: claim again. Unless
@@ -169,6 +172,7 @@ export interface ArchiveFence {
   claim(
     claim: EpochClaim,
     mayStartChain?: boolean,
+    isOptional?: boolean,
   ): Promise<{ readonly kind: 'claimed' } | { readonly kind: 'lost'; readonly to: EpochClaim }>;
   /**
    * Rejects if the chain could not accept a seal from this site now: it refuses writes, or the current log.
@@ -206,7 +210,7 @@ export interface KnownArchives {
    * Needs only read access. Rejects with OBS_ARCHIVE_NO_TENANT or OBS_ARCHIVE_FOREIGN if the archive has no
    * chain for the tenant.
    */
-  inspect(name: string, needsClosedScn?: boolean): Promise<ChainHead>;
+  inspect(name: string, needsClosedScn?: boolean, isOptional?: boolean): Promise<ChainHead>;
   /** Appends and applies archived log that continues the local log up to `until`. Pulling must be stopped. */
   copyLog(name: string, until: Scn): Promise<void>;
   /**

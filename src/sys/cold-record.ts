@@ -56,6 +56,8 @@ interface ColdRole {
   readonly isOrdered: boolean;
   /** What the other site has yet to answer: the request of a switchover, or the order of a failover. */
   readonly asks: 'handover' | 'undecided' | 'decided' | null;
+  /** The decided order may wait for the tenant's first use. */
+  readonly isLevel?: true | undefined;
   /** The address of the site to which this one has given the tenant. */
   readonly givenTo?: string | undefined;
   /** The address of the site from which this one has taken it. */
@@ -68,7 +70,8 @@ export function coldRoleOf(row: RoleRow): ColdRole {
   const takenFrom = row.unopened?.address ?? undefined;
   if (order === undefined)
     return { role, epoch, givenTo, takenFrom, isOrdered: false, asks: handover ? 'handover' : null };
-  if (order.isDecided) return { role: 'PRIMARY', epoch: order.epoch, isOrdered: true, asks: 'decided' };
+  if (order.isDecided)
+    return { role: 'PRIMARY', epoch: order.epoch, isOrdered: true, asks: 'decided', isLevel: order.isLevel };
   return { role, epoch, givenTo, isOrdered: true, asks: 'undecided' };
 }
 
@@ -90,6 +93,8 @@ export interface ColdContact {
   /** The runs of this site and of the other at that time. */
   readonly run: number;
   readonly peerRun: number;
+  /** All its servers mark a wake in the archive, which releases before 0.5.0 do not. */
+  readonly marksWakes?: boolean;
 }
 
 /** The stored watermark of one location. It covers the standing records up to the change `upTo`. */

@@ -269,7 +269,8 @@ export class ColdTable {
       const clearance = clearanceOf(record, this.#site);
       // It has not served in a role that it was given while it was cold.
       const hasServed = clearance.hasServed && row.revision === record.revision;
-      const note = row.role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
+      const note =
+        coldRoleOf(row).role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
       return { record, row, note };
     });
     await this.#remove(statements, removed);

@@ -218,6 +218,22 @@ export class SysTables implements SysStore {
     }));
   }
 
+  /** The primaries among the tenants with these incarnations. */
+  async primariesOf(
+    incarnations: readonly string[],
+  ): Promise<{ id: TenantId; incarnation: string; epoch: number }[]> {
+    const rows = await this.#session.query(
+      `SELECT id, incarnation, epoch FROM __obs_tenant JOIN __obs_role ON id = tenant_id
+       WHERE role = 'PRIMARY' AND incarnation IN (SELECT value FROM json_each(?))`,
+      JSON.stringify(incarnations),
+    );
+    return rows.map(row => ({
+      id: tenantId(Number(row['id'])),
+      incarnation: String(row['incarnation']),
+      epoch: Number(row['epoch']),
+    }));
+  }
+
   roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore {
     return new SysRoleStore(this.#session, id, onStep);
   }

@@ -37,14 +37,27 @@ export interface Watermark {
   readonly closed: readonly (readonly [ticket: number, scn: Scn])[];
 }
 
+/** The site `site` has promoted these cold standbys, without a claim in their chains. */
+export interface FailoverNotice {
+  readonly site: string;
+  readonly tenants: readonly {
+    readonly incarnation: string;
+    /** The token of the standby's cold record. */
+    readonly token: string;
+    readonly oldEpoch: RoleEpoch;
+    readonly epoch: RoleEpoch;
+  }[];
+}
+
 const whole = z.number().int().min(0);
 const anyScn = whole.transform(scn);
+const anyEpoch = whole.max(0xffff_ffff).transform(roleEpoch);
 const ticketSchema = z.object({ writer: z.string().regex(/^[\w-]{1,64}$/), number: whole });
 
 const markerSchema = z.object({
   kind: z.literal('quiet-marker'),
   version: z.literal(1),
-  epoch: whole.max(0xffff_ffff).transform(roleEpoch),
+  epoch: anyEpoch,
   end: z.object({ lsn: whole.transform(lsn), scn: anyScn, checksum: whole }),
   scn: anyScn,
   ticket: ticketSchema.nullable(),
@@ -60,6 +73,16 @@ const watermarkSchema = z.object({
   closed: z.array(z.tuple([whole, anyScn])),
 });
 
+const failoverNoticeSchema = z.object({
+  kind: z.literal('failover-notice'),
+  version: z.literal(1),
+  site: z.string(),
+  tenants: z.array(
+    z.object({ incarnation: z.string(), token: z.string(), oldEpoch: anyEpoch, epoch: anyEpoch }),
+  ),
+});
+
+export const encodeFailoverNotice = (notice: FailoverNotice): Uint8Array => encode('failover-notice', notice);
 export const encodeMarker = (marker: QuietMarker): Uint8Array => encode('quiet-marker', marker);
 export const encodeWatermark = (watermark: Watermark): Uint8Array => encode('watermark', watermark);
 
@@ -68,6 +91,9 @@ export const decodeMarker = (bytes: Uint8Array): (QuietMarker & { kind: string }
 
 export const decodeWatermark = (bytes: Uint8Array): (Watermark & { kind: string }) | undefined =>
   watermarkSchema.safeParse(decode(bytes)).data;
+
+export const decodeFailoverNotice = (bytes: Uint8Array): FailoverNotice | undefined =>
+  failoverNoticeSchema.safeParse(decode(bytes)).data;
 
 function encode(kind: string, content: object): Uint8Array {
   const json = JSON.stringify({ kind, version: 1, ...content });

@@ -20,6 +20,9 @@ import {
 /** The writers that speak for cold tenants. Only their markers have a standby's ticket. */
 export const coldWriterPrefix = 'cold-';
 
+/** The name of the object that `markAwake` stores. It sorts before every marker. */
+export const awakeName = '0-awake';
+
 /** Null if it is missing or damaged. */
 export async function readWatermark(store: ObjectStore, writer: string): Promise<Watermark | null> {
   const bytes = await store.get(new WriterLayout(writer).watermark);
@@ -39,18 +42,26 @@ export class QuietMarkers {
   async write(marker: QuietMarker): Promise<void> {
     const key = this.#layout.marker(marker);
     await this.#store.put(key, encodeMarker(marker));
-    for (const other of await this.#keys()) {
-      if (other >= key) continue;
+    const keys = await this.#keys();
+    for (const other of keys) {
+      // A late marker must not make a later, cold one look current again.
+      if (other >= key || (other === this.#awakeKey && keys.at(-1) !== key)) continue;
       // The claim may have failed to store its notice.
       await this.#notify(other, marker.epoch);
       await this.#store.delete(other);
     }
   }
 
+  /** Shows that the log may grow beyond a cold marker (`cold-markers.ts`). The next marker deletes this. */
+  markAwake(): Promise<void> {
+    return this.#store.put(this.#awakeKey, new Uint8Array(1));
+  }
+
   /** The newest markers, once for each of their tickets. Read the chain afterwards. */
   async evidence(): Promise<readonly QuietEvidence[]> {
     const found: QuietEvidence[] = [];
     for (const key of (await this.#keys()).slice(-markersReadMax)) {
+      if (key === this.#awakeKey) continue;
       const bytes = await this.#store.get(key);
       const marker = bytes === undefined ? undefined : decodeMarker(bytes);
       if (marker === undefined) continue;
@@ -93,6 +104,10 @@ export class QuietMarkers {
     const layout = new WriterLayout(writer);
     await this.#store.put(layout.notice(number), new Uint8Array(1));
     if (isBeacon) await this.#store.put(layout.call, new Uint8Array(1));
+  }
+
+  get #awakeKey(): string {
+    return `${this.#layout.markers}${awakeName}`;
   }
 
   #keys(): Promise<string[]> {

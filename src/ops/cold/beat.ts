@@ -28,13 +28,16 @@ const pageSchema = z.object({
   entries: z.array(remoteSchema),
   gone: z.array(z.int()),
   cursor: z.int(),
-  head: z.object({ run: z.int(), scn: z.int().min(0).transform(scn) }).nullable(),
+  head: z
+    .object({ run: z.int(), scn: z.int().min(0).transform(scn), marksWakes: z.boolean().default(false) })
+    .nullable(),
 });
 
 /** What one paired site may see of a page. */
 export const beatPageOf = (
   { entries, gone, cursor, head }: ColdPage,
   site: string,
+  marksWakes: boolean,
 ): z.output<typeof pageSchema> => ({
   entries: entries
     .filter(({ peer }) => peer === site)
@@ -48,7 +51,7 @@ export const beatPageOf = (
     })),
   gone: [...gone, ...entries.filter(({ peer }) => peer !== site).map(({ id }) => id)],
   cursor,
-  head: head && { run: head.run, scn: head.scn },
+  head: head && { run: head.run, scn: head.scn, marksWakes },
 });
 
 type Verdict = 'keep' | 'confirm' | 'release' | 'wake' | 'doubt' | 'trust';
@@ -117,7 +120,8 @@ export class Beat {
       if (page.head.run !== (this.#run ??= page.head.run)) return this.#forget();
       await this.compare(upTo);
       await this.#protector.update(view.entries.values(), this.#byToken, asked);
-      return table.heard(peer, { scn: page.head.scn, time, peerRun: page.head.run }, this.#remotes.size > 0);
+      const { run: peerRun, ...head } = page.head;
+      return table.heard(peer, { ...head, time, peerRun }, this.#remotes.size > 0);
     }
   }
 

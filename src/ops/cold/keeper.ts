@@ -3,16 +3,19 @@
  * and their audits.
  */
 import { publicLocation } from '../../archive/store/location.ts';
-import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Topology } from '../../cluster/topology.ts';
+import { within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import {
   auditAfterMs,
   auditGapMs,
   beatRefusedMs,
+  coldCallMs,
   coldPollMs,
   pendingMsMax,
 } from '../../replica/cold/limits.ts';
@@ -24,7 +27,7 @@ import type { ColdTable } from '../../sys/cold-table.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Beat } from './beat.ts';
 import { coldVoters, speakerOf } from './placement.ts';
-import { ColdWatermark } from './watermark.ts';
+import { ColdWatermark, type ColdWatermarkOptions } from './watermark.ts';
 
 /** A login at a paired site. */
 interface SiteConnection {
@@ -33,7 +36,7 @@ interface SiteConnection {
   close(): void;
 }
 
-export interface ColdKeeperOptions {
+export interface ColdKeeperOptions extends Pick<ColdWatermarkOptions, 'heedFailover'> {
   readonly host: TenantHost;
   readonly table: ColdTable;
   readonly view: ColdView;
@@ -48,6 +51,8 @@ interface Link {
   followed: { readonly site: string; readonly beat: Beat } | null;
   /** Infinite while a round runs. */
   dueAt: number;
+  /** Settles with the next round that begins. */
+  awaited?: PromiseWithResolvers<void> | undefined;
 }
 
 export class ColdKeeper {
@@ -55,6 +60,7 @@ export class ColdKeeper {
   /** By the pairing's credential. */
   readonly #links = new Map<string, Link>();
   readonly #watermarks = new Map<string, ColdWatermark>();
+  readonly #failures: FailureLog;
   readonly #ticks: Periodic;
   #locations = { cursor: 0, keys: new Set<string | null>() };
   #reviewed = { at: Number.NEGATIVE_INFINITY, servers: '' };
@@ -62,6 +68,7 @@ export class ColdKeeper {
   constructor(options: ColdKeeperOptions) {
     const { clock, onFatal } = options.host;
     this.#options = options;
+    this.#failures = new FailureLog(options.host);
     this.#ticks = new Periodic(clock, coldPollMs, () => this.#tick(), onFatal).start({ runNow: true });
   }
 
@@ -79,11 +86,23 @@ export class ColdKeeper {
     throw new ObError('OBS_PEER_UNREACHABLE', { address: site, why: 'its beat is not connected' });
   }
 
+  /** Resolves when a beat that begins after this call has ended. Throws what `askSite` throws. */
+  async nextBeat(site: string): Promise<void> {
+    const link = [...this.#links.values()].find(({ followed }) => followed?.site === site);
+    if (link !== undefined) {
+      link.awaited ??= Promise.withResolvers();
+      const ended = link.awaited.promise.then(() => true);
+      this.#startBeats();
+      if (await within(this.#options.host.clock, coldCallMs, ended)) return;
+    }
+    throw new ObError('OBS_PEER_UNREACHABLE', { address: site, why: 'its beat is overdue' });
+  }
+
   async #tick(): Promise<void> {
     this.#startBeats();
     if (this.#options.view.head === null) return;
     this.#stepWatermarks();
-    await unlessFailed(this.#review());
+    await this.#failures.attempt('review their records', this.#review());
   }
 
   #startBeats(): void {
@@ -105,6 +124,8 @@ export class ColdKeeper {
     const { host, table, view, connect } = this.#options;
     const { clock } = host;
     const began = clock.now();
+    const { awaited } = link;
+    link.awaited = undefined;
     link.dueAt = Number.POSITIVE_INFINITY;
     try {
       link.connection ??= await connect(from, secret);
@@ -117,8 +138,11 @@ export class ColdKeeper {
       await link.followed.beat.round();
       host.sightings?.heard(site, 'pairing');
       link.dueAt = 0;
+      awaited?.resolve();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
+      awaited?.reject(error);
+      this.#failures.note('exchange a beat with the paired site', error);
       if (link.connection !== null && isSilence(error))
         host.sightings?.fellSilent(link.connection.site, began);
       link.connection?.close();
@@ -129,7 +153,7 @@ export class ColdKeeper {
   }
 
   #stepWatermarks(): void {
-    const { host, table, view } = this.#options;
+    const { host, table, view, heedFailover } = this.#options;
     if (view.cursor !== this.#locations.cursor)
       this.#locations = {
         cursor: view.cursor,
@@ -144,7 +168,10 @@ export class ColdKeeper {
         return isSame ? destinationsOf(host).acquire(location, 'write') : null;
       };
       const writer = coldWriterOf(host.siteId, key);
-      this.#watermarks.set(key, new ColdWatermark({ clock: host.clock, table, view, key, writer, open }));
+      this.#watermarks.set(
+        key,
+        new ColdWatermark({ clock: host.clock, table, view, key, writer, open, heedFailover }),
+      );
     }
     for (const [key, watermark] of this.#watermarks) {
       if (this.#locations.keys.has(key) || !watermark.isEmpty) watermark.step().catch(host.onFatal);

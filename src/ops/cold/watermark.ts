@@ -19,8 +19,14 @@ import {
   watermarkRoundMs,
 } from '../../archive/limits.ts';
 import { listAll } from '../../archive/store/listing.ts';
+import { failoverNoticePrefix } from '../../archive/watermark/cold-markers.ts';
 import { openTickets, runLengths } from '../../archive/watermark/core.ts';
-import { encodeWatermark, type Watermark } from '../../archive/watermark/format.ts';
+import {
+  decodeFailoverNotice,
+  encodeWatermark,
+  type FailoverNotice,
+  type Watermark,
+} from '../../archive/watermark/format.ts';
 import { readWatermark } from '../../archive/watermark/quiet-markers.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import { type Scn, scn } from '../../base/scalars.ts';
@@ -28,8 +34,10 @@ import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { closedTicketMs, watermarkLostMs } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
+import { asClaimed } from '../../role/deferred.ts';
 import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
+import { pagesOf } from '../site/cold-standby.ts';
 
 export interface ColdWatermarkOptions {
   readonly clock: Clock;
@@ -40,6 +48,8 @@ export interface ColdWatermarkOptions {
   readonly writer: string;
   /** Null if that tenant has another location by now, or none yet. */
   readonly open: (member: ColdEntry) => Promise<Destination | null>;
+  /** Stops the primaries that a notice names. True once none of them is left. */
+  readonly heedFailover: (notice: FailoverNotice) => Promise<boolean>;
 }
 
 export class ColdWatermark {
@@ -65,9 +75,9 @@ export class ColdWatermark {
     this.#layout = new WriterLayout(options.writer);
   }
 
-  /** No ticket is open, and no request is running. */
+  /** No request is running, and no ticket is listed. A tenant that has just woken may still get a notice. */
   get isEmpty(): boolean {
-    return this.#open.length === 0 && this.#work === null;
+    return this.#open.length + (this.#published?.closed.length ?? 0) === 0 && this.#work === null;
   }
 
   /** Does what is due, unless the last call is still at work. */
@@ -156,16 +166,28 @@ export class ColdWatermark {
     this.#open = members.map(({ number }) => number).filter(isListed);
   }
 
-  /** A primary whose archive another site has claimed wakes, and its restart check fences it. */
+  /**
+   * A primary whose archive another site has claimed wakes, and its restart check fences it. The paired
+   * site's failover claims nothing for its cold tenants, and names them all in one notice.
+   */
   async #heedNotices(store: ObjectStore): Promise<void> {
-    const { table, view } = this.#options;
+    const { table, view, writer, heedFailover } = this.#options;
     const notices = await listAll(store, this.#layout.prefix);
     if (notices.length === 0) return;
-    const claimed = new Set(notices.map(key => this.#layout.ticketOfNotice(key)));
+    const tickets = new Set(notices.map(key => this.#layout.ticketOfNotice(key)));
     await view.refresh();
-    await table.release(this.#members().filter(({ number }) => claimed.has(number)));
+    const claimed = this.#members().filter(({ number }) => tickets.has(number));
+    const ordered = claimed.flatMap(({ id, isOrdered }) => (isOrdered ? id : []));
+    for (const page of pagesOf(ordered)) await table.rewrite(page, asClaimed);
+    await table.release(claimed);
+    const heeded: string[] = [];
+    for (const key of notices) {
+      const bytes = key.startsWith(failoverNoticePrefix(writer)) ? await store.get(key) : undefined;
+      const notice = bytes && decodeFailoverNotice(bytes);
+      if (notice === undefined || (await heedFailover(notice))) heeded.push(key);
+    }
     await view.refresh();
-    for (const key of notices.slice(0, deletedNoticesMax)) await store.delete(key);
+    for (const key of heeded.slice(0, deletedNoticesMax)) await store.delete(key);
   }
 
   async #publish(store: ObjectStore, renewMs: number): Promise<void> {

@@ -2,10 +2,9 @@
  * Promotes the cold standbys of an automatic failover, a page at a time. Each page delays the `sys` commits
  * of tenants that clients wait for, so those go between the pages.
  */
-import { unlessFailed } from '../../base/errors.ts';
 import { type Clock, within } from '../../platform/clock.ts';
 import type { RoleRow } from '../../role/row.ts';
-import type { ColdStandby } from '../site/cold-roles.ts';
+import type { ColdStandby } from '../site/cold-standby.ts';
 import { coldRolesPageMax } from '../site/limits.ts';
 import { coldPageDelayMsMax } from './limits.ts';
 
@@ -55,7 +54,7 @@ export class ColdOrders {
       await within(this.#clock, coldPageDelayMsMax, Promise.allSettled(this.#running));
     page.isBegun = true;
     this.#pagesLeft -= 1;
-    const rows = await unlessFailed(this.#store([...page.standbys.values()], this.#pagesLeft === 0));
-    return new Set(rows?.map(({ tenant }) => tenant));
+    const rows = await this.#store([...page.standbys.values()], this.#pagesLeft === 0);
+    return new Set(rows.map(({ tenant }) => tenant));
   }
 }

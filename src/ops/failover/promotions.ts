@@ -94,7 +94,7 @@ export async function promoteTenants(
   const first = idle.length > warm.length ? warm : await byLastWrite(ports, warm);
   const time = ports.clock.wall();
   const orders = new ColdOrders(ports.clock, standbys, (page, isLast) =>
-    must(cold, 'cold roles').failOver(
+    must(cold, 'cold roles').tryFailOver(
       page,
       row => ({ time, overrides: guards.overrides, automatic: orderFor(row) }),
       async () => core.confirms({ enrolment: enrolment.id, generation }),

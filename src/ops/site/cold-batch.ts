@@ -12,7 +12,8 @@ import type { WallMicros } from '../../base/scalars.ts';
 import { coldLagMs } from '../../role/failover/failover-loss.ts';
 import { skips } from '../../role/failover/overrides.ts';
 import type { RoleRow } from '../../role/row.ts';
-import type { ColdRoles, ColdStandby } from './cold-roles.ts';
+import type { ColdRoles } from './cold-roles.ts';
+import { type ColdStandby, idsOf } from './cold-standby.ts';
 
 /** A command, and the time as of which its failovers are judged. */
 export type Order = SiteRoleChange & { readonly decidedAt: WallMicros };
@@ -126,9 +127,17 @@ function failOver(
   const overrides = order.force ? (['primary', 'archive', 'unapplied'] as const) : order.overrides;
   const terms = { time: order.decidedAt, overrides };
   const planned = order.planOnly && others.map(each => cold.withOrder(each, terms));
-  const rows = byName(
-    planned ? isLost().then(is => (is ? planned : [])) : cold.failOver(others, () => terms, isLost),
-  );
+  const unreadArchives = new Set<string>();
+  const defer = async (): Promise<RoleRow[]> => {
+    const decided = await cold.failOver(others, () => terms, isLost);
+    if (decided.length === 0) return [];
+    const { level, unread } = await cold.review(idsOf(others));
+    // These wake in the background. Waiting for them would cost a timeout each, and gain no log.
+    for (const { row } of unread) unreadArchives.add(row.tenant);
+    const names = new Set(level.map(({ row }) => row.tenant));
+    return decided.filter(({ tenant }) => names.has(tenant) || unreadArchives.has(tenant));
+  };
+  const rows = byName(planned ? isLost().then(is => (is ? planned : [])) : defer());
   let hasEnded = false;
   const resultOf: ColdChange['resultOf'] = async name => {
     if (name === check?.name) return check.result;
@@ -145,7 +154,7 @@ function failOver(
     if (order.planOnly) return { state: 'planned', detail: loss };
     return {
       state: 'done',
-      detail: `primary here, epoch ${row.epoch}; ${loss}`,
+      detail: `primary here, epoch ${row.epoch}; ${loss}${unreadArchives.has(name) ? '; its archive was not read' : ''}`,
       certificate: row.certificate,
     };
   };

@@ -7,16 +7,19 @@
  * before the order was stored (Z3).
  */
 import { z } from 'zod';
-import { publicLocation } from '../../archive/store/location.ts';
+import type { FailoverNotice } from '../../archive/watermark/format.ts';
 import { parseAddress } from '../../base/address.ts';
-import { unlessFailed } from '../../base/errors.ts';
-import { roleEpoch, type TenantId } from '../../base/scalars.ts';
+import { type RoleEpoch, roleEpoch, type TenantId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { rearmMsMax } from '../../replica/cold/limits.ts';
 import { lastContactOf } from '../../replica/cold/report.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import {
+  asLevel,
   asPromoted,
   type FailoverOrder,
   given,
@@ -24,19 +27,20 @@ import {
   hasGiven,
   ordered,
   requestOf,
+  skippingArchive,
   taken,
-  withArchiveFound,
 } from '../../role/deferred.ts';
 import { leaseAtDecision } from '../../role/failover/failover-loss.ts';
 import { handoverEpochsMax } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
-import { isPrimaryAtRest, protectionOf, withChange } from '../../role/protection/record.ts';
+import { isPrimaryAtRest, protectionOf, wantsStandby, withChange } from '../../role/protection/record.ts';
 import { decidedOrder, type RoleRow } from '../../role/row.ts';
-import { parseArchiveDest } from '../../sys/archive-dest.ts';
-import type { ColdEntry, ColdRecord } from '../../sys/cold-record.ts';
+import type { ColdRecord } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
-import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
+import type { Vouching } from '../cold/vouching.ts';
+import type { ArchiveReview, ColdArchives } from './cold-archives.ts';
+import { type ColdStandby, idsOf, pagesOf } from './cold-standby.ts';
 import { withLease } from './lapsed-lease.ts';
 import { coldRolesPageMax, coldSettleMs, handoverRetryMs } from './limits.ts';
 
@@ -54,6 +58,8 @@ export const handoverRequest = z.object({
     .max(2048)
     .refine(text => text.split(/[;,]/).every(part => parseAddress(part) !== undefined)),
   tenants: z.array(wanted).max(coldRolesPageMax),
+  /** The response waits for the giver's next beat. Releases before 0.5.0 ignore this. */
+  awaitsBeat: z.boolean().optional(),
 });
 export type HandoverRequest = z.output<typeof handoverRequest>;
 
@@ -61,47 +67,44 @@ export interface ColdRolesOptions {
   readonly table: ColdTable;
   readonly view: ColdView;
   readonly askSite: (site: string, request: HandoverRequest) => Promise<unknown>;
-  readonly store: Pick<SysTables, 'archiveDest' | 'addArchiveDests'>;
-  /** Where this site archives the tenants that it takes over from `peer`. */
-  readonly defaultArchive: (peer: string | null) => string | null;
-  readonly listArchive: (location: string) => Promise<readonly { readonly incarnation: string }[]>;
+  readonly store: Pick<SysTables, 'primariesOf'>;
+  readonly archives: ColdArchives;
+  readonly vouching: Pick<Vouching, 'byMajority'>;
+  /** The peer addresses of a paired site, or null if no site with that id is paired. */
+  readonly addressOf: (site: string) => string | null;
+  /** Tells a primary's leader that another site has claimed a newer epoch. */
+  readonly fence: (id: TenantId, claim: { epoch: RoleEpoch; site: string }) => Promise<unknown>;
+  /** Resolves when a beat that begins after this call has ended. */
+  readonly nextBeat: (site: string) => Promise<void>;
   /** Resolves when the servers that respond report the new roles. */
   readonly publish: () => Promise<unknown>;
   readonly advertise: () => string | null;
   readonly hasLease: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
+  readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
 }
 
-/** A cold standby whose role can change without a leader. */
-export interface ColdStandby {
-  readonly record: ColdRecord;
-  readonly row: RoleRow;
-  readonly request: Handover;
-}
-
 type Terms = Pick<FailoverOrder, 'time' | 'overrides' | 'automatic'>;
-
-const pagesOf = <Item>(items: readonly Item[]): Item[][] => [
-  ...Map.groupBy(items, (_, index) => Math.floor(index / coldRolesPageMax)).values(),
-];
-
-const idsOf = (tenants: readonly { readonly record: ColdRecord }[]): TenantId[] =>
-  tenants.map(({ record }) => record.id);
 
 export class ColdRoles {
   readonly #options: ColdRolesOptions;
   readonly #settling: Periodic;
   /** The tenants that a command is working on. */
   readonly #busy = new Set<TenantId>();
-  /** The ordered tenants whose archives have been looked for. */
-  readonly #reviewed = new WeakSet<ColdEntry>();
+  readonly #failures: FailureLog;
 
   constructor(options: ColdRolesOptions) {
     const { clock, onFatal } = options;
     this.#options = options;
-    this.#settling = new Periodic(clock, coldSettleMs, () => unlessFailed(this.settle()), onFatal).start();
+    this.#failures = new FailureLog(options);
+    this.#settling = new Periodic(
+      clock,
+      coldSettleMs,
+      () => this.#failures.attempt('finish role changes', this.settle()),
+      onFatal,
+    ).start();
   }
 
   stop(): void {
@@ -149,7 +152,7 @@ export class ColdRoles {
     isLost: () => Promise<boolean>,
     isLast: boolean = true,
   ): Promise<RoleRow[]> {
-    return this.#during(standbys, isLast, async () => {
+    return this.#during(idsOf(standbys), isLast, async () => {
       await this.#rewrite(standbys, (row, standby) =>
         row.revision === standby.row.revision && row.handover === undefined
           ? this.withOrder(standby, termsOf(row))
@@ -165,6 +168,11 @@ export class ColdRoles {
     });
   }
 
+  /** As `failOver`, for a caller that promotes the tenants one by one if this fails. It then returns none. */
+  async tryFailOver(...request: Parameters<ColdRoles['failOver']>): Promise<RoleRow[]> {
+    return (await this.#failures.attempt('store failover orders', this.failOver(...request))) ?? [];
+  }
+
   /** The standby's row with an undecided order, judged as of its command (Z6). It stores nothing. */
   withOrder({ record, row, request }: ColdStandby, terms: Terms): RoleRow {
     const { table, clock } = this.#options;
@@ -173,40 +181,96 @@ export class ColdRoles {
     return ordered(row, order, leaseAtDecision(lease, order.heardAt, order.time, clock.wall()));
   }
 
-  /** Lets these tenants' decided commands skip an archive that has since been lost. `settle` rechecks it. */
+  /** Lets these tenants' decided orders skip an archive that has since been lost. */
   async skipArchive(ids: readonly TenantId[]): Promise<void> {
-    for (const page of pagesOf(ids))
-      await this.#options.table.rewrite(page, row => {
-        if (row.order?.isDecided !== true || row.order.overrides.includes('archive')) return null;
-        const { isArchived: _isArchived, ...order } = row.order;
-        return { ...row, order: { ...order, overrides: [...order.overrides, 'archive'] } };
+    for (const page of pagesOf(ids)) await this.#options.table.rewrite(page, skippingArchive);
+  }
+
+  /**
+   * Decides which of these tenants' decided orders can wait for a first use: those whose files are intact and
+   * level with the archive. All the other tenants wake now.
+   */
+  review(ids: readonly TenantId[]): Promise<ArchiveReview> {
+    const { table, archives, clock } = this.#options;
+    return this.#during(ids, false, async () => {
+      const ordered = (await withLease(clock, () => table.standing(ids))).flatMap(({ record, row }) => {
+        const request = decidedOrder(row);
+        return request === undefined ? [] : { record, row, request };
       });
+      const intact = await this.#intact(ordered);
+      const { level, unread } = await withLease(clock, () => archives.review(intact));
+      const marked = new Set((await this.#rewrite(level, asLevel)).map(({ tenant }) => tenant));
+      const due = ordered.flatMap(({ record, row }) => (marked.has(row.tenant) ? [] : record));
+      await withLease(clock, () => table.flag(due, { isDue: true }));
+      return { level: level.filter(({ row }) => marked.has(row.tenant)), unread };
+    });
+  }
+
+  /**
+   * Acts on the notice that the paired site's failover left in the archive (Z10). A tenant that is still cold
+   * is handed over, and one that has woken is fenced. Returns true if none of them is still primary here.
+   */
+  async heedFailover({ site, tenants }: FailoverNotice): Promise<boolean> {
+    const { store, addressOf, fence } = this.#options;
+    const address = addressOf(site);
+    let isHeeded = true;
+    for (const page of pagesOf(tenants.filter(each => wanted.safeParse(each).success))) {
+      if (address !== null) await this.give(site, { kind: 'hand-over', address, tenants: page });
+      const named = new Map(page.map(each => [each.incarnation, each]));
+      const left = (await store.primariesOf([...named.keys()])).flatMap(({ id, incarnation, epoch }) => {
+        const order = named.get(incarnation);
+        return order?.oldEpoch === epoch ? { id, claim: { epoch: order.epoch, site } } : [];
+      });
+      isHeeded &&= left.length === 0;
+      await Promise.all(
+        left.map(({ id, claim }) => this.#failures.attempt('fence a primary', fence(id, claim))),
+      );
+    }
+    return isHeeded;
   }
 
   /** Returns the rows of the standbys that have become primary, or would. */
   switchOver(peer: string, standbys: readonly ColdStandby[], planOnly: boolean): Promise<RoleRow[]> {
-    return this.#during(planOnly ? [] : standbys, true, async () => {
+    const { archives, clock } = this.#options;
+    return this.#during(planOnly ? [] : idsOf(standbys), true, async () => {
       if (!this.#options.hasLease() || !(await this.#responds(peer))) return [];
-      const fit = await withLease(this.#options.clock, () => this.#withArchive(standbys, planOnly));
+      const intact = await this.#intact(standbys);
+      const fit = await withLease(clock, () => archives.continued(intact, planOnly));
       if (planOnly) return fit.map(({ row, request }) => taken(row, request));
       const rows: RoleRow[] = [];
       for (const page of pagesOf(fit)) {
         await this.#rewrite(page, (row, { request, row: judged }) =>
           row.revision === judged.revision ? { ...row, handover: row.handover ?? request } : null,
         );
-        const take = () => unlessFailed(this.#take(peer, idsOf(page)));
+        const take = () => this.#failures.attempt('take tenants over', this.#take(peer, idsOf(page)));
         // Giving up wakes all the remaining tenants, so one late response or lost connection is tolerated.
-        const primaries = (await take()) ?? (await sleep(this.#options.clock, handoverRetryMs).then(take));
+        const primaries = (await take()) ?? (await sleep(clock, handoverRetryMs).then(take));
         if (primaries === undefined) break;
         rows.push(...primaries);
       }
+      if (rows.some(row => wantsStandby(protectionOf(row)))) await this.rearm(peer);
       return rows;
     });
   }
 
+  /**
+   * Waits until the giver could take the tenants back automatically (X7). This site's next beat stores the
+   * promises of the new epoch, and the giver's beat after that copies them.
+   */
+  async rearm(peer: string): Promise<void> {
+    const { nextBeat, clock } = this.#options;
+    for (const deadline = clock.now() + rearmMsMax; clock.now() < deadline; ) {
+      const copied = nextBeat(peer).then(() => this.ask(peer, [], true));
+      if ((await this.#failures.attempt('renew protection', copied)) !== undefined) return;
+      await sleep(clock, handoverRetryMs);
+      if (!(await this.#responds(peer))) return;
+    }
+  }
+
   /** Answers the request of the paired site `site` with the tokens of the tenants that it may take. */
-  async give(site: string, { address, tenants }: HandoverRequest): Promise<string[]> {
-    const { table, view } = this.#options;
+  async give(site: string, { address, tenants, awaitsBeat }: HandoverRequest): Promise<string[]> {
+    const { table, view, nextBeat } = this.#options;
+    if (awaitsBeat === true) await nextBeat(site);
     if (tenants.length === 0) return [];
     const asked = new Map(tenants.map(each => [each.token, each]));
     await view.refresh();
@@ -225,10 +289,14 @@ export class ColdRoles {
   }
 
   /** Returns the tokens that `peer` has given. */
-  async ask(peer: string, tenants: HandoverRequest['tenants']): Promise<readonly string[]> {
+  async ask(
+    peer: string,
+    tenants: HandoverRequest['tenants'],
+    awaitsBeat = false,
+  ): Promise<readonly string[]> {
     const address = this.#options.advertise();
     if (address === null) return [];
-    const response = await this.#options.askSite(peer, { kind: 'hand-over', address, tenants });
+    const response = await this.#options.askSite(peer, { kind: 'hand-over', address, tenants, awaitsBeat });
     return z.array(token).safeParse(response).data ?? [];
   }
 
@@ -245,7 +313,10 @@ export class ColdRoles {
       await table.rewrite(page, (row, record) =>
         row.order?.isDecided === false && isLeft(record) ? { ...row, order: undefined } : null,
       );
-    await this.#wakeUnarchived(left.filter(each => each.asks === 'decided' && !this.#reviewed.has(each)));
+    const unreviewed = left.flatMap(each =>
+      each.asks === 'decided' && each.isLevel !== true && isLeft(each) ? each.id : [],
+    );
+    if (unreviewed.length > 0) await this.review(unreviewed);
     for (const [peer, entries] of Map.groupBy(left, each => each.peer)) {
       if (peer === null || !(await this.#responds(peer))) continue;
       for (const page of pagesOf(entries.map(({ id }) => id))) await this.#take(peer, page);
@@ -254,7 +325,7 @@ export class ColdRoles {
   }
 
   async #responds(peer: string): Promise<boolean> {
-    return (await unlessFailed(this.ask(peer, []))) !== undefined;
+    return (await this.#failures.attempt('reach the paired site', this.ask(peer, []))) !== undefined;
   }
 
   /** Sends these tenants' stored requests. A refused tenant wakes, and its leader settles the request. */
@@ -285,53 +356,13 @@ export class ColdRoles {
     );
   }
 
-  /** A new primary needs a leader to start another archive. */
-  async #wakeUnarchived(entries: readonly ColdEntry[]): Promise<void> {
-    const { table } = this.#options;
-    const ordered = await table.standing(entries.map(({ id }) => id));
-    const unknown = ordered.filter(({ row }) => row.order !== undefined && row.order.isArchived !== true);
-    const found = new Set(await this.#withArchive(unknown));
-    await table.flag(
-      unknown.flatMap(each => (found.has(each) ? [] : each.record)),
-      { isDue: true },
-    );
-    for (const page of pagesOf(idsOf([...found]))) await table.rewrite(page, withArchiveFound);
-    for (const entry of entries) this.#reviewed.add(entry);
-  }
-
-  /**
-   * Leaves out the tenants with an archive that this site would not continue. The others get it as their
-   * destination, so that they archive from their first write.
-   */
-  async #withArchive<Tenant extends Omit<ColdStandby, 'request'>>(
-    tenants: readonly Tenant[],
-    planOnly = false,
-  ): Promise<Tenant[]> {
-    const { store, defaultArchive, listArchive } = this.#options;
-    const listings = new Map<string, Promise<ReadonlySet<string>>>();
-    const list = async (location: string): Promise<ReadonlySet<string>> =>
-      new Set((await unlessFailed(listArchive(location)))?.map(({ incarnation }) => incarnation));
-    const added: [TenantId, StoredArchiveDest][] = [];
-    const isContinued = async ({ record: { id, peer, archived }, row }: Tenant): Promise<boolean> => {
-      const own = await store.archiveDest(id);
-      if (archived === undefined) return own?.enabled !== true;
-      if (own !== null && (!own.enabled || own.deferred)) return false;
-      const location = own?.location ?? defaultArchive(peer);
-      if (location === null || publicLocation(location) !== archived.location) return false;
-      // The same path may be another directory on this site's machines.
-      const listing = listings.get(location) ?? list(location);
-      listings.set(location, listing);
-      if (!(await listing).has(row.incarnation)) return false;
-      const dest = own === null && !planOnly ? parseArchiveDest(`LOCATION=${location}`) : null;
-      if (dest !== null) added.push([id, { ...dest, enabled: true, deferred: false }]);
-      return true;
-    };
-    const verdicts: boolean[] = [];
-    for (const page of pagesOf(tenants)) {
-      verdicts.push(...(await Promise.all(page.map(isContinued))));
-      await store.addArchiveDests(added.splice(0));
+  async #intact(standbys: readonly ColdStandby[]): Promise<ColdStandby[]> {
+    const intact: ColdStandby[] = [];
+    for (const page of pagesOf(standbys)) {
+      const vouched = await this.#options.vouching.byMajority(page.map(({ record }) => record));
+      intact.push(...page.filter(({ record }) => vouched.has(record.id)));
     }
-    return tenants.filter((_, index) => verdicts[index] === true);
+    return intact;
   }
 
   /** Skips the tenants that have woken since they were read. */
@@ -354,18 +385,19 @@ export class ColdRoles {
     return rows;
   }
 
-  async #during(
-    standbys: readonly ColdStandby[],
+  async #during<Result>(
+    ids: readonly TenantId[],
     publishes: boolean,
-    work: () => Promise<RoleRow[]>,
-  ): Promise<RoleRow[]> {
-    for (const id of idsOf(standbys)) this.#busy.add(id);
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const { publish, view } = this.#options;
+    for (const id of ids) this.#busy.add(id);
     try {
-      const rows = await work();
-      await (publishes ? this.#options.publish() : unlessFailed(this.#options.view.refresh()));
-      return rows;
+      const result = await work();
+      await (publishes ? publish() : this.#failures.attempt('read their records', view.refresh()));
+      return result;
     } finally {
-      for (const id of idsOf(standbys)) this.#busy.delete(id);
+      for (const id of ids) this.#busy.delete(id);
     }
   }
 }

@@ -2,7 +2,7 @@
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { scnUnlimited } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
-import { isDeferred } from '../../role/deferred.ts';
+import { hasPendingWork } from '../../role/pending-work.ts';
 import { isSettledWith } from '../../role/protection/cold.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
@@ -26,12 +26,7 @@ export function mayCool({ view, info, registered, peer }: CoolingCase): boolean 
 }
 
 const isAtRest = (row: RoleRow): boolean =>
-  !isDeferred(row) &&
-  row.switchoverStatus === 'NORMAL' &&
-  row.recoveryUntilScn === scnUnlimited &&
-  [row.operation, row.sealed, row.fenced, row.unfenced, row.unfencedArchive, row.leaving, row.group].every(
-    part => part === null || part === undefined,
-  );
+  !hasPendingWork(row) && row.switchoverStatus === 'NORMAL' && row.recoveryUntilScn === scnUnlimited;
 
 /** A standby's record is only a copy, which the beat keeps current. */
 function isProtectionSettled(row: RoleRow, { protection }: TenantInfo, peer: string | null): boolean {

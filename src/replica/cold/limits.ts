@@ -13,6 +13,12 @@ export const beatTokensMax = 1_000_000;
 /** The interval at which a server looks for idle tenants, and how many it cools at once. */
 export const coolSweepMs = 1_000;
 export const coolingsAtOnceMax = 8;
+/** How long a waking tenant waits for a call to an archive that it may open without. */
+export const optionalArchiveMs = 2_000;
+/** The cold replicas whose files a server examines at once. */
+export const fileChecksAtOnceMax = 8;
+/** How long a handover waits for the beats that renew its tenants' protection. */
+export const rearmMsMax = 30_000;
 /** A tenant whose record is still pending after this long is woken, because its leader has failed. */
 export const pendingMsMax = 30_000;
 /** A tenant that is cold this long is woken to check its pages and archive. A site wakes one per gap. */

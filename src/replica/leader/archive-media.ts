@@ -25,14 +25,16 @@ export class ArchiveMedia {
     this.#term.mustLast();
   }
 
-  /** Throws what `openHostStore` throws, and OBS_ROLE_STOPPED as soon as this is closed. */
-  async open(location: string): Promise<Destination> {
+  /** Throws what `openHostStore` and `prepare` throw, and OBS_ROLE_STOPPED as soon as this is closed. */
+  async open(location: string, prepare?: (destination: Destination) => Promise<void>): Promise<Destination> {
     this.mustBeOpen();
     const opening = destinationsOf(this.#host).acquire(location, 'write');
     try {
-      return await this.#term.race(opening);
+      const destination = await this.#term.race(opening);
+      if (prepare !== undefined) await this.#term.race(prepare(destination));
+      return destination;
     } catch (error) {
-      if (this.closed) opening.then(destination => destination.release()).catch(() => {});
+      opening.then(destination => destination.release()).catch(() => {});
       throw error;
     }
   }

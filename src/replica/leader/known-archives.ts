@@ -73,8 +73,9 @@ export class SiteArchives implements KnownArchives {
     );
   }
 
-  inspect(name: string, needsClosedScn = true): Promise<ChainHead> {
+  inspect(name: string, needsClosedScn = true, isOptional = false): Promise<ChainHead> {
     const { host, tenant, archive } = this.#options;
+    if (isOptional) return archive.optional.ask(name, () => this.inspect(name, needsClosedScn));
     return this.#using(name, 'read', inspectTiming, async store => {
       const { recent } = archive;
       // The survey has just read this chain and checked its format.

@@ -103,6 +103,7 @@ export class LeaderServices {
       tenant: { name, incarnation, stream: userLogStream },
       log: replica.log,
       dest: stored.archiveDest,
+      hasBeenCold: this.coldRun !== undefined,
       // A primary keeps its old source, but only its own archive decides about its history.
       sourceLocation: () =>
         this.#row !== null && isOfOwnHistory(this.#row) ? null : (pull.source?.location ?? null),
@@ -271,9 +272,7 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   get confirmedBy() {
     return services.clearance?.confirmedBy ?? null;
   },
-  get isUnclaimed() {
-    return services.clearance?.isUnclaimed === true;
-  },
+  isUnclaimed: services.clearance?.isUnclaimed === true,
   coldRun: services.coldRun,
   get awaitsSource() {
     return services.pull.awaitsSource;

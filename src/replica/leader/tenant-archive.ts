@@ -17,6 +17,7 @@ import { archiverStopMs, checkKeptMs } from '../../archive/limits.ts';
 import { probeWrite } from '../../archive/store/probe.ts';
 import { RunBudget } from '../../archive/archiver/run-budget.ts';
 import { publicLocation } from '../../archive/store/location.ts';
+import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
 import {
@@ -34,6 +35,7 @@ import type { EpochStart, SealRecord } from '../../role/row.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
 import { ArchiveMedia } from './archive-media.ts';
+import { OptionalArchive } from './optional-archive.ts';
 
 /** All tenants in this process share this budget. */
 const budget = new RunBudget(archiveRunBytesMax);
@@ -51,6 +53,8 @@ export interface TenantArchiveOptions {
   readonly tenant: ArchivedTenant;
   readonly log: ReplicatedLog;
   readonly dest: StoredArchiveDest | null;
+  /** The archive may have a marker that shows the tenant as cold. */
+  readonly hasBeenCold?: boolean;
   /** Returns the restore source's LOCATION, whose chain decides epochs while the tenant follows it. */
   readonly sourceLocation: () => string | null;
   /** Returns the epochs of the log, as the role manager knows them. */
@@ -61,6 +65,7 @@ export interface TenantArchiveOptions {
 
 export class TenantArchive implements ArchiveFence {
   readonly recent: RecentHead;
+  readonly optional: OptionalArchive;
   readonly #options: TenantArchiveOptions;
   #dest: StoredArchiveDest | null;
   #opening: ArchiverOpening | null = null;
@@ -88,6 +93,7 @@ export class TenantArchive implements ArchiveFence {
   constructor(options: TenantArchiveOptions) {
     this.#options = options;
     this.recent = new RecentHead(options.host.clock);
+    this.optional = new OptionalArchive(options.host.clock);
     this.#dest = options.dest;
     this.#media = new ArchiveMedia(options.host, options.tenant.name);
   }
@@ -230,19 +236,23 @@ export class TenantArchive implements ArchiveFence {
     }
   }
 
-  async head(mayBeKnown = false): Promise<ChainHead> {
+  async head(mayBeKnown = false, isOptional = false): Promise<ChainHead> {
+    if (isOptional) return this.optional.ask(await this.configured(), () => this.head(mayBeKnown));
     return chainHeadOf(await (await this.#openFence()).head(mayBeKnown ? checkKeptMs : 0));
   }
 
   async claim(
     claim: EpochClaim,
     mayStartChain = false,
+    isOptional = false,
   ): Promise<{ kind: 'claimed' } | { kind: 'lost'; to: EpochClaim }> {
+    if (isOptional) return this.optional.ask(await this.configured(), () => this.claim(claim, mayStartChain));
     const { log, openings, sourceLocation } = this.#options;
-    const fence = await this.#openFence();
     const { epoch: next } = claim;
+    // The tenant may open before an optional claim has ended, so these are read first.
     const cut = log.state().end;
     const history = { log, openings: openings() };
+    const fence = await this.#openFence();
     await fence.claimMissed(history, { epoch: next, cut });
     const outcome = await fence.claimEpoch({
       epoch: next,
@@ -360,7 +370,9 @@ export class TenantArchive implements ArchiveFence {
     const { clock, random } = host;
     let destination: Destination;
     try {
-      destination = await this.#media.open(dest.location);
+      destination = await this.#media.open(dest.location, async ({ store }) => {
+        if (this.#options.hasBeenCold === true) await new QuietMarkers(store, tenant.incarnation).markAwake();
+      });
     } catch (error) {
       if (!isObError(error)) throw error;
       if (this.#media.closed) return;

@@ -149,13 +149,14 @@ export class TenantLeader extends LeaderServices implements Leadership {
     if (writesRefused === null) return null;
     if (olderCopyCodes.has(writesRefused.code))
       return new ObError('OBS_TENANT_DATA_OUTDATED', { why: writesRefused.message }, writesRefused);
-    if (!isUnanswered(view) && !isConfirming(view) && row.unopened === undefined) return null;
+    if (!isUnanswered(view) && !isConfirming(view) && !this.isUnopened) return null;
     const why = `${causeOf(writesRefused)}. Until then it answers only weak reads`;
     return new ObError('OBS_TENANT_WRITES_REFUSED', { tenant: row.tenant, why }, writesRefused);
   }
 
   get isUnopened(): boolean {
-    return this.role.view().row.unopened !== undefined;
+    const { row } = this.role.view();
+    return (row.unopened ?? decidedOrder(row)) !== undefined;
   }
 
   get isTakingRole(): boolean {

@@ -166,10 +166,10 @@ export class DormantReplicas {
     const { disk, dataDirectory } = this.#options.host;
     const { log, databaseFile } = tenantPaths(dataDirectory, id);
     const dormancy = this.#dormancyOf(id);
-    if (dormancy) dormancy.databaseBytes = await disk.fileBytes?.(databaseFile).catch(() => undefined);
+    if (dormancy) dormancy.databaseBytes = (await disk.stat?.(databaseFile).catch(() => undefined))?.bytes;
     try {
       const last = (await disk.list(log)).findLast(name => blockIdOfFileName(name) !== undefined);
-      return (await disk.modifiedMs?.(join(log, last ?? ''))) ?? 0;
+      return (await disk.stat?.(join(log, last ?? '')))?.modifiedMs ?? 0;
     } catch {
       return unreadableMs;
     }

@@ -25,6 +25,7 @@ import { databasePath } from '../../tenant/database-path.ts';
 import { refuseForeignHolders } from '../../tenant/pages/recovery-guard.ts';
 import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
 import { DormantReplicas } from './dormant-replicas.ts';
+import { fingerprintOf } from '../cold/files.ts';
 import type { TenantHost } from '../host.ts';
 import { HostedReplica, newDormancy } from './hosted-replica.ts';
 import { eagerReplicasMax, openingsAtOnce, quickStartReplicasMax, startFileReadsMax } from '../limits.ts';
@@ -227,13 +228,14 @@ export class TenantRegistry {
       await others;
       await userTenant.close().catch(this.#host.onFatal);
       closed.resolve();
+      const cold = { ...mark, fingerprint: await fingerprintOf(this.#host, id) };
       try {
-        await this.#write({ ...replica.file, cold: mark });
+        await this.#write({ ...replica.file, cold });
       } catch (error) {
         // Without the mark, the next start wakes the tenant.
         if (!isObError(error) && !isNoRoom(error)) this.#host.onFatal(error);
       }
-      replica.becomeCold(dormancy, mark);
+      replica.becomeCold(dormancy, cold);
       this.#dormant.watch(replica, dormancy);
     }).catch(closed.reject);
     await closed.promise;

@@ -16,9 +16,14 @@ const formatVersion = 1;
 
 /**
  * `number` identifies the cold record and `proposalId` the last leader. `snapshot` is a `ColdSnapshot` as
- * JSON, which takes less memory.
+ * JSON, which takes less memory. `fingerprint` is that of the closed files, and absent before release 0.5.0.
  */
-const coldMark = z.object({ number: z.int(), proposalId: z.int(), snapshot: z.string() });
+const coldMark = z.object({
+  number: z.int(),
+  proposalId: z.int(),
+  snapshot: z.string(),
+  fingerprint: z.int().optional(),
+});
 export type ColdMark = Readonly<z.output<typeof coldMark>>;
 
 const schema = replicaSpecSchema.extend({

@@ -31,6 +31,16 @@ export interface ArchiveSurvey {
 }
 
 /**
+ * The failover of this cold tenant's site has already found it level with the archive (Z9). After a restart,
+ * the site must have read that archive once, as for any restart check.
+ */
+export function isArchiveOptional(context: RoleContext): boolean {
+  const { order } = context.row();
+  const { coldRun, isUnclaimed = false } = context.settings;
+  return order?.isLevel === true && (order.run === coldRun || isUnclaimed);
+}
+
+/**
  * Reads the head of every known archive. Unless forced, throws if the configured archive is unusable or if
  * another site has a newer epoch in any of them. The other archives are optional: they may be directories of
  * another machine.
@@ -43,10 +53,11 @@ export function* surveyArchives(
   const configured = yield* call('archive', 'configured');
   const readable: InspectedArchive[] = [];
   const notes: string[] = [];
+  const isOptional = isArchiveOptional(context);
   for (const { name, isExpected, isPaired = false } of yield* call('archives', 'list')) {
-    const isRequired = name === configured && !skips(order, 'archive');
+    const isRequired = name === configured && !skips(order, 'archive') && !isOptional;
     try {
-      const head = yield* inspectArchive(name, isExpected, true);
+      const head = yield* inspectArchive(name, isExpected, true, isOptional);
       if (head !== null) readable.push({ name, head, isPaired: isPaired && name !== configured });
       // Opens the archive for writing, so a failover that cannot claim there fails before any truncation.
       if (isRequired) yield* call('archive', 'head', true);
@@ -85,10 +96,11 @@ export function epochAboveHandovers(archives: readonly InspectedArchive[]): Role
 export function* inspectArchive(
   name: string,
   isExpected: boolean,
-  needsClosedScn = false,
+  needsClosedScn: boolean,
+  isOptional: boolean,
 ): Procedure<ChainHead | null> {
   try {
-    return yield* call('archives', 'inspect', name, needsClosedScn);
+    return yield* call('archives', 'inspect', name, needsClosedScn, isOptional);
   } catch (error) {
     if (isExpected || !isObError(error) || !isEmptyArchive(error)) throw error;
     return null;

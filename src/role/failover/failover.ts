@@ -17,6 +17,7 @@ import { blocksFailover, isArchiveFailure } from '../archive-failure.ts';
 import {
   epochAboveHandovers,
   inspectArchive,
+  isArchiveOptional,
   isLaterClaim,
   surveyArchives,
   takeArchivedLog,
@@ -533,13 +534,20 @@ function* claimForFailover(context: RoleContext, operation: RoleOperation): Proc
   const archive = yield* call('archive', 'configured');
   if (archive === null) return { epoch, detail: `epoch ${epoch}, no archive`, lostTo: null, unfenced: null };
   const isExpected = (yield* call('archives', 'list')).some(each => each.name === archive && each.isExpected);
+  const isOptional = isArchiveOptional(context);
   try {
     // Read first: a read-only archive still shows the epoch that the failover must open above.
-    const head = yield* inspectArchive(archive, isExpected);
+    const head = yield* inspectArchive(archive, isExpected, false, isOptional);
     if (head !== null && !operation.forced && (yield* isLaterClaim(context, head)))
       return { epoch, detail: '', lostTo: head, unfenced: null };
     if (head !== null) epoch = yield* epochAbove(context, operation, head, epoch);
-    let answer = yield* call('archive', 'claim', { epoch, site, operationId: operation.id }, head === null);
+    let answer = yield* call(
+      'archive',
+      'claim',
+      { epoch, site, operationId: operation.id },
+      head === null,
+      isOptional,
+    );
     if (answer.kind === 'lost' && overrules(operation, answer.to, site)) {
       epoch = yield* epochAbove(context, operation, answer.to, epoch);
       answer = yield* call('archive', 'claim', { epoch, site, operationId: operation.id });
@@ -554,7 +562,7 @@ function* claimForFailover(context: RoleContext, operation: RoleOperation): Proc
     return { epoch, detail: `epoch ${epoch} claimed in ${archive}`, lostTo, unfenced: null };
   } catch (error) {
     if (!isArchiveFailure(error)) throw error;
-    if (!skips(operation, 'archive')) throw blocksFailover(error, tenant);
+    if (!skips(operation, 'archive') && !isOptional) throw blocksFailover(error, tenant);
     const why = briefError(error);
     const detail = `epoch ${epoch}; archive ${archive} was not fenced, and will be when it is usable again: ${why}`;
     return { epoch, detail, lostTo: null, unfenced: { archive, why } };

@@ -71,7 +71,10 @@ export function* confirmEpoch(
 }
 
 /** The sites that the first round skips, and whether it may do without an unreadable archive. */
-function clearedWhileCold(context: RoleContext): { readonly sites: string[]; readonly archive: boolean } {
+export function clearedWhileCold(context: RoleContext): {
+  readonly sites: string[];
+  readonly archive: boolean;
+} {
   const { confirmedBy = null, isUnclaimed = false, coldRun } = context.settings;
   if (confirmedBy === null) return { sites: [], archive: isUnclaimed };
   // The archive may have been lost with the giver. Before this run, a third site may have taken over.
@@ -91,7 +94,7 @@ function* awaitAnswers(
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
     if (context.openAnyway()) return true;
     try {
-      const archived = yield* askArchive(context);
+      const archived = yield* askArchive(context, cleared.archive);
       if (archived === 'newer') return false;
       const heard = yield* askFollowers(context, context.row().epoch, cleared.sites);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
@@ -292,11 +295,11 @@ function silentText(context: RoleContext, { site, address, knownTo, problem }: S
   return `site ${site} at ${address}${place}${problem === null ? '' : `: ${problem.message}`}`;
 }
 
-function* askArchive(context: RoleContext): Procedure<'newer' | ArchiveDoubt | null> {
+function* askArchive(context: RoleContext, isOptional: boolean): Procedure<'newer' | ArchiveDoubt | null> {
   const archive = yield* call('archive', 'configured');
   if (archive === null) return null;
   try {
-    const head = yield* call('archive', 'head');
+    const head = yield* call('archive', 'head', false, isOptional);
     if (!supersedes(head, context.row())) return yield* compareWithArchive(context, archive, head);
     yield* heedEpoch(context, { ...head, address: null, certainty: 'claimed' });
     return 'newer';

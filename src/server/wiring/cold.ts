@@ -1,12 +1,24 @@
 /** Connects the parts of cold tenants to the sys tenant, to the other servers and to paired sites. */
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { lsn, scn, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
+import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
+import {
+  lsn,
+  type NodeId,
+  type RoleEpoch,
+  scn,
+  sysTenantId,
+  type TenantId,
+  wallMicros,
+} from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { predates } from '../../cluster/topology.ts';
 import { beatPageOf } from '../../ops/cold/beat.ts';
 import { ColdKeeper } from '../../ops/cold/keeper.ts';
 import { LocalColdTenants } from '../../ops/cold/local-tenants.ts';
 import { coldVoters } from '../../ops/cold/placement.ts';
+import { type ColdPeriod, Vouching } from '../../ops/cold/vouching.ts';
+import { ColdArchives } from '../../ops/site/cold-archives.ts';
 import { ColdRoles, type HandoverRequest, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { Cooler, type ReplicaRequest, type StandbyRequest } from '../../replica/cold/cooler.ts';
@@ -14,6 +26,7 @@ import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.t
 import { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
+import { openHostStore } from '../../replica/sites/host-store.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
@@ -22,7 +35,7 @@ import type { PeerIdentity } from '../../standby/network/peer-tenant.ts';
 import type { ColdEntry, ColdIntent, ColdPage } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
-import { coldOp, connectPairedSite, listArchive, type SiteComponents } from './site.ts';
+import { coldOp, connectPairedSite, type SiteComponents } from './site.ts';
 
 export interface ColdComponentsOptions {
   readonly host: TenantHost;
@@ -36,6 +49,7 @@ export interface ColdComponentsOptions {
   readonly table: () => ColdTable;
 }
 
+const storeTiming = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 const sealedBody = z.object({ sealed: z.string() });
 const whole = z.int().min(0);
 const text = z.string().max(128);
@@ -70,6 +84,7 @@ export class ColdComponents {
   roles: ColdRoles | null = null;
   readonly #options: ColdComponentsOptions;
   readonly #loops: readonly Periodic[];
+  readonly #vouching: Vouching;
   #keeper: ColdKeeper | null = null;
   #isStarted = false;
 
@@ -85,14 +100,22 @@ export class ColdComponents {
     this.view = view;
     const topology = () => node.topology;
     this.local = new LocalColdTenants({ host, registry, view, topology, isEnabled: coolAfterMs > 0 });
+    const votersOf = (id: TenantId) => coldVoters(node.topology, id);
+    const askServer = async (to: NodeId, op: string, value: unknown): Promise<unknown> =>
+      this.#open(await calls.request(to, op, this.#seal(value), { timeoutMs: coldCallMs }));
+    this.#vouching = new Vouching({
+      host,
+      registry,
+      votersOf,
+      ask: (to, periods) => askServer(to, 'cold.vouch', periods) as Promise<TenantId[]>,
+    });
     const cooler = new Cooler({
       ...options,
       view,
-      votersOf: id => coldVoters(node.topology, id),
+      votersOf,
       propose: intent => this.#ask(sysTenantId, 'cold.propose', intent) as Promise<ColdEntry | null>,
       settle: (entry, outcome) => this.#ask(sysTenantId, `cold.${outcome}`, entry),
-      askReplica: async (to, request) =>
-        this.#open(await calls.request(to, 'cold.replica', this.#seal(request), { timeoutMs: coldCallMs })),
+      askReplica: (to, request) => askServer(to, 'cold.replica', request),
       askStandby: (site, request) => this.askSite(site, { kind: 'cool', ...request }),
       onCold: id => this.#review([id]),
     });
@@ -109,6 +132,13 @@ export class ColdComponents {
       'cold.release': (entry: ColdEntry) => table().release([entry]),
       'cold.replica': (request: ReplicaRequest) => cooler.serveReplica(request),
       'cold.standby': ([site, request]: [string, StandbyRequest]) => cooler.serveStandby(site, request),
+      'cold.vouch': (periods: ColdPeriod[]) => this.#vouching.vouch(periods),
+      'cold.fence': async ([id, claim]: [TenantId, { epoch: RoleEpoch; site: string }]) => {
+        // The root service repeats this until the role row shows the fence.
+        registry.want(id, 'owed');
+        const sign = { ...claim, address: null, certainty: 'claimed', openings: [] } as const;
+        registry.replica(id)?.userTenant?.role.epochSeen(sign);
+      },
       'cold.poll': () => this.#poll(),
       'cold.give': async ([site, request]: [string, HandoverRequest]) => {
         options.site.control();
@@ -129,9 +159,16 @@ export class ColdComponents {
     if (this.#options.coolAfterMs === 0) return this.#review([]);
     for (const loop of this.#loops) loop.start();
     await this.#poll();
+    this.#checkFiles().catch(this.#options.host.onFatal);
+  }
+
+  /** Files are most often lost while a server is down, and `status` must show that. */
+  async #checkFiles(): Promise<void> {
+    for (const id of this.#options.registry.ids()) if (this.#isStarted) await this.#vouching.check(id);
   }
 
   stop(): void {
+    this.#isStarted = false;
     for (const loop of this.#loops) loop.stop();
   }
 
@@ -151,7 +188,15 @@ export class ColdComponents {
     const [topology, pairings] = [() => node.topology, () => control.pairings];
     if (coolAfterMs === 0) return async () => {};
     const { view } = this;
-    const keeper = new ColdKeeper({ host, table, view, topology, pairings, connect });
+    const keeper = new ColdKeeper({
+      host,
+      table,
+      view,
+      topology,
+      pairings,
+      connect,
+      heedFailover: async notice => (await this.roles?.heedFailover(notice)) === true,
+    });
     this.#keeper = keeper;
     this.roles = new ColdRoles({
       ...host,
@@ -159,8 +204,16 @@ export class ColdComponents {
       table,
       view,
       askSite: (peer, request) => keeper.askSite(peer, request),
-      defaultArchive: peer => control.archiveAfter(peer),
-      listArchive: location => listArchive(host, location),
+      nextBeat: peer => keeper.nextBeat(peer),
+      archives: new ColdArchives({
+        ...host,
+        store,
+        defaultArchive: peer => control.archiveAfter(peer),
+        openStore: (location, access) => openHostStore(host, location, access, storeTiming),
+      }),
+      vouching: this.#vouching,
+      addressOf: peer => pairings().find(({ id }) => id === peer)?.from ?? null,
+      fence: (id, claim) => this.#ask(id, 'cold.fence', [id, claim]),
       publish: () => site.tellServers('cold.poll', this.#seal(null)),
       hasLease: () => host.siteLease?.isHeld !== false,
     });
@@ -185,7 +238,10 @@ export class ColdComponents {
       throw new ObError('OBS_PEER_BAD_REQUEST', {
         what: 'the request about cold tenants is malformed, or its credential was revoked',
       });
-    if (request.kind === 'beat') return beatPageOf(await this.#changes(request.after, peer.site), peer.site);
+    if (request.kind === 'beat') {
+      const marksWakes = node.topology?.servers.some(predates('0.5')) === false;
+      return beatPageOf(await this.#changes(request.after, peer.site), peer.site, marksWakes);
+    }
     if (request.kind === 'hand-over') return this.#ask(sysTenantId, 'cold.give', [peer.site, request]);
     const id = await node.tenantId(request.name);
     if (id === sysTenantId) return false;

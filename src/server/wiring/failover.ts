@@ -5,6 +5,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { predates } from '../../cluster/topology.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { cannotEnable, FailoverControl } from '../../ops/failover/failover-control.ts';
 import { FailoverStore } from '../../ops/failover/failover-store.ts';
@@ -127,7 +128,7 @@ export class FailoverComponents {
 
   /** Before release 0.4.0, a server did not report its manual failovers to the root service. */
   get #isUpgraded(): boolean {
-    return this.#options.node.topology?.servers.every(({ version }) => !/^0\.[123]\./.test(version)) === true;
+    return this.#options.node.topology?.servers.some(predates('0.4')) === false;
   }
 
   async #askServers(reset: boolean): Promise<void> {

@@ -4,7 +4,7 @@ import { isFatal, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import type { ServerEntry } from '../../cluster/topology.ts';
+import { predates, type ServerEntry } from '../../cluster/topology.ts';
 import { keyPollMs, siteCallMs } from '../../ops/site/limits.ts';
 import { type KeyState, keyStateSchema, SiteKeys } from '../../ops/site/site-keys.ts';
 import { Periodic } from '../../platform/periodic.ts';
@@ -41,7 +41,7 @@ export class KeyExchange extends SiteKeys {
 
   /** Returns a server whose release has one fixed key and does not serve proxies at its peer port. */
   olderServer(): ServerEntry | undefined {
-    return this.#options.node.topology?.servers.find(({ version }) => /^0\.[123]\./.test(version));
+    return this.#options.node.topology?.servers.find(predates('0.4'));
   }
 
   /** Polls until the returned function is called. */

@@ -18,6 +18,7 @@ import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { predates } from '../../cluster/topology.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
@@ -423,9 +424,7 @@ export class SiteComponents {
             },
       mustBeUpgraded: kind => {
         const older =
-          kind === 'observer'
-            ? this.keys.olderServer()
-            : node.topology?.servers.find(({ version }) => /^0\.[12]\./.test(version));
+          kind === 'observer' ? this.keys.olderServer() : node.topology?.servers.find(predates('0.3'));
         if (older !== undefined)
           throw refusedError(`server ${older.address} runs release ${older.version}`, 'upgrade it');
       },
@@ -493,7 +492,7 @@ async function askPairedSite(
   }
 }
 
-export async function listArchive(host: TenantHost, location: string): Promise<RemoteTenant[]> {
+async function listArchive(host: TenantHost, location: string): Promise<RemoteTenant[]> {
   const store = await openHostStore(host, location, 'read', timing);
   try {
     return (await listAll(store, tenantsPrefix)).map(key => {

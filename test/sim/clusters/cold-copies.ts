@@ -1,15 +1,16 @@
 /**
  * Fills two one-server sites with copies of the cold tenant `t0`, because creating thousands takes too long.
- * A copy has rows in both sys tenants, a `replica.json` that exists only in memory, and its name in the
- * archive. It has no log, database or backup, so it fails if anything wakes it.
+ * A copy has rows in both sys tenants, a `replica.json` that exists only in memory, and its name and
+ * marker in the archive. It has no log, database or backup, so it fails if anything wakes it.
  */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
-import { tenantsPrefix } from '../../../src/archive/layout.ts';
+import { markersPrefix, tenantsPrefix } from '../../../src/archive/layout.ts';
 import { must } from '../../../src/base/assert.ts';
 import { tenantId } from '../../../src/base/scalars.ts';
+import { Vouching } from '../../../src/ops/cold/vouching.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
 import type { ReplicaFile } from '../../../src/replica/storage/replica-file.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
@@ -23,17 +24,31 @@ const firstId = 10_000;
 /** Leaves both sites down. */
 export async function addColdCopies(world: SiteRoles, count: number): Promise<void> {
   const ids = Array.from({ length: count }, (_, index) => firstId + index);
+  const { incarnation } = await world.call<{ incarnation: string }>(world.a, 'tenant-show', { name: 't0' });
   world.network.partition(world.a.hosts, world.b.hosts);
   for (const site of world.sites) {
     await copyAt(site.servers[0], ids);
     world.kill(site);
   }
   world.network.heal();
-  for (const id of ids) {
-    const path = join(fileURLToPath(world.archive.location), tenantsPrefix, `copy${id}`, incarnationOf(id));
-    mkdirSync(dirname(path));
-    writeFileSync(path, '');
-  }
+  const archive = fileURLToPath(world.archive.location);
+  const [marker] = readdirSync(join(archive, markersPrefix, incarnation))
+    .sort()
+    .reverse();
+  for (const id of ids)
+    for (const path of [
+      join(archive, tenantsPrefix, `copy${id}`, incarnationOf(id)),
+      join(archive, markersPrefix, incarnationOf(id), marker),
+    ]) {
+      mkdirSync(dirname(path));
+      writeFileSync(path, '');
+    }
+  const vouch = wrap(
+    Vouching.prototype,
+    it => it.check,
+    async (real, id) => id >= firstId || real(id),
+  );
+  onTestFinished(applyPatches([vouch]));
 }
 
 const incarnationPrefix = '00000000-0000-4000-8000-0000000';

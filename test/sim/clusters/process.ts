@@ -3,7 +3,8 @@
  * timer fires and no I/O starts or completes, and the data directory stays exactly as SIGKILL would have left
  * it.
  */
-import { cpSync, renameSync, rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { renameSync, rmSync } from 'node:fs';
 import { basename, relative } from 'node:path';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
@@ -101,7 +102,8 @@ export class SimProcess {
   async #release(): Promise<void> {
     await Promise.allSettled(this.#running);
     const copy = `${this.#directory}.killed`;
-    cpSync(this.#directory, copy, { recursive: true, preserveTimestamps: true });
+    // Node's own copy rounds the modification times, which cold replicas compare.
+    execFileSync('cp', ['-a', this.#directory, copy]);
     for (const handle of this.#handles) await handle.close();
     rmSync(this.#directory, { recursive: true });
     renameSync(copy, this.#directory);

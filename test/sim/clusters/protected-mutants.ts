@@ -1,5 +1,6 @@
 /** Mistakes that the protection of cold tenants invites. */
 import { ColdProtector } from '../../../src/ops/cold/protection.ts';
+import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { PrimaryCore } from '../../../src/role/protection/primary-core.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
@@ -29,6 +30,19 @@ export const protectedMutants: readonly Mutant[] = [
     ],
     caughtBy: /^P1/,
     seed: 2,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a handover ends before the giver has the new promises',
+    patches: [
+      wrap(
+        ColdRoles.prototype,
+        it => it.rearm,
+        async () => {},
+      ),
+    ],
+    caughtBy: /^X7/,
+    seed: 4,
     seedsMax: 1,
   },
 ];

@@ -139,7 +139,24 @@ const outage: Script = async world => {
   check(role === 'STANDBY', 'X2: a degraded tenant was promoted');
 };
 
-const scripts = [disasters, certified, outage];
+/** The new primary site dies as soon as its switchover has ended. */
+const lostTaker: Script = async world => {
+  const { a, b, scheduler } = world;
+  await protect(world, 'maximum-availability');
+  await enable(world);
+  await untilArmed(world, b);
+  await world.untilCold();
+  await world.changeRoles(b, { kind: 'switchover' });
+  world.kill(b);
+  await scheduler.sleep(30_000);
+  for (const name of world.names) {
+    const { role } = await world.call<TenantInfo>(a, 'tenant-show', { name });
+    check(role === 'PRIMARY', `X7: ${name} has no primary`);
+    await mustKeep(world, a, name, 'X2');
+  }
+};
+
+const scripts = [disasters, certified, outage, lostTaker];
 
 /** The first seeds run each script once on single servers. */
 export function runProtected(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {

@@ -4,6 +4,7 @@
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import manifest from '../../../package.json' with { type: 'json' };
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
 import type { ConfigServer } from '../../../src/ops/config-server/config-server.ts';
@@ -238,7 +239,7 @@ export class Server {
       config,
       directory,
       settings: tenantSettings(config),
-      version: '0.0.0',
+      version: manifest.version,
       cluster,
       host: {
         ...platform,

@@ -2,9 +2,13 @@
  * Mistakes in the role changes of a whole site. Each seed is the script of `site-role-runs.ts` that finds it.
  */
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
+import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
+import { Vouching } from '../../../src/ops/cold/vouching.ts';
+import { ColdArchives } from '../../../src/ops/site/cold-archives.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
+import { OptionalArchive } from '../../../src/replica/leader/optional-archive.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';
 import { ColdTable } from '../../../src/sys/cold-table.ts';
 import type { Mutant } from '../mutation.ts';
@@ -68,6 +72,11 @@ export const siteRoleMutants: readonly Mutant[] = [
       wrap(
         ColdRoles.prototype,
         it => it.settle,
+        async () => {},
+      ),
+      wrap(
+        ColdArchives.prototype,
+        it => it.announce,
         async () => {},
       ),
     ],
@@ -188,6 +197,58 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^W1: t0/,
     seed: 13,
+    seedsMax,
+  },
+  {
+    mistake: 'a woken tenant archives log while its marker shows it as cold',
+    patches: [
+      wrap(
+        QuietMarkers.prototype,
+        it => it.markAwake,
+        async () => {},
+      ),
+    ],
+    caughtBy: /^Z9/,
+    seed: 14,
+    seedsMax,
+  },
+  {
+    mistake: 'a failover leaves no notice for its cold tenants',
+    patches: [
+      wrap(
+        ColdArchives.prototype,
+        it => it.announce,
+        async () => {},
+      ),
+    ],
+    caughtBy: /^Z10/,
+    seed: 15,
+    seedsMax,
+  },
+  {
+    mistake: 'a wake waits for an archive that it does not need',
+    patches: [
+      wrap(
+        OptionalArchive.prototype,
+        it => it.ask,
+        (_real, _dest, request) => request(),
+      ),
+    ],
+    caughtBy: /^Z7/,
+    seed: 16,
+    seedsMax,
+  },
+  {
+    mistake: 'a cold replica is vouched for without a look at its files',
+    patches: [
+      wrap(
+        Vouching.prototype,
+        it => it.check,
+        async () => true,
+      ),
+    ],
+    caughtBy: /^Z11/,
+    seed: 17,
     seedsMax,
   },
 ];

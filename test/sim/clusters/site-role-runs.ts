@@ -2,10 +2,12 @@
  * Role changes of a whole site. A seed chooses one script, the sizes of the sites, and the moments of its
  * faults.
  */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { watermarkRoundMs } from '../../../src/archive/limits.ts';
+import { type TenantPaths, tenantPaths } from '../../../src/replica/storage/tenant-paths.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';
 import { Violation } from './history.ts';
@@ -350,6 +352,96 @@ const lostNotice =
     check(await world.write(a, 't1'), 'Z7: t1 needs an archive that its site has read since the restart');
   };
 
+/** A single client's first attempt must succeed, however the archive fails. */
+async function mustWriteAtOnce(world: SiteRoles, site: Site, name: string): Promise<void> {
+  check(await world.write(site, name), `Z7: ${name} needs its archive to wake`);
+}
+
+/** The primary dies just after it has archived commits behind a partition. The archive is lost later. */
+const archiveLostLater: Script = async world => {
+  const { a, b, scheduler, archive } = world;
+  await world.untilCold();
+  world.network.partition(a.hosts, b.hosts);
+  await world.mustWrite(a, 't0');
+  await world.eventually('t0 is archived', async () => {
+    const { archive, log } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
+    return archive?.archivedLsn === log.endLsn;
+  });
+  world.kill(a);
+  await mustChange(world, b, { kind: 'failover' });
+  const { cold } = await world.call<TenantInfo>(b, 'tenant-show', { name: 't1' });
+  check(cold === true, 'Z8: t1 has woken although it is level');
+  for (const [state, name] of [
+    ['unmounted', 't1'],
+    ['silent', 't2'],
+  ] as const) {
+    scheduler.block(archive.become(state));
+    await mustWriteAtOnce(world, b, name);
+  }
+  await mustServeAll(world, b, 'Z9');
+  scheduler.block(archive.become('available'));
+  await world.untilAll(
+    b,
+    'archive again',
+    ({ archive, log, unfencedArchive }) =>
+      unfencedArchive === undefined && archive?.archivedLsn === log.endLsn,
+  );
+};
+
+/** The old site lives on and reaches only the archive. One of its tenants wakes before it looks there. */
+const passedSite: Script = async world => {
+  const { a, b, scheduler, archive, network } = world;
+  await world.untilCold();
+  network.partition(a.hosts, b.hosts);
+  archive.cutOff = a.servers.map(({ serving }) => serving?.process);
+  await mustChange(world, b, { kind: 'failover', overrides: ['primary'] });
+  check((await world.missing(a, 't0')).length === 0, 't0 does not wake at the old site');
+  archive.cutOff = [];
+  // Requests that began in the outage must time out first.
+  await scheduler.sleep(60_000 + 2 * watermarkRoundMs);
+  for (const name of world.names)
+    check(!(await world.write(a, name)), `Z10: the old site still writes ${name}`);
+  network.heal();
+  await mustServeAll(world, b, 'Z4');
+  await mustFollowAll(world, a);
+};
+
+/** The archive falls silent after a restart, and after a handover. */
+const silentArchive: Script = async world => {
+  const { a, b, scheduler, archive } = world;
+  await world.untilCold();
+  await scheduler.sleep(12_000);
+  world.kill(a);
+  await world.start(a);
+  await scheduler.sleep(20_000);
+  await mustChange(world, b, { kind: 'switchover', pattern: 't1' });
+  scheduler.block(archive.become('silent'));
+  await mustWriteAtOnce(world, a, 't0');
+  await mustWriteAtOnce(world, b, 't1');
+};
+
+/** Cold standbys lose their files while their servers run, and a switchover follows. */
+const damagedTakers: Script = async world => {
+  const { a, b } = world;
+  await world.untilCold();
+  const damages: Record<string, (paths: TenantPaths) => void> = {
+    t0: ({ log }) => rmSync(log, { recursive: true }),
+    t1: ({ databaseFile }) => rmSync(databaseFile),
+    t2: ({ databaseFile }) => {
+      const bytes = readFileSync(databaseFile);
+      writeFileSync(databaseFile, bytes.fill(7, bytes.length - 2));
+    },
+  };
+  for (const [name, damage] of Object.entries(damages)) {
+    const { tenantId } = await world.call<TenantInfo>(b, 'tenant-show', { name });
+    for (const { config } of b.servers) damage(tenantPaths(config.dataDirectory, tenantId));
+  }
+  for (const { tenant, state } of await world.changeRoles(b, { kind: 'switchover' })) {
+    check((state === 'done') !== tenant in damages, `Z11: the switchover of ${tenant} is ${state}`);
+    await world.mustWrite(state === 'done' ? b : a, tenant);
+  }
+};
+
 const scripts = [
   untouched,
   handovers,
@@ -364,6 +456,10 @@ const scripts = [
   archiveOutage(true),
   lostNotice(false),
   lostNotice(true),
+  archiveLostLater,
+  passedSite,
+  silentArchive,
+  damagedTakers,
 ];
 
 /** The first seeds run each script once on single servers. Later ones give every second run a cluster. */

@@ -1,0 +1,37 @@
+/**
+ * Finds the tenants of an archive that are still cold, without a request for each.
+ *
+ * A tenant that cools leaves a cold marker as its newest. After it wakes, it stores an object beside that
+ * marker before it archives any log (`QuietMarkers.markAwake`). One listing therefore shows whose archive has
+ * not grown since it cooled (Z9).
+ */
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { keyPartText, markersPrefix, parseMarkerKey, WriterLayout } from '../layout.ts';
+import { listAll } from '../store/listing.ts';
+import { awakeName, coldWriterPrefix } from './quiet-markers.ts';
+
+export interface ColdMarker {
+  /** The tenant's closed SCN when it cooled. */
+  readonly scn: number;
+  readonly writer: string;
+}
+
+/** Where a failover leaves its notices for the site that has this writer. */
+export const failoverNoticePrefix = (writer: string): string => `${new WriterLayout(writer).prefix}failover-`;
+
+/** The tenants that have archived nothing since they cooled, by incarnation. */
+export async function listColdMarkers(store: ObjectStore): Promise<ReadonlyMap<string, ColdMarker>> {
+  const byTenant = Map.groupBy(await listAll(store, markersPrefix), key => key.split('/')[1] ?? '');
+  const found = new Map<string, ColdMarker>();
+  for (const [tenant, keys] of byTenant) {
+    if (keys.some(key => key.endsWith(awakeName))) continue;
+    const key = keys.at(-1) ?? '';
+    const marker = parseMarkerKey(key);
+    if (marker?.ticket.writer.startsWith(coldWriterPrefix) === true)
+      found.set(keyPartText(tenant), {
+        scn: Number(/\/\d+-(\d+)\./.exec(key)?.[1]),
+        writer: marker.ticket.writer,
+      });
+  }
+  return found;
+}

@@ -1,0 +1,211 @@
+/**
+ * The archive's part in role changes of cold tenants. Its requests are for a whole location, never for one
+ * tenant.
+ *
+ * Must never call a standby level whose archive has more log (Z9), or whose old primary could not learn of
+ * the failover there (Z10).
+ */
+import { keyPartText, tenantsPrefix, WriterLayout } from '../../archive/layout.ts';
+import { listAll } from '../../archive/store/listing.ts';
+import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
+import {
+  type ColdMarker,
+  failoverNoticePrefix,
+  listColdMarkers,
+} from '../../archive/watermark/cold-markers.ts';
+import { encodeFailoverNotice } from '../../archive/watermark/format.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
+import type { TenantId } from '../../base/scalars.ts';
+import type { Logger } from '../../platform/logger.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import type { Random } from '../../platform/random.ts';
+import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
+import { parseArchiveDest } from '../../sys/archive-dest.ts';
+import type { ColdRecord } from '../../sys/cold-record.ts';
+import type { StoredArchiveDest } from '../../sys/sys-store.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
+import { type ColdStandby, pagesOf } from './cold-standby.ts';
+
+export interface ColdArchivesOptions {
+  readonly siteId: string;
+  readonly store: Pick<SysTables, 'cold' | 'archiveDest' | 'addArchiveDests'>;
+  /** Where this site archives the tenants that it takes over from `peer`. */
+  readonly defaultArchive: (peer: string | null) => string | null;
+  readonly openStore: (location: string, access: StoreAccess) => Promise<ObjectStore>;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** A tenant that is in neither list needs a leader, because its archive may have more log. */
+export interface ArchiveReview {
+  readonly level: readonly ColdStandby[];
+  /** The tenants whose archive cannot be read now, and whose promotion does not require it. */
+  readonly unread: readonly ColdStandby[];
+}
+
+export class ColdArchives {
+  readonly #options: ColdArchivesOptions;
+
+  constructor(options: ColdArchivesOptions) {
+    this.#options = options;
+  }
+
+  /** For a switchover. Returns the tenants that have no archive, or one that this site continues. */
+  async continued(standbys: readonly ColdStandby[], planOnly: boolean): Promise<ColdStandby[]> {
+    const found: ColdStandby[][] = [];
+    for (const [location, alike] of await this.#byLocation(standbys)) {
+      if (location === null) {
+        found.push(alike);
+        continue;
+      }
+      // The same path may be another directory on this site's machines.
+      const keys = await this.#using(location, 'read', store => listAll(store, tenantsPrefix));
+      if (keys instanceof ObError) continue;
+      const incarnations = new Set(keys.map(key => keyPartText(key.split('/')[2] ?? '')));
+      const listed = alike.filter(({ row }) => incarnations.has(row.incarnation));
+      if (!planOnly) await this.#setDestination(location, listed);
+      found.push(listed);
+    }
+    return found.flat();
+  }
+
+  /** For a decided failover. Finds the tenants that are level with their archive, and announces them. */
+  async review(standbys: readonly ColdStandby[]): Promise<ArchiveReview> {
+    const level: ColdStandby[][] = [];
+    const unread: ColdStandby[][] = [];
+    for (const [location, alike] of await this.#byLocation(standbys)) {
+      if (location === null) {
+        level.push(alike);
+        continue;
+      }
+      const key = archiveKeyOf(publicLocation(location));
+      const byWriter = await this.#using(location, 'read', store => this.#findLevel(store, key, alike));
+      if (byWriter instanceof ObError) {
+        unread.push(await this.#withoutRequiredArchive(alike));
+        continue;
+      }
+      for (const [writer, tenants] of byWriter) {
+        const outcome = await this.#using(location, 'write', store => this.announce(store, writer, tenants));
+        if (outcome instanceof ObError) continue;
+        await this.#setDestination(location, tenants);
+        level.push(tenants);
+      }
+    }
+    return { level: level.flat(), unread: unread.flat() };
+  }
+
+  /**
+   * Whether the marker belongs to this record's cold period. The primary has no further entry up to the SCN
+   * of its last beat (Z5), so a marker of a longer log would be later than that.
+   */
+  isLevel({ peer, end }: ColdRecord, marker: ColdMarker | undefined): boolean {
+    const beat = this.#options.store.cold.site.contacts[peer ?? ''];
+    return (
+      marker !== undefined && beat?.marksWakes === true && end.scn <= marker.scn && marker.scn <= beat.scn
+    );
+  }
+
+  /** Stores one notice for the old site's root service, which lists its notices in every watermark round. */
+  async announce(store: ObjectStore, writer: string, standbys: readonly ColdStandby[]): Promise<void> {
+    const { siteId: site, random } = this.#options;
+    const tenants = standbys.map(
+      ({ record: { token }, row: { incarnation }, request: { oldEpoch, epoch } }) => ({
+        incarnation,
+        token,
+        oldEpoch,
+        epoch,
+      }),
+    );
+    await store.put(failoverNoticePrefix(writer) + random.uuid(), encodeFailoverNotice({ site, tenants }));
+  }
+
+  /** Groups the level tenants by the writer of their primary's watermark. */
+  async #findLevel(
+    store: ObjectStore,
+    key: string,
+    standbys: readonly ColdStandby[],
+  ): Promise<Map<string, ColdStandby[]>> {
+    const { siteId } = this.#options;
+    const markers = await listColdMarkers(store);
+    const claimed = new Set<number | null>();
+    for (const ownKey of new Set(standbys.map(({ record }) => record.archive ?? key))) {
+      const layout = new WriterLayout(coldWriterOf(siteId, ownKey));
+      for (const notice of await listAll(store, layout.prefix)) claimed.add(layout.ticketOfNotice(notice));
+    }
+    const level = standbys.filter(
+      ({ record, row }) => !claimed.has(record.number) && this.isLevel(record, markers.get(row.incarnation)),
+    );
+    // The marker names the site at which the tenant cooled as a primary. That may be this one.
+    return Map.groupBy(level, ({ record, row, request }) => {
+      const marker = record.archive === null ? markers.get(row.incarnation) : undefined;
+      return marker?.writer ?? coldWriterOf(request.from.site, key);
+    });
+  }
+
+  /** A promotion requires only the tenant's own destination, unless its order skips that. */
+  async #withoutRequiredArchive(standbys: readonly ColdStandby[]): Promise<ColdStandby[]> {
+    const { store } = this.#options;
+    const isFree = async ({ record, row }: ColdStandby): Promise<boolean> =>
+      row.order?.overrides.includes('archive') === true || (await store.archiveDest(record.id)) === null;
+    const verdicts: boolean[] = [];
+    for (const page of pagesOf(standbys)) verdicts.push(...(await Promise.all(page.map(isFree))));
+    return standbys.filter((_, index) => verdicts[index]);
+  }
+
+  /** Null stands for no archive. Leaves out the tenants with an archive that this site would not continue. */
+  async #byLocation(standbys: readonly ColdStandby[]): Promise<Map<string | null, ColdStandby[]>> {
+    const { store, defaultArchive } = this.#options;
+    const groups = new Map<string | null, ColdStandby[]>();
+    const add = async (standby: ColdStandby): Promise<void> => {
+      const { id, peer, archived } = standby.record;
+      const own = await store.archiveDest(id);
+      const location = archived === undefined ? null : (own?.location ?? defaultArchive(peer));
+      const isContinued =
+        archived === undefined
+          ? own?.enabled !== true
+          : location !== null &&
+            publicLocation(location) === archived.location &&
+            (own === null || (own.enabled && !own.deferred));
+      if (!isContinued) return;
+      if (!groups.has(location)) groups.set(location, []);
+      groups.get(location)?.push(standby);
+    };
+    for (const page of pagesOf(standbys)) await Promise.all(page.map(add));
+    return groups;
+  }
+
+  /** Tenants without a destination get this one, so that they archive from their first write. */
+  async #setDestination(location: string, standbys: readonly ColdStandby[]): Promise<void> {
+    const parsed = parseArchiveDest(`LOCATION=${location}`);
+    if (parsed === null) return;
+    const dest = { ...parsed, enabled: true, deferred: false };
+    for (const page of pagesOf(standbys))
+      await this.#options.store.addArchiveDests(
+        page.map(({ record }): [TenantId, StoredArchiveDest] => [record.id, dest]),
+      );
+  }
+
+  /** Logs and returns the error of a store that cannot be used. */
+  async #using<Result>(
+    location: string,
+    access: StoreAccess,
+    use: (store: ObjectStore) => Promise<Result>,
+  ): Promise<Result | ObError> {
+    const { openStore, logger } = this.#options;
+    try {
+      const store = await openStore(location, access);
+      try {
+        return await use(store);
+      } finally {
+        await store.close();
+      }
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      logger.warn(
+        { dest: publicLocation(location), access, ...error.toJSON() },
+        'the archive cannot be used, so its cold tenants wake for their role change',
+      );
+      return error;
+    }
+  }
+}
