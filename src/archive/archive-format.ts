@@ -206,10 +206,12 @@ export async function tenantsWithoutPointer(
   const found: TenantPointer[] = [];
   const nameless: string[] = [];
   for (const incarnation of all.filter(each => !known.has(each))) {
-    const format = await store.get(new TenantLayout(incarnation).format);
+    const layout = new TenantLayout(incarnation);
+    const format = await store.get(layout.format);
     const tenant = (format && decodeFormat(format)) ?? (await cataloguedTenant(store, incarnation));
-    if (tenant === undefined) nameless.push(incarnation);
-    else found.push({ name: tenant.name, incarnation });
+    if (tenant !== undefined) found.push({ name: tenant.name, incarnation });
+    // A folder of other files, or another archive, may have such a name too.
+    else if ((await store.list(layout.manifests, { max: 1 })).length > 0) nameless.push(incarnation);
   }
   return { found, nameless };
 }

@@ -292,6 +292,11 @@ test.skipIf(!isPresent('the restore from a locked bucket', ['minio']))(
     await next(variables);
     expect(await sql(c, 'erased_copy')).toEqual(['erased']);
     await c.api.call('tenant-drop', { name: 'erased_copy', force: true });
+    await c.api.call('site-restore', { from: variables.PAST, pattern: 'erased' });
+    await expect(
+      c.api.call('site-restore', { from: `${old}&as_of=2020-01-01T00:00Z` }),
+    ).rejects.toMatchObject({ code: 'OBS_SITE_RESTORE_REFUSED' });
+    await c.api.call('tenant-drop', { name: 'erased', force: true });
     await next(variables);
     expect(blocks).toEqual([]);
     for (const name of names) expect(await sql(c, name, insert('then'))).toEqual([name, 'then']);

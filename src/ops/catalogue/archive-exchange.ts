@@ -30,6 +30,8 @@ export class ArchiveExchange {
   #owed = new Map<string, readonly StoredEntry[]>();
   #plannedFor = '';
   #auditedAt: number;
+  readonly #onDamaged = ({ message }: Error): void =>
+    this.#ports.logger.warn({ error: message }, 'skipping a damaged catalogue object');
 
   constructor(ports: CataloguePorts, windows: RetentionWindows) {
     this.#ports = ports;
@@ -97,7 +99,7 @@ export class ArchiveExchange {
         const changed = entries.filter(entry => entry.number > (written ?? 0));
         const read = await this.#windows.read(archive, location, changed);
         if (written !== undefined && (await write(changed))) return;
-        const there = read ?? (await readCatalogue(archive)) ?? new Catalogue();
+        const there = read ?? (await readCatalogue(archive, this.#onDamaged)) ?? new Catalogue();
         await write(entries.filter(({ record }) => there.isNews(record)));
       });
       this.#written.set(location, number);
@@ -109,7 +111,9 @@ export class ArchiveExchange {
   async read({ site, id, from }: Pick<Pairing, 'site' | 'id' | 'from'>, location: string): Promise<void> {
     const { store, withArchive, siteId, clock } = this.#ports;
     const seen = this.#read.get(site)?.keys ?? new Set();
-    const { records, keys } = await withArchive(location, archive => readNewRecords(archive, seen));
+    const { records, keys } = await withArchive(location, archive =>
+      readNewRecords(archive, seen, this.#onDamaged),
+    );
     const relevant = new Catalogue(records).records.filter(record => {
       const copies = store.copiesOf(keyOf(record));
       const isKnown = copies.length > 0 || store.entry(keyOf(record)) !== undefined;

@@ -43,7 +43,7 @@ export interface GroupControlOptions {
   readonly operations: Pick<ServerOperations, 'tenants' | 'restore' | 'dropTenant'> &
     Pick<InternalCalls, 'memberCommand' | 'memberStandbys'>;
   readonly hasNetworkSource: (id: TenantId) => Promise<boolean>;
-  readonly inspectArchive: (location: string) => Promise<readonly ArchivedEpoch[]>;
+  readonly inspectArchive: (location: string, until: Scn | null) => Promise<readonly ArchivedEpoch[]>;
   /** A server of this site whose release has no groups, or null. */
   readonly olderServer: () => string | null;
   readonly reached: (point: string) => void;
@@ -338,12 +338,13 @@ export class GroupControl {
     this.#mustBeValid('restore', name, names);
     if ((await table.rows(name)).length > 0)
       throw refused('restore', name, 'it exists', 'choose another name');
-    const lastScn = restorableScn(await Promise.all(members.map(({ from }) => inspectArchive(from))));
+    const until = typeof asked === 'number' ? scn(asked) : null;
+    const lastScn = restorableScn(await Promise.all(members.map(({ from }) => inspectArchive(from, until))));
     if (lastScn === 0) {
       const next = 'give the archives of their last primary, or restore the members one by one';
       throw refused('restore', name, 'its archives have no history in common', next);
     }
-    const untilScn = scn(asked ?? lastScn);
+    const untilScn = until ?? lastScn;
     if (untilScn > lastScn)
       throw refused(
         'restore',

@@ -128,7 +128,9 @@ export class SiteRestore {
       ({ name, status }) => name !== 'sys' && status === 'NORMAL',
     );
     this.#local = new Map(local.map(info => [info.name, info]));
-    const place = archivePlace(this.#location);
+    // The standbys of one past state of a bucket cannot go back to another.
+    const [asOf] = /(?<=[?&])as_of=[^&]*/.exec(this.#location) ?? [];
+    const place = `${archivePlace(this.#location)}${asOf === undefined ? '' : `?${asOf}`}`;
     const { restore } = store.state;
     if (local.length === 0) return { place, untilScn, cuts: {}, isTakenOver: false };
     if (restore === undefined) throw refusal('this site has tenants');

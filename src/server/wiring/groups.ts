@@ -1,6 +1,7 @@
 /** Connects tenant groups to the root service, to the other servers and to archives. */
-import { ArchiveReader } from '../../archive/restore-reader.ts';
+import { openForRestore } from '../../archive/salvage.ts';
 import { parseStoreLocation } from '../../archive/store/location.ts';
+import type { Scn } from '../../base/scalars.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { GroupControl } from '../../ops/group/group-control.ts';
@@ -58,7 +59,7 @@ export class GroupComponents implements GroupServices {
       olderServer: () => this.olderServer(),
       hasNetworkSource: async id =>
         ((await host.store.startState(id)).restoreSource?.service ?? null) !== null,
-      inspectArchive: location => inspectArchive(host, location),
+      inspectArchive: (location, until) => inspectArchive(host, location, until),
     });
     this.#control = control;
     return () => {
@@ -76,12 +77,17 @@ export class GroupComponents implements GroupServices {
   }
 }
 
-async function inspectArchive(host: TenantHost, location: string): Promise<ArchivedEpoch[]> {
+async function inspectArchive(
+  host: TenantHost,
+  location: string,
+  until: Scn | null,
+): Promise<ArchivedEpoch[]> {
   const { tenant: name } = parseStoreLocation(location, host.variables);
   const store = await openHostStore(host, location, 'read');
   try {
     const identity = name === null ? {} : { name };
-    return await new ArchiveReader({ store, clock: host.clock, identity }).archivedEpochs();
+    const { reader } = await openForRestore({ store, clock: host.clock, identity }, until);
+    return await reader.archivedEpochs();
   } finally {
     await store.close();
   }

@@ -274,13 +274,22 @@ test(
   () =>
     play(async world => {
       await run(world.a, 'group create pair t0 t1');
-      const [t0, , t2] = await loseAfterWrites(world);
+      const [t0, t1, t2] = await loseAfterWrites(world);
       rmSync(t0.manifest);
       await restore(world, '', 4);
       rmSync(t2.manifest);
       await restore(world, '--take-over --include-uncertain --primary-down', 4);
       await run(world.b, 'failover t2 --force');
       expect([await rolesOf(world), await lostRows(world)]).toEqual([primaries, [2, 2, 0]]);
+
+      const members = [t0, t1].map(({ manifest }, index) => ({
+        name: `copy${index}`,
+        from: `${world.archive.location}?tenant=${/tenant-([^/]+)/.exec(manifest)?.[1]}`,
+      }));
+      const restoreGroup = (bound: object) =>
+        world.call(world.b, 'group-restore', { name: 'copies', members, ...bound });
+      const untilScn = await restoreGroup({}).catch((error: ObError) => error.details['restorableScn']);
+      expect(await restoreGroup({ untilScn })).toMatchObject({ untilScn });
     }),
 );
 
