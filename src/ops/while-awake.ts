@@ -81,20 +81,17 @@ function hasTakenRole(leader: TenantLeader): boolean {
 
 /** A standby learns from its source's first report whether commits wait for it. */
 function awaitsSource({ pull, standbyProtection, role }: TenantLeader): boolean {
-  const status = pull.status();
-  if (
-    status === null ||
-    status.status === 'RESTORE SUSPEND' ||
-    role.view().row.role !== 'STANDBY' ||
-    !pull.source?.service
-  )
-    return false;
-  if (status.transport === 'network') return standbyProtection.report === null;
+  const { row } = role.view();
+  const pulling = pull.status();
+  if (row.role !== 'STANDBY' || pulling === null || !pull.source?.service) return false;
+  const { status, transport } = pulling;
+  if (status === 'RESTORE SUSPEND') return false;
+  if (transport === 'network') return standbyProtection.report === null;
   const isConnecting =
     pull.awaitsSource ||
     pull.session.connection !== null ||
-    status.status === 'NOT AVAILABLE' ||
-    status.status === 'WAIT LOG STREAM CREATED';
+    status === 'NOT AVAILABLE' ||
+    status === 'WAIT LOG STREAM CREATED';
   // One failed login must not lift the guards of a standby that confirms commits.
-  return isConnecting || protectionOf(role.view().row).mode !== 'maximum-performance';
+  return isConnecting || protectionOf(row).mode !== 'maximum-performance';
 }

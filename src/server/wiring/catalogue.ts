@@ -85,7 +85,7 @@ export function catalogueCalls(
 }
 
 export function serveCatalogue(
-  { calls, box, host, registry, settled }: SiteComponentsOptions,
+  { calls, box, host, registry, whileAwake }: SiteComponentsOptions,
   control: () => SiteControl,
 ): void {
   calls.onRequest(catalogueOp, async body => {
@@ -104,15 +104,14 @@ export function serveCatalogue(
   );
   calls.onRequest('catalogue.order', async body => {
     const { name, order } = parseBody(leaderOrder, body);
-    await settled(name);
-    return serveLeaderOrder(host, registry.get(name), order);
+    return whileAwake(name, order.kind === 'fence' ? 'leading' : 'serving', tenant =>
+      serveLeaderOrder(host, tenant, order),
+    );
   });
   const restoreUsers = userRestorer(host);
   calls.onRequest('catalogue.users', async body => {
     const { name, incarnation } = parseBody(sealedBody.extend({ name: z.string() }), body);
-    await settled(name);
-    const tenant = registry.get(name);
-    await restoreUsers(tenant, open(box, body), incarnation).finally(tenant.beginOperation());
+    await whileAwake(name, 'serving', tenant => restoreUsers(tenant, open(box, body), incarnation));
   });
 }
 

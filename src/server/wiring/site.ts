@@ -36,6 +36,7 @@ import type { TenantHost } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
 import { addressesOf, PeerLink } from '../../replica/leader/peer-link.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
+import type { WhileAwake } from '../../ops/while-awake.ts';
 import { tlsSecretPrefix } from '../../rpc/cluster-tls.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -56,8 +57,7 @@ import { KeyExchange } from './key-exchange.ts';
 export interface SiteComponentsOptions {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
-  /** Wakes a tenant, and waits while this server takes over as its leader. */
-  readonly settled: (tenant: string) => Promise<void>;
+  readonly whileAwake: WhileAwake;
   readonly node: ClusterNode;
   readonly operations: ServerOperations;
   readonly calls: NodeCalls;

@@ -242,7 +242,7 @@ export class TenantComponents {
     const changeGroup = (request: GroupRequest): Promise<GroupOutcome> =>
       this.groups.control().change(request);
     this.site = new SiteComponents({
-      settled: name => this.local.whileAwake(name, 'leading', async () => {}),
+      whileAwake: this.local.whileAwake,
       settings: this.settings,
       setSchedule: (...change) => this.control.jobs.scheduler().setSchedule(...change),
       newListing: () => comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids)),
