@@ -350,6 +350,7 @@ function replicaInfo(replica: LocalReplica, self: NodeId): ReplicaInfo {
     isImpaired: state.isImpaired,
     ...(replica.isDormant === true ? { dormant: true } : {}),
     ...(cold && { cold: true }),
+    ...(replica.wasJustCold === true && !state.isActive && { waking: true }),
     failure: replica.failure,
     ...(damage === null ? {} : { damage }),
     baseLsn: state.baseLsn,

@@ -24,7 +24,7 @@ import type { TenantLeader } from '../leader/tenant-leader.ts';
 import { tenantInfo } from '../tenant-info.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
-import { mayCool } from './eligibility.ts';
+import { whyWarm } from './eligibility.ts';
 import { FailureLog } from './failure-log.ts';
 import { coolingsAtOnceMax } from './limits.ts';
 import { type ColdSnapshot, isHeard } from './report.ts';
@@ -219,9 +219,7 @@ export class Cooler {
     tenant.staysWarm = this.#obstacleTo(attempt);
     if (tenant.staysWarm !== null) return null;
     const info = tenantInfo(this.#options.host, tenant);
-    tenant.staysWarm = mayCool({ view: leader.role.view(), info, registered, peer })
-      ? null
-      : 'its role, standby or archive has work';
+    tenant.staysWarm = whyWarm({ view: leader.role.view(), info, registered, peer });
     if (tenant.staysWarm !== null) return null;
     return tenant.engine.state().mayHaveFamilies ? info : { ...info, lacksFamilies: true };
   }

@@ -17,12 +17,22 @@ export interface CoolingCase {
   readonly peer: string | null;
 }
 
-export function mayCool({ view, info, registered, peer }: CoolingCase): boolean {
-  const isHealthy = info.nextStep === null && info.writesRefused === null && !info.settling;
-  if (!isHealthy || view.running !== null || !isAtRest(view.row)) return false;
-  if (!isProtectionSettled(view.row, info, peer)) return false;
-  if ([...registered, ...info.followers.map(({ site }) => site)].some(site => site !== peer)) return false;
-  return info.role === 'PRIMARY' ? isShipped(info, peer) && isArchived(info) : follows(info, peer);
+/** Null if the tenant may cool. A reason names no tenant, so that `status` can count those that share it. */
+export function whyWarm({ view, info, registered, peer }: CoolingCase): string | null {
+  if (info.nextStep !== null || info.writesRefused !== null || info.settling)
+    return 'it needs attention, or is still opening';
+  if (info.group !== undefined) return 'it is in a group';
+  if (view.running !== null || !isAtRest(view.row))
+    return 'it has a recovery target, or work that is left from a role change';
+  if (!isProtectionSettled(view.row, info, peer)) return 'its protection mode is not in force';
+  if ([...registered, ...info.followers.map(({ site }) => site)].some(site => site !== peer))
+    return 'it has several standbys, a cascaded one, or one that is away';
+  if (info.role !== 'PRIMARY')
+    return follows(info, peer)
+      ? null
+      : 'it is delayed, is not connected to its primary, or could not take over';
+  if (!isShipped(info, peer)) return 'its standby is not connected, or lacks log';
+  return isArchived(info) ? null : 'its archive is not running, or lacks log';
 }
 
 const isAtRest = (row: RoleRow): boolean =>

@@ -22,6 +22,7 @@ import { ColdArchives } from '../../ops/site/cold-archives.ts';
 import { ColdRoles, type HandoverRequest, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { Cooler, type ReplicaRequest, type StandbyRequest } from '../../replica/cold/cooler.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
@@ -83,6 +84,7 @@ export class ColdComponents {
   /** Null unless this server leads the root service, and tenants become cold. */
   roles: ColdRoles | null = null;
   readonly #options: ColdComponentsOptions;
+  readonly #failures: FailureLog;
   readonly #loops: readonly Periodic[];
   readonly #vouching: Vouching;
   #keeper: ColdKeeper | null = null;
@@ -92,6 +94,7 @@ export class ColdComponents {
     const { host, registry, node, calls, coolAfterMs, table } = options;
     const { clock, onFatal } = host;
     this.#options = options;
+    this.#failures = new FailureLog(host);
     const view = new ColdView({
       clock,
       read: after => this.#changes(after),
@@ -258,6 +261,8 @@ export class ColdComponents {
       await this.view.refresh();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
+      // At a start, the root service is not expected to respond yet.
+      if (this.view.cursor > 0) this.#failures.note('read their records', error);
       this.#review([]);
     }
   }

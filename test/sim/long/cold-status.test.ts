@@ -29,7 +29,7 @@ test('a cold tenant is full by the limit of the site that has become its primary
   }).run());
 
 test('a tenant that is waking needs no attention at either site', () =>
-  new SiteRoles({ tenants: 1, cools: true, sizes: [1, 1] }, async world => {
+  new SiteRoles({ tenants: 1, cools: true, sizes: [3, 1] }, async world => {
     await world.untilCold();
     const found = new Set<string>();
     const watch = async (site: Site): Promise<void> => {
