@@ -192,10 +192,12 @@ export class SiteCatalogue {
     await failureOf(store.update());
     store.drops.set(incarnation, drop);
     try {
+      await failureOf(store.amend(incarnation, () => ({ dropping: drop })));
       await root().tenants.dropTenant(tenant);
       await failureOf(store.update());
     } finally {
       store.drops.delete(incarnation);
+      await failureOf(store.amend(incarnation, () => ({ dropping: undefined })));
     }
     await this.#publish(store.entry(incarnation)?.dest?.location);
   }
