@@ -83,21 +83,27 @@ function overriddenWindow(own: SiteRecord): SiteFinding[] {
 }
 
 function windowDifferences({ store }: SettingsFacts, own: SiteRecord): SiteFinding[] {
-  return store.entries.flatMap(entry => {
-    const record = ownTenantOf(entry);
-    if (record === undefined || record.archives.length === 0) return [];
+  const records = store.entries
+    .flatMap(entry => ownTenantOf(entry) ?? [])
+    .filter(({ archives }) => archives.length > 0);
+  // The site's schedule applies to all of these, so the next step must shorten none of them.
+  const longestMs = records
+    .filter(({ jobs }) => scheduledKeepMs(jobs) === undefined)
+    .reduce<number | null>((ms, record) => keptMs(windowOf(record, store.site), ms), 0);
+  return records.flatMap(record => {
     const [window, ownMs] = [windowOf(record, store.site), keepMsAt(own, record.jobs) ?? null];
     const { keepMs, awaits } = window;
     const isScheduled = scheduledKeepMs(record.jobs) !== undefined;
     if (awaits === unknownSite || (isScheduled && record.drop !== null)) return [];
     const command = `obstandby jobs schedule retention${isScheduled ? ` ${record.name}` : ''} --every 1d --keep`;
+    const safeMs = isScheduled ? keptMs(window, 0) : longestMs;
     const found = (problem: string): SiteFinding => ({
       subject: record.name,
       problem,
       nextStep:
-        keepMs === null || awaits !== undefined
+        safeMs === null
           ? `Set the window: ${command} DURATION`
-          : `Confirm that window, or give another: ${command} ${durationText(keepMs)}`,
+          : `Keep this much, or give another window: ${command} ${durationText(safeMs)}`,
     });
     if (ownMs === null)
       return keepMs
@@ -168,6 +174,8 @@ function jobDifferences(
         problem: `the ${kind} job is paused at ${site}, but not here`,
         nextStep: `To pause it: obstandby jobs pause ${job}`,
       };
+    // A retention schedule also sets windows, which have advice of their own.
+    if (tenant === null && kind === 'retention') return [];
     if (schedule === null || isDeepStrictEqual(schedule, here?.schedule)) return [];
     const { when, timeZone, jitterMs, keepMs } = schedule;
     const timing =

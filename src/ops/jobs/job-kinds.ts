@@ -60,7 +60,7 @@ const jobs: Readonly<Record<JobKind, Job>> = {
   async retention(operations, { name, role, logMode }, { keepMs }) {
     if (role !== 'PRIMARY') return primaryOnly;
     if (logMode !== 'ARCHIVELOG') return notArchiving;
-    if (keepMs === null) return skipped('no retention window is set');
+    if (keepMs === null) return skipped('no retention window is set for its archive');
     const purge = await operations.purgeArchive(name, { keepMs, planOnly: false });
     if (purge.keptBackup === null)
       return succeeded('deleted nothing: no base backup predates the retention window');

@@ -36,6 +36,8 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   /** This site's name and its peer addresses. */
   readonly name: string;
   readonly advertise: () => string | null;
+  /** `jobs.retentionMs`, which a new site copies. */
+  readonly retentionMs: number;
   /** What a new server needs; null on a standalone server. */
   readonly cluster: {
     readonly secret: string;
@@ -152,7 +154,9 @@ export class Invitations implements InvitationOperations {
       this.#audited('invitation-use', words, { name: `invite:${id}`, from }, run);
     if (request.kind !== 'check') return audited(() => this.#grant(user, request));
     const refusal = this.#refusal(this.#get(user), null);
-    return refusal === null ? {} : audited(() => Promise.reject(refusal));
+    return refusal === null
+      ? { retentionMs: this.#options.ports.retentionMs }
+      : audited(() => Promise.reject(refusal));
   }
 
   async #grant(user: string, request: Exclude<Redemption, { kind: 'check' }>): Promise<object> {

@@ -25,16 +25,8 @@ import { parseBody } from '../../rpc/node-body.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
-import type { ServerSettings } from '../config/shared-settings.ts';
 import { userRestorer } from '../restored-users.ts';
 import type { SiteComponentsOptions } from './site.ts';
-
-declare module './site.ts' {
-  interface SiteComponentsOptions {
-    readonly settings: ServerSettings;
-    readonly setSchedule: CataloguePorts['setSchedule'];
-  }
-}
 
 /** A paired site's request, and the same on its way to the root service. */
 export const catalogueOp = 'catalogue.exchange';

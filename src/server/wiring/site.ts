@@ -49,6 +49,7 @@ import type { TenantEngine } from '../../tenant/engine.ts';
 import { certifies } from '../network/advertised.ts';
 import type { Certificates } from '../security/certificates.ts';
 import type { ServerConfig } from '../config/schema.ts';
+import type { ServerSettings } from '../config/shared-settings.ts';
 import { sealForFleet } from '../security/fleet-keys.ts';
 import { callInviter, redeemOp } from '../joining/invitation-call.ts';
 import { catalogueOp, leadCatalogue, serveCatalogue } from './catalogue.ts';
@@ -63,6 +64,8 @@ export interface SiteComponentsOptions {
   readonly calls: NodeCalls;
   readonly box: SecretBox;
   readonly config: ServerConfig;
+  readonly settings: ServerSettings;
+  readonly setSchedule: ServerOperations['scheduleJob'];
   /** The key of `box`, which is the same on every server of the cluster. */
   readonly secretKey: Uint8Array;
   readonly tokens: ApiTokens;
@@ -396,6 +399,7 @@ export class SiteComponents {
     return {
       name: host.clusterName,
       advertise: () => host.advertise(),
+      retentionMs: jobs.retentionMs,
       get pin() {
         return pin();
       },
