@@ -137,6 +137,8 @@ const hello = z.object({
   mayWait: z.boolean().optional(),
   /** Omitted by releases that could promote one member of a group on its own. */
   hasGroups: z.boolean().optional(),
+  /** The caller knows that the tenant is at another site. Releases before 0.5.0 ignore this. */
+  isRemote: z.boolean().optional(),
 });
 export type Hello = z.output<typeof hello>;
 

@@ -75,7 +75,12 @@ export class LeaderServices {
     this.#thawed = isLevel ? { clearance, moment: momentOf(host.clock) } : null;
     // A member applies nothing until its row has been read.
     replica.apply.limit.set(stored.isMember === true ? { scn: scn(0), members: [] } : null);
-    this.#link = new PeerLink({ host, localTenant: name, incarnation });
+    this.#link = new PeerLink({
+      host,
+      localTenant: name,
+      incarnation,
+      isRemote: route => this.pull.isRemoteSource(route),
+    });
     this.loginDeadlines = new LoginDeadlines({
       clock: host.clock,
       probeMs: () => host.settings.probeMs,
@@ -221,7 +226,13 @@ export class LeaderServices {
   #createPeers(): RolePeers {
     const { host, record, replica, term } = this.#options;
     return new RolePeers({
-      link: new PeerLink({ host, localTenant: record.name, incarnation: record.incarnation, isShort: true }),
+      link: new PeerLink({
+        host,
+        localTenant: record.name,
+        incarnation: record.incarnation,
+        isShort: true,
+        isRemote: route => this.pull.isRemoteSource(route),
+      }),
       isWanted: () => replica.isWanted,
       checkLogins: host.checkLogins,
       source: () => this.pull.source?.service ?? null,
@@ -240,9 +251,11 @@ export class LeaderServices {
     });
   }
 
-  #followers(): Promise<readonly KnownFollower[]> {
+  async #followers(): Promise<readonly KnownFollower[]> {
     const { host, record, term } = this.#options;
-    return term.race(host.store.followers(record.id));
+    const stored = await term.race(host.store.followers(record.id));
+    // Before release 0.5.0, a tenant that reached itself at its source's address stored itself as a standby.
+    return stored.filter(({ site, route }) => site !== host.siteId || route.tenant !== record.name);
   }
 
   async #routesTo(address: string): Promise<readonly PeerRoute[]> {

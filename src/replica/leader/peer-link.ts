@@ -26,6 +26,8 @@ export interface PeerLinkOptions {
   readonly localTenant: string;
   /** Null accepts any incarnation, for a standby that is being created. */
   readonly incarnation: string | null;
+  /** Whether the route is known to lead to another site. */
+  readonly isRemote?: (route: PeerRoute) => boolean;
   readonly isUnlisted?: true;
   /** Connections carry one request and its response, so they may share a tunnel. `source` is unaffected. */
   readonly isShort?: true;
@@ -135,6 +137,7 @@ export class PeerLink {
       advertise: isUnlisted === true ? null : host.advertise(),
       localTenant,
       tenant: route.tenant,
+      isRemote: this.#options.isRemote?.(route) === true,
       credential: route.credential,
       incarnation,
       mayWait: () => mayWait === true,

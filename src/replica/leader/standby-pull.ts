@@ -122,6 +122,13 @@ export class StandbyPull implements TenantPull {
     return siteAddressText(service.addresses) === site.source ? site.nodes : null;
   }
 
+  /** True for a route to the source, if that was last found at another site. */
+  isRemoteSource({ addresses }: PeerRoute): boolean {
+    const [nodes, { siteId }] = [this.sourceNodes, this.#options.host];
+    if (nodes === null || (this.#site?.id ?? siteId) === siteId) return false;
+    return isSameSite(addresses, [...(this.#source?.service?.addresses ?? []), ...addressesOf(nodes)]);
+  }
+
   /** The archive of the log that this site follows, or followed until its promotion. Null if unknown. */
   get archive(): string | null {
     const location = this.#source?.location ?? null;

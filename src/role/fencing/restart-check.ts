@@ -15,6 +15,7 @@
  *
  * With automatic failover, the site's lease stands in for the paired site and for an unreadable archive (X5).
  */
+import { splitAddresses } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
@@ -339,11 +340,17 @@ function* askFollowers(context: RoleContext, epoch: RoleEpoch, asked: readonly s
   const known = [...new Set([...asked, own, ...followers.map(({ site }) => site)])];
   const silent: Doubt[] = [];
   for (const follower of followers) {
-    const heard = yield* askFollower(context, epoch, follower, known);
+    const heard = yield* askFollower(context, epoch, follower, known, all);
     if (heard === 'newer') return 'newer';
     silent.push(...heard.filter(doubt => !isWaived(doubt, waiverOf(context.row(), doubt.site))));
   }
   return silent;
+}
+
+/** A site that replaces a lost one has a new id, and announces the old address as its own. */
+function hasAnnounced(followers: readonly Follower[], site: string, address: string): boolean {
+  const own = splitAddresses(followers.find(each => each.site === site)?.address ?? '');
+  return splitAddresses(address).some(each => own.includes(each));
 }
 
 function* askFollower(
@@ -351,6 +358,7 @@ function* askFollower(
   asking: RoleEpoch,
   { site: name, address }: Follower,
   asked: readonly string[],
+  followers: readonly Follower[],
 ): Procedure<Heard> {
   const itself: Doubt = { site: name, address, knownTo: context.row().site, problem: null };
   try {
@@ -382,6 +390,8 @@ function* askFollower(
     // A standby that missed the last switchover may have been promoted under the same epoch.
     const isPrimary = epoch === asking && holdsWrites({ role, switchoverStatus, fenced: null });
     if (promoting || isPrimary) return [itself, ...reply.silent];
+    if (site !== name && !hasAnnounced(followers, site, address))
+      throw new ObError('OBS_PEER_UNREACHABLE', { address, why: `that address leads to site ${site}` });
     if (!isOfHistory(reply.description, row)) return reply.silent;
     const own = (yield* call('local', 'observe')).end;
     const { end } = reply.description;

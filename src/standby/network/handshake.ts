@@ -62,6 +62,17 @@ export function addressRefusal(
   return told === undefined ? undefined : new ObError('OBS_PEER_ADDRESS_LOCAL', { site: peer.site, told });
 }
 
+/**
+ * Returns an error if a login that is meant for another site has reached the caller's own, which has taken
+ * over the address. That site is then unreachable. A standby beside its source has another name, and passes.
+ */
+export function ownSiteRefusal(hello: Hello, reached: string, address: string): ObError | undefined {
+  if (hello.site !== reached || (hello.localTenant !== hello.tenant && hello.isRemote !== true))
+    return undefined;
+  const why = 'that address leads back to this site';
+  return new ObError('OBS_PEER_UNREACHABLE', { address, why, isOwnSite: true });
+}
+
 /** Validates a challenge before any key is derived, so that a server cannot demand weak or endless work. */
 export function challengeProblem(hello: Hello, challenge: Challenge): string | undefined {
   const salt = Buffer.from(challenge.salt, 'base64');

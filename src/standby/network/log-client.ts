@@ -17,6 +17,7 @@ import {
   answerChallenge,
   challengeProblem,
   keysFitChallenge,
+  ownSiteRefusal,
   type PeerCredential,
   peerVersionMax,
   peerVersionMin,
@@ -40,6 +41,8 @@ export interface PeerConnectOptions {
   readonly localTenant: string;
   /** The tenant's name at the remote site. */
   readonly tenant: string;
+  /** The tenant is known to be at another site than this one. */
+  readonly isRemote?: boolean;
   readonly credential: PeerCredential;
   /** The expected incarnation. Null accepts any, for a standby that is being created. */
   readonly incarnation: string | null;
@@ -183,6 +186,7 @@ async function login(
     knownEpoch: options.knownEpoch,
     nonce: drawNonce(options.random),
     hasGroups: true,
+    ...(options.isRemote === true ? { isRemote: true } : {}),
     ...(options.mayWait?.() === true ? { mayWait: true } : {}),
   };
   const protocolProblem = (what: string): ObError =>
@@ -233,7 +237,9 @@ async function login(
   if (described.kind === 'error') throw refusal(described, shown(address));
   if (described.kind !== 'described')
     throw protocolProblem(`unexpected ${described.kind} message after login`);
-  const unreachable = addressRefusal(described.peer, channel);
+  // A server before release 0.5.0 accepts a login from its own site.
+  const unreachable =
+    ownSiteRefusal(hello, described.peer.site, shown(address)) ?? addressRefusal(described.peer, channel);
   if (unreachable !== undefined) throw unreachable;
   return described.peer;
 }

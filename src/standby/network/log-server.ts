@@ -33,7 +33,7 @@ import {
   peerSnapshotsMax,
 } from '../limits.ts';
 import { FollowerRegistry } from './follower-registry.ts';
-import { acceptProof, addressRefusal, agreeVersion, decoyVerifier } from './handshake.ts';
+import { acceptProof, addressRefusal, agreeVersion, decoyVerifier, ownSiteRefusal } from './handshake.ts';
 import { beginKeyExchange } from './link.ts';
 import { PeerChannel } from './peer-channel.ts';
 import type { FollowerView, PeerDirectory, PeerIdentity, PeerTenant } from './peer-tenant.ts';
@@ -214,7 +214,7 @@ export class LogServer {
           login.link.closed(error);
         } else {
           // Non-leaders refuse a login during every search for the leader, so that is logged at debug level.
-          const level = isLeaderless(error) ? 'debug' : 'info';
+          const level = isLeaderless(error) || error.details['isOwnSite'] === true ? 'debug' : 'info';
           const context = { remote: channel.remoteAddress, code: error.code, error: error.message };
           logger[level](context, 'peer login failed');
         }
@@ -289,6 +289,8 @@ export class LogServer {
   async #hello(channel: PeerChannel, hello: Hello, payload: Uint8Array): Promise<Login> {
     const version = agreeVersion(hello);
     if (version instanceof ObError) throw version;
+    const misdirected = ownSiteRefusal(hello, this.#options.site, 'this site');
+    if (misdirected !== undefined) throw misdirected;
     if (pinsOf(hello.user) !== undefined && !channel.isEncrypted)
       throw new ObError('OBS_PEER_TLS', {
         address: 'this site',

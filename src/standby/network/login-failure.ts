@@ -31,7 +31,7 @@ export async function notLoggedIn(
   error: ObError,
   { hasSpoken, leftMs }: { readonly hasSpoken: boolean; readonly leftMs: number },
 ): Promise<ObError> {
-  if (!isSilence(error)) return error;
+  if (!isSilence(error) || error.details['isOwnSite'] === true) return error;
   if (tls !== undefined || hasSpoken) {
     const own = error.code === 'OBS_PEER_CLOSED' ? ownCertificate(tls, clock) : '';
     return new ObError('OBS_PEER_BROKE_OFF', { address: shown(address), why: error.message + own }, error);

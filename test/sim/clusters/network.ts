@@ -14,6 +14,8 @@ const systemError = (code: string): Error => Object.assign(new Error(code), { co
 export class Network {
   /** The one-way delay between sites, whose hosts differ in their first letter. Set it only upwards. */
   siteLatencyMs = latencyMs;
+  /** The host that a name leads to, if it is not its own. */
+  readonly misdirected = new Map<string, string>();
   readonly #scheduler: Scheduler;
   readonly #listeners = new Map<string, { process: SimProcess; accept: (connection: Connection) => void }>();
   /** Packets that wait for a partition to heal, by `from to`. */
@@ -61,7 +63,8 @@ export class Network {
           this.#send(host, address.host, () => {
             if (!isAwaited || !process.isAlive) return;
             timer.cancel();
-            const listener = this.#listeners.get(addressText(address));
+            const reached = this.misdirected.get(address.host) ?? address.host;
+            const listener = this.#listeners.get(addressText({ ...address, host: reached }));
             if (listener === undefined) return reject(systemError('ECONNREFUSED'));
             const client = new Socket(process, addressText(address), act =>
               this.#send(host, address.host, () => act(server)),

@@ -73,6 +73,8 @@ const sleepTriesMax = 6;
 const wouldWait = Symbol('would wait');
 
 export class World {
+  /** The addresses whose control requests reach the site at another address. */
+  readonly misdirected = new Map<string, string>();
   readonly sites: ModelSite[] = [];
   readonly options: WorldOptions;
   readonly acknowledged: Acknowledged[] = [];
@@ -471,7 +473,7 @@ export class World {
       case 'peers.probe':
       case 'peers.control': {
         const [address, request = { op: 'describe' }] = effect.parameters;
-        const target = this.at(address);
+        const target = this.at(this.misdirected.get(address) ?? address);
         if (target === undefined || !this.connected(site, target)) throw timedOut;
         if (this.witnesses.missesProbe(site, target)) throw timedOut;
         const refusal = this.refusals.get(target.name);

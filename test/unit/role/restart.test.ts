@@ -35,6 +35,21 @@ test('the archive of a restarted primary does not speak for a standby that was p
   expect(world.site('A').row).toMatchObject({ role: 'STANDBY', epoch: 2 });
 });
 
+test('a standby that responds at the address of a promoted one does not speak for it', () => {
+  const world = new World({ sites: 3, transport: 'network', check: checkAll });
+  for (const name of ['A', 'C']) world.crash(name);
+  command(world, 'B', 'activate');
+  world.crash('B');
+  world.misdirected.set('B:2882', 'C:2882');
+  restart(world, 'C', 'A');
+  expect(primaries(world)).toEqual([]);
+  expect(world.site('A').core?.view().writesRefused?.message).toContain('leads to site C');
+
+  world.misdirected.clear();
+  restart(world, 'B');
+  expect(primaries(world)).toEqual(['B']);
+});
+
 test('an old primary that hears of a failover from the archive alone follows the new one', () => {
   const world = new World({ sites: 2, transport: 'both', check: checkAll });
   const [a, b] = [world.site('A'), world.site('B')];
