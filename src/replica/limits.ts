@@ -89,6 +89,8 @@ export const transferStandbyWaitMs = 1_000;
 export const rejoinReserveBytes = 134_217_728;
 /** How long `reinstate` waits for a restarted primary to learn that it was replaced. */
 export const fenceWaitMs = 10_000;
+/** How long `reinstate` waits for a cold primary to wake and open, and how often it asks. */
+export const primaryWake = { waitMs: 10_000, retryMs: 250 };
 /** Log applied to a copy of a database between two turns of the event loop. */
 export const copyRedoBytes = 1_048_576;
 /** Time limit of one SQL check of a drill, and the length of its reported result. */

@@ -14,7 +14,7 @@ import type { TenantHost } from '../host.ts';
 import { countLogSuffix, passesThrough } from '../leader/log-suffix.ts';
 import { PeerLink, routesTo } from '../leader/peer-link.ts';
 import { storedSource } from '../leader/restore-source-text.ts';
-import { fenceWaitMs } from '../limits.ts';
+import { fenceWaitMs, primaryWake } from '../limits.ts';
 import type { UserTenant } from '../user-tenant.ts';
 
 export interface Divergence {
@@ -117,16 +117,21 @@ async function knownRoutes(host: TenantHost, tenant: UserTenant, row: RoleRow): 
   return [...(reported === null ? [] : routesTo(reported, logins)), ...logins];
 }
 
-/** The login fails at a tenant of another incarnation, so an unrelated history is never followed. */
+/**
+ * The login fails at a tenant of another incarnation, so an unrelated history is never followed. It wakes a
+ * cold primary, which responds as a standby until it has finished a promotion that it deferred.
+ */
 async function connectPrimary(
   host: TenantHost,
   tenant: UserTenant,
   row: RoleRow,
   routes: readonly PeerRoute[],
+  deadline: number = host.clock.now() + primaryWake.waitMs,
 ): Promise<{ connection: PeerConnection; route: PeerRoute }> {
   const { name: localTenant, incarnation } = tenant.record;
   const link = new PeerLink({ host, localTenant, incarnation, isUnlisted: true });
   let failure: ObError | null = null;
+  let mayBeWaking = false;
   for (const route of routes) {
     try {
       // The first route is the likeliest, and a new primary is busy right after a failover. The others are
@@ -137,11 +142,17 @@ async function connectPrimary(
       if (role === 'PRIMARY' && switchoverStatus === 'NORMAL' && roleEpoch >= row.epoch)
         return { connection, route: link.current(route) };
       connection.close();
+      mayBeWaking = true;
       failure ??= refused(tenant, `site ${cluster} is not its current primary`);
     } catch (error) {
       if (!isObError(error)) throw error;
+      mayBeWaking ||= error.code === 'OBS_PEER_NOT_READY';
       failure ??= error;
     }
+  }
+  if (mayBeWaking && host.clock.now() < deadline) {
+    await sleep(host.clock, primaryWake.retryMs);
+    return connectPrimary(host, tenant, row, routes, deadline);
   }
   throw failure ?? refused(tenant, 'the address of its primary is not known');
 }

@@ -11,21 +11,23 @@ const openedBy = (site, epoch) => ({ epoch, site, cut: at(0, 0) });
  * A standby whose log of site a's first epoch ends at LSN 900 and SCN 90, and a source that does not continue
  * it.
  */
-function compareWith({ site, epoch, end }) {
+function compareWith({ site, epoch, end, opensAfterMs = 0 }) {
+  let now = 0;
+  const clock = { now: () => now, after: (ms, call) => ((now += ms), call()) };
   const identity = { tenant: 'shop', incarnation: 'one', site: 'c' };
   const row = newStandbyRow(identity, 1, [openedBy('a', 1)]);
   const state = { role: 'PRIMARY', switchoverStatus: 'NORMAL' };
   const absent = { sealed: null, fencedBy: null, undoing: null, primary: null };
   const history = { epoch, end, openings: [openedBy(site, epoch)], opened: { epoch } };
   const description = { incarnation: 'one', site, ...state, ...history, ...absent };
-  const connect = vi.spyOn(PeerLink.prototype, 'connect').mockResolvedValue({
-    peer: { ...state, roleEpoch: epoch, cluster: site },
+  const connect = vi.spyOn(PeerLink.prototype, 'connect').mockImplementation(async () => ({
+    peer: { ...state, ...(now < opensAfterMs && { role: 'STANDBY' }), roleEpoch: epoch, cluster: site },
     subscribe: () => Promise.reject(new ObError('OBS_STANDBY_AHEAD')),
     control: async () => ({ kind: 'description', description }),
     close: () => {},
-  });
+  }));
   onTestFinished(() => connect.mockRestore());
-  const host = { clock: { now: () => 0 }, settings: {}, store: { followers: async () => [] } };
+  const host = { clock, settings: {}, store: { followers: async () => [] } };
   const tenant = {
     record: { name: 'shop', incarnation: 'one' },
     local: { writable: false },
@@ -51,6 +53,12 @@ test.for([
   expect((await compareWith(source)).plan.action).toBe('rewind');
 });
 
+test('a cold primary gets time to open, and a site that stays a standby is refused', async () => {
+  const source = { site: 'b', epoch: 2, end: at(500, 50) };
+  expect((await compareWith({ ...source, opensAfterMs: 2_000 })).plan.action).toBe('rewind');
+  await expect(compareWith({ ...source, opensAfterMs: Infinity })).rejects.toThrow('not its current primary');
+});
+
 test("a fenced site's loss count goes to the site that fenced it, and a failure to deliver it is an error", async () => {
   const control = vi.fn(async () => ({ kind: 'noted' }));
   const peer = { site: 'b', role: 'PRIMARY', switchoverStatus: 'NORMAL', roleEpoch: 2 };
@@ -60,7 +68,7 @@ test("a fenced site's loss count goes to the site that fenced it, and a failure 
   const fenced = { by: { site: 'b', epoch: 2 }, ownEpoch: 1, heir: null, suffix };
   const report = more => {
     const row = { site: 'a', epoch: 2, fenced: { ...fenced, ...more } };
-    return reportLoss({ settings: {} }, { record: { name: 'shop' } }, row, {});
+    return reportLoss({ clock: { now: () => 0 }, settings: {} }, { record: { name: 'shop' } }, row, {});
   };
   await report({ heir: { site: 'c' } });
   await report({ by: { site: 'c', epoch: 2 } });
