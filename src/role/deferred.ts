@@ -100,6 +100,9 @@ const withoutOldPromise = (row: RoleRow): Pick<RoleRow, 'protection'> =>
 /** The row of a primary that hands the tenant to the site at `address`. Null if it cannot while cold. */
 export function given(row: RoleRow, oldEpoch: RoleEpoch, start: EpochStart, address: string): RoleRow | null {
   const { epoch, site } = start;
+  // The other site has given the tenant for this order, and asks for it back before this site has heard so.
+  if (row.order?.isLevel === true && row.order.epoch === oldEpoch)
+    return given(taken(row, row.order), oldEpoch, start, address);
   if (row.role !== 'PRIMARY' || row.epoch !== oldEpoch || epoch <= oldEpoch) return null;
   if (!isPlain(row)) return null;
   return {

@@ -218,13 +218,15 @@ export class SysTables implements SysStore {
     }));
   }
 
-  /** The primaries among the tenants with these incarnations. */
+  /** Those of the tenants with these incarnations that are primary, or have decided to become so. */
   async primariesOf(
     incarnations: readonly string[],
   ): Promise<{ id: TenantId; incarnation: string; epoch: number }[]> {
     const rows = await this.#session.query(
-      `SELECT id, incarnation, epoch FROM __obs_tenant JOIN __obs_role ON id = tenant_id
-       WHERE role = 'PRIMARY' AND incarnation IN (SELECT value FROM json_each(?))`,
+      `SELECT id, incarnation, coalesce(row ->> '$.order.epoch', epoch) AS epoch
+       FROM __obs_tenant JOIN __obs_role ON id = tenant_id
+       WHERE (role = 'PRIMARY' OR switchover_status = 'SWITCHING TO PRIMARY' OR row ->> '$.order.isDecided')
+         AND incarnation IN (SELECT value FROM json_each(?))`,
       JSON.stringify(incarnations),
     );
     return rows.map(row => ({

@@ -11,6 +11,7 @@ import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import { coldLagMs } from '../../role/failover/failover-loss.ts';
 import { skips } from '../../role/failover/overrides.ts';
+import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
 import type { ColdRoles } from './cold-roles.ts';
 import { type ColdStandby, idsOf } from './cold-standby.ts';
@@ -84,11 +85,18 @@ function byName(changing: Promise<readonly RoleRow[]>): Promise<ReadonlyMap<stri
 function switchOver({ cold, order }: ColdBatchOptions, standbys: readonly ColdStandby[]): ColdChange {
   const { site } = must(standbys[0], 'a standby').request.from;
   const rows = byName(cold.switchOver(site, standbys, order.planOnly));
+  let rearming: Promise<boolean> | undefined;
   const resultOf: ColdChange['resultOf'] = async name => {
     const row = (await rows).get(name);
     if (row === undefined) return null;
     if (order.planOnly) return { state: 'planned', detail: 'idle, with equal logs at both sites' };
-    return { state: 'done', detail: `primary here, epoch ${row.epoch}` };
+    const detail = `primary here, epoch ${row.epoch}`;
+    if (wantsStandby(protectionOf(row)) && !(await (rearming ??= cold.rearm(site))))
+      return {
+        state: 'incomplete',
+        detail: `${detail}; its standby has not confirmed the protection mode: obstandby status ${name}`,
+      };
+    return { state: 'done', detail };
   };
   return { ended: Promise.allSettled([rows]), resultOf };
 }

@@ -33,7 +33,7 @@ import {
 import { leaseAtDecision } from '../../role/failover/failover-loss.ts';
 import { handoverEpochsMax } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
-import { isPrimaryAtRest, protectionOf, wantsStandby, withChange } from '../../role/protection/record.ts';
+import { isPrimaryAtRest, protectionOf, withChange } from '../../role/protection/record.ts';
 import { decidedOrder, type RoleRow } from '../../role/row.ts';
 import type { ColdRecord } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
@@ -128,6 +128,12 @@ export class ColdRoles {
     return this.#options.view.entries.has(id);
   }
 
+  /** The tenant is listed as primary, but must still wake to finish its failover. */
+  owesPromotion(id: TenantId): boolean {
+    const entry = this.#options.view.entries.get(id);
+    return entry?.asks === 'decided' && entry.isLevel !== true;
+  }
+
   /** The cold standbys among the tenants with these names. */
   async standbys(names: ReadonlySet<string>): Promise<ColdStandby[]> {
     const { table, view, clock, random } = this.#options;
@@ -215,7 +221,7 @@ export class ColdRoles {
     const address = addressOf(site);
     let isHeeded = true;
     for (const page of pagesOf(tenants.filter(each => wanted.safeParse(each).success))) {
-      if (address !== null) await this.give(site, { kind: 'hand-over', address, tenants: page });
+      if (address !== null) await this.#give(site, address, page);
       const named = new Map(page.map(each => [each.incarnation, each]));
       const left = (await store.primariesOf([...named.keys()])).flatMap(({ id, incarnation, epoch }) => {
         const order = named.get(incarnation);
@@ -248,30 +254,37 @@ export class ColdRoles {
         if (primaries === undefined) break;
         rows.push(...primaries);
       }
-      if (rows.some(row => wantsStandby(protectionOf(row)))) await this.rearm(peer);
       return rows;
     });
   }
 
   /**
    * Waits until the giver could take the tenants back automatically (X7). This site's next beat stores the
-   * promises of the new epoch, and the giver's beat after that copies them.
+   * promises of the new epoch, and the giver's beat after that copies them. False if that did not happen.
    */
-  async rearm(peer: string): Promise<void> {
+  async rearm(peer: string): Promise<boolean> {
     const { nextBeat, clock } = this.#options;
     for (const deadline = clock.now() + rearmMsMax; clock.now() < deadline; ) {
       const copied = nextBeat(peer).then(() => this.ask(peer, [], true));
-      if ((await this.#failures.attempt('renew protection', copied)) !== undefined) return;
+      if ((await this.#failures.attempt('renew protection', copied)) !== undefined) return true;
       await sleep(clock, handoverRetryMs);
-      if (!(await this.#responds(peer))) return;
+      if (!(await this.#responds(peer))) break;
     }
+    return false;
   }
 
   /** Answers the request of the paired site `site` with the tokens of the tenants that it may take. */
   async give(site: string, { address, tenants, awaitsBeat }: HandoverRequest): Promise<string[]> {
-    const { table, view, nextBeat } = this.#options;
+    const { nextBeat, publish } = this.#options;
     if (awaitsBeat === true) await nextBeat(site);
     if (tenants.length === 0) return [];
+    const tokens = await this.#give(site, address, tenants);
+    await publish();
+    return tokens;
+  }
+
+  async #give(site: string, address: string, tenants: HandoverRequest['tenants']): Promise<string[]> {
+    const { table, view } = this.#options;
     const asked = new Map(tenants.map(each => [each.token, each]));
     await view.refresh();
     const ids = [...view.entries.values()].flatMap(each => (asked.has(each.token) ? each.id : []));
@@ -284,7 +297,6 @@ export class ColdRoles {
       if (hasGiven(next ?? row, start)) tokens.push(record.token);
       return next;
     });
-    await this.#options.publish();
     return tokens;
   }
 

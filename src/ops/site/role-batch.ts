@@ -123,6 +123,14 @@ export class RoleBatch {
       entries.get(name)?.incarnation === incarnation ? entries.get(name) : undefined;
     const listedCold = tenants.filter(({ cold }) => cold === true);
     const whileCold = await this.#changeCold(listedCold, request, journal, entryOf);
+    // An earlier failover may have been interrupted after it decided their orders.
+    const continues = !planOnly && (kind === 'failover' || kind === 'resume');
+    const ordered = new Set(
+      listedCold.filter(
+        ({ role, tenantId }) =>
+          continues && role === 'PRIMARY' && coldRoles?.()?.owesPromotion(tenantId) === true,
+      ),
+    );
     // Standbys that have cooled by their turn in a switchover share a second handover at the end.
     const cooled = new Set<TenantInfo>();
     let later: Promise<ColdChanges | null> | undefined;
@@ -132,6 +140,7 @@ export class RoleBatch {
       return cooled.has(info);
     };
     const change = async (info: TenantInfo): Promise<Result> => {
+      if (ordered.has(info)) return this.#activate(info, request, null);
       const changes = cooled.has(info)
         ? await (later ??= this.#changeCold([...cooled], request, journal, entryOf))
         : whileCold;
@@ -236,7 +245,7 @@ export class RoleBatch {
 
   async #promote(info: TenantInfo, request: Order): Promise<Result> {
     const operations = this.#roles;
-    const { kind, planOnly, maxLagMs, force, overrides, decidedAt } = request;
+    const { kind, planOnly } = request;
     const why = whyNotPromoted(info);
     if (why !== null) return skipped(why);
     const silent = await this.#silentSource(info);
@@ -248,8 +257,13 @@ export class RoleBatch {
       const { steps, newEpoch } = await operations.switchover(info.name, { planOnly });
       return planOnly ? planOf(steps) : resultFor(info, steps, `primary here, epoch ${newEpoch}`);
     }
+    return this.#activate(info, request, silent);
+  }
+
+  async #activate(info: TenantInfo, request: Order, silent: SilentSite | null): Promise<Result> {
+    const { planOnly, maxLagMs, force, overrides, decidedAt } = request;
     const options = { maxLagMs, force, overrides, decidedAt, verify: planOnly, ...(silent && { silent }) };
-    const { steps, certificate, unfencedArchive, damage } = await operations.activateStandby(
+    const { steps, certificate, unfencedArchive, damage } = await this.#roles.activateStandby(
       info.name,
       options,
     );

@@ -215,7 +215,10 @@ export class ColdComponents {
         openStore: (location, access) => openHostStore(host, location, access, storeTiming),
       }),
       vouching: this.#vouching,
-      addressOf: peer => pairings().find(({ id }) => id === peer)?.from ?? null,
+      addressOf: peer =>
+        pairings()
+          .find(({ id }) => id === peer)
+          ?.from?.replaceAll(',', ';') ?? null,
       fence: (id, claim) => this.#ask(id, 'cold.fence', [id, claim]),
       publish: () => site.tellServers('cold.poll', this.#seal(null)),
       hasLease: () => host.siteLease?.isHeld !== false,

@@ -38,7 +38,7 @@ export const protectedMutants: readonly Mutant[] = [
       wrap(
         ColdRoles.prototype,
         it => it.rearm,
-        async () => {},
+        async () => true,
       ),
     ],
     caughtBy: /^X7/,

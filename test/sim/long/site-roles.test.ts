@@ -1,13 +1,16 @@
 /** Role changes of a whole site whose tenants are cold. */
 // @module-tag shard3
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
+import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { totals } from '../clusters/costs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 import { runSeedRange } from '../command.ts';
+import { applyPatches, wrap } from '../patch.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
 
 test('every script keeps its invariants', async () => {
@@ -80,3 +83,32 @@ test.for(['switchover', 'failover'] as const)(
     }).run();
   },
 );
+
+test('Z10: a site whose orders are unanswered stops when the other site takes the tenants back', () =>
+  new SiteRoles({ tenants: 3, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    world.network.partition(a.hosts, b.hosts);
+    for (const site of [b, a]) {
+      await world.changeRoles(site, { kind: 'failover', overrides: ['primary'] });
+      await scheduler.sleep(25_000);
+    }
+    expect(await world.call(a, 'tenant-show', { name: 't0' })).toMatchObject({ cold: true, roleEpoch: 3 });
+    expect([await world.write(b, 't0'), await world.write(a, 't0')]).toEqual([false, true]);
+  }).run());
+
+test('Z9: a repeated failover promotes the tenants that the first had only ordered', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a, b, scheduler } = world;
+    await world.untilCold();
+    world.network.partition(a.hosts, b.hosts);
+    await world.mustWrite(a, 't0');
+    await world.call(a, 'backup', { name: 't0' });
+    world.kill(a);
+    const interrupt = () => Promise.reject(new ObError('OBS_LOG_LEASE_LOST', { stream: 1 }));
+    onTestFinished(applyPatches([wrap(ColdRoles.prototype, it => it.review, interrupt)]));
+    for (const state of ['failed', 'done'])
+      expect((await world.changeRoles(b, { kind: 'failover' }))[0]).toMatchObject({ tenant: 't0', state });
+    scheduler.block(world.archive.become('unmounted'));
+    expect(await world.missing(b, 't0')).toEqual([]);
+  }).run());
