@@ -111,6 +111,8 @@ http:
   tlsKeyFile: null
   # PEM CA certificates with which local commands verify this server. Not needed for a public CA or a self-signed certificate.
   tlsCaFile: null
+  # Only http.token may drop, erase, purge, or change retention, pairings, servers and other settings. Named tokens may not. (true | false)
+  restrictTokens: false
 
 # The commit log.
 log:
