@@ -2,14 +2,9 @@
  * Checks foreign keys inside a migration's transaction, where SQLite does not: it finds new rows without a
  * parent, and statements that need a cascade while foreign keys are off.
  */
-import type { Cell } from '../../base/cell.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { doubleQuoted, sqliteTokens, tokenName } from '../../base/sqlite-script.ts';
-
-type Query = (sql: string, ...parameters: string[]) => Promise<readonly (readonly Cell[])[]>;
-
-/** The rows without a parent, by table. Infinity: a foreign key matches no unique key of its parent. */
-type Orphans = ReadonlyMap<string, number>;
+import { findOrphans, hasNewOrphans, type Orphans, type Query } from './orphans.ts';
 
 /** A foreign key whose parent table exists. */
 interface ForeignKey {
@@ -42,7 +37,7 @@ const missedCascade = ({ parent, child }: ForeignKey): ObError =>
 
 export class ForeignKeyAudit {
   readonly #query: Query;
-  #before: Orphans | undefined;
+  #before: ReadonlyMap<string, Orphans> | undefined;
 
   constructor(query: Query) {
     this.#query = query;
@@ -67,11 +62,13 @@ export class ForeignKeyAudit {
     this.#before = undefined;
     const after = await this.#orphans();
     // A table with a new name may be one of these, renamed.
-    const ofVanished = [...before].filter(([table]) => !after.has(table)).map(([, count]) => count);
-    for (const [table, count] of after) {
-      if (count <= (before.get(table) ?? Math.max(0, ...ofVanished))) continue;
+    const ofVanished = [...before].filter(([table]) => !after.has(table)).map(([, orphans]) => orphans);
+    for (const [table, orphans] of after) {
+      const own = before.get(table);
+      const candidates = own === undefined ? ofVanished : [own];
+      if (orphans.count === 0 || candidates.some(old => !hasNewOrphans(old, orphans))) continue;
       throw refusal(
-        count === Infinity
+        orphans.count === Infinity
           ? `table '${table}' would refer to columns that are not a unique key`
           : `table '${table}' would have rows without a parent`,
       );
@@ -133,18 +130,10 @@ export class ForeignKeyAudit {
     }));
   }
 
-  async #orphans(): Promise<Orphans> {
-    const orphans = new Map<string, number>();
-    for (const [name] of await this.#query(`SELECT DISTINCT lower(t.name) FROM ${allKeys}`)) {
-      const table = String(name);
-      try {
-        const [row] = await this.#query('SELECT count(*) FROM pragma_foreign_key_check(?)', table);
-        orphans.set(table, Number(row?.[0]));
-      } catch (error) {
-        if (!isObError(error) || !error.message.includes('foreign key mismatch')) throw error;
-        orphans.set(table, Infinity);
-      }
-    }
+  async #orphans(): Promise<Map<string, Orphans>> {
+    const orphans = new Map<string, Orphans>();
+    for (const [name] of await this.#query(`SELECT DISTINCT lower(t.name) FROM ${allKeys}`))
+      orphans.set(String(name), await findOrphans(this.#query, String(name)));
     return orphans;
   }
 }

@@ -122,6 +122,16 @@ test.each([
     orphans,
   ],
   [
+    'loses a parent and repairs an old orphan of the same table',
+    `${rebuild('team', 'WHERE id > 1')} UPDATE member SET team = NULL WHERE id = 3`,
+    orphans,
+  ],
+  [
+    'has a plain down heading',
+    '-- Up\nCREATE TABLE extra (a);\n----\n-- Down\r\n----\nDROP TABLE extra;',
+    'undo',
+  ],
+  [
     'violates a key that is declared as deferred',
     'CREATE TABLE extra (team INT REFERENCES team DEFERRABLE INITIALLY DEFERRED); INSERT INTO extra VALUES (9)',
     'foreign key',
@@ -166,6 +176,23 @@ test.each([
     [102, 'bluE'],
   ]);
   expect(await rows("SELECT name FROM sqlite_schema WHERE type = 'trigger'")).toEqual([]);
+});
+
+test('an old orphan may get another table name, column name and type', async () => {
+  await migrate(`${both} DROP TABLE task;\n-- Down
+    CREATE TABLE extra (name PRIMARY KEY, squad TEXT REFERENCES team) WITHOUT ROWID;
+    INSERT INTO extra SELECT name, team FROM member; DROP TABLE member`);
+  expect(await rows('SELECT squad FROM extra')).toEqual([['1'], ['2'], ['9']]);
+});
+
+test('a rebuild keeps its views and its counter with the statements that the manual gives', async () => {
+  const definition = '(id INTEGER PRIMARY KEY AUTOINCREMENT)';
+  await run(`CREATE TABLE extra ${definition}; INSERT INTO extra VALUES (1), (5);
+    DELETE FROM extra WHERE id = 5; CREATE VIEW ids AS SELECT id FROM extra`);
+  await migrate(`PRAGMA legacy_alter_table = ON; CREATE TABLE new_extra ${definition};
+    INSERT INTO sqlite_sequence SELECT 'new_extra', seq FROM sqlite_sequence WHERE name = 'extra';
+    INSERT INTO new_extra SELECT * FROM extra; DROP TABLE extra; ALTER TABLE new_extra RENAME TO extra`);
+  expect(await rows('INSERT INTO extra VALUES (NULL); SELECT * FROM ids; DROP VIEW ids')).toEqual([[1], [6]]);
 });
 
 test('a parent may be dropped before its children', async () => {
