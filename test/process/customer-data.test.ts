@@ -100,8 +100,11 @@ describe('one server with two archived tenants', { tags: 'shard2' }, () => {
     await expectStates(['tenant', 'rewind', 'ord*', ...time], ['done']);
     await sql('orders', "INSERT INTO plan VALUES ('new')");
     await expectStates(['tenant', 'rewind', '--all', ...time], ['skipped', 'done']);
+    const again = ['tenant', 'rewind', '--all', '--again', ...time];
+    expect(await obstandby(site, ...again, '--except', 'odrers')).toMatchObject({ exitCode: 2 });
+    await expectStates([...again, '--except', 'orders'], ['skipped', 'done']);
     expect(await plans()).toEqual([[2]]);
-    await expectStates(['tenant', 'rewind', '--all', '--again', ...time], ['done', 'done']);
+    await expectStates(again, ['done', 'done']);
     expect(await plans()).toEqual([[1]]);
   });
 

@@ -21,6 +21,7 @@ import { type Output, table } from '../output.ts';
 
 export interface SelectionOptions {
   readonly all?: boolean;
+  readonly except?: string;
   readonly parallel?: string;
 }
 
@@ -29,6 +30,7 @@ export interface ManyTenants {
   readonly pattern: string;
   /** Only these of the tenants that match. */
   readonly names?: readonly string[];
+  readonly except?: readonly string[];
   readonly parallel: number;
 }
 
@@ -46,8 +48,11 @@ export function selectionOf(tenant: string | undefined, options: SelectionOption
   if ((tenant === undefined) !== (options.all === true))
     throw usageError('specify exactly one of a tenant, a pattern and --all');
   const parallel = parallelOf(options);
-  if (tenant !== undefined && !isGlob(tenant)) return { kind: 'one', name: tenant };
-  return { kind: 'many', pattern: tenant ?? '*', parallel };
+  const except = options.except ? options.except.split(',') : [];
+  if (tenant === undefined || isGlob(tenant))
+    return { kind: 'many', pattern: tenant ?? '*', except, parallel };
+  if (except.length > 0) throw usageError('--except requires --all or a pattern');
+  return { kind: 'one', name: tenant };
 }
 
 /** Throws OBS_CLI_USAGE. */
@@ -60,13 +65,18 @@ export function parallelOf({ parallel: text = String(batchParallelDefault) }: Se
 
 export async function forEachTenant(
   { api, output }: CommandContext,
-  { pattern, names, parallel }: ManyTenants,
+  { pattern, names, except = [], parallel }: ManyTenants,
   action: (tenant: TenantInfo) => Promise<ActionResult>,
 ): Promise<number> {
   const matching = selectTenants(await api.call('tenant-list', {}), pattern);
+  // With a misspelt name, the command would change the very tenant that it should leave alone.
+  const unknown = except.find(name => !matching.some(tenant => tenant.name === name));
+  if (unknown !== undefined) throw usageError(`--except names '${unknown}', which is not a selected tenant`);
   const tenants = matching.filter(({ name }) => names?.includes(name) ?? true);
   const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> =>
-    action(await awakeTenant(api, tenant.name, tenant));
+    except.includes(tenant.name)
+      ? { state: 'skipped', detail: 'left out by --except' }
+      : action(await awakeTenant(api, tenant.name, tenant));
   const outcomes = await runWithProgress(output, tenants, parallel, whenAwake);
   // A server of an earlier release has no catalogue.
   const missing = names === undefined ? await api.call('tenant-list-missing', {}).catch(nullOnObError) : null;

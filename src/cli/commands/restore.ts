@@ -57,8 +57,8 @@ export function addRestore(program: CliCommand): void {
       const selection = selectionOf(given, options);
       if (!options.takeOver && options.primaryDown) throw usageError('--primary-down requires --take-over');
       if (selection.kind === 'many') return restoreSite(context, selection, options);
-      if (options.takeOver || options.except || options.includeUncertain)
-        throw usageError('--take-over, --except and --include-uncertain require --all or a pattern');
+      if (options.takeOver || options.includeUncertain)
+        throw usageError('--take-over and --include-uncertain require --all or a pattern');
       return restoreTenant(context, selection.name, options);
     });
 }

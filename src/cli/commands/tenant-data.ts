@@ -17,6 +17,7 @@ export function addTenantData(tenant: CliCommand): void {
     .option('--until-scn <scn>', 'return to the state at this SCN')
     .option('--once', 'skip a tenant that was already rewound to that time (default with a pattern or --all)')
     .option('--again', 'rewind such a tenant again, removing its commits since (default with one name)')
+    .option('--except <names>', 'with a pattern or --all: leave out these tenants, separated by commas')
     .description('Return the tables and rows of a tenant to an earlier time; a second rewind undoes it')
     .examples('tenant rewind orders --until-time 2026-12-18T15:13:00Z --config site-a.yaml')
     .runOnServer(
