@@ -25,6 +25,19 @@ const conditionSchema = z.object({
 });
 type Condition = z.output<typeof conditionSchema>;
 
+/** Whether each of the servers responds, and runs with this value of a configuration key. */
+export async function allConfigure(
+  calls: Pick<NodeCalls, 'request'>,
+  servers: readonly Server[],
+  key: string,
+  value: unknown,
+): Promise<boolean> {
+  const conditions = await conditionsOf(calls, servers);
+  return (
+    conditions.filter(({ configuration }) => configuration?.compared[key] === value).length === servers.length
+  );
+}
+
 interface Server {
   readonly nodeId: NodeId;
   readonly address: string;
@@ -122,20 +135,26 @@ export class ServerConditions {
     if (othersAgree(systemWall(clock) / 1_000, timesMs, servers().length)) await clock.steady.confirm();
   }
 
-  /** Leaves out the servers that are down or run an earlier release. */
-  async #ask(servers: readonly Server[]): Promise<(Server & Condition)[]> {
-    const { calls } = this.#options;
-    const responses = servers.map(async server => {
-      try {
-        const body = await calls.request(server.nodeId, 'node.condition', {}, { timeoutMs: conditionCallMs });
-        return [{ ...server, ...parseBody(conditionSchema, body) }];
-      } catch (error) {
-        if (isObError(error)) return [];
-        throw error;
-      }
-    });
-    return (await Promise.all(responses)).flat();
+  #ask(servers: readonly Server[]): Promise<(Server & Condition)[]> {
+    return conditionsOf(this.#options.calls, servers);
   }
+}
+
+/** Leaves out the servers that are down or run an earlier release. */
+async function conditionsOf(
+  calls: Pick<NodeCalls, 'request'>,
+  servers: readonly Server[],
+): Promise<(Server & Condition)[]> {
+  const responses = servers.map(async server => {
+    try {
+      const body = await calls.request(server.nodeId, 'node.condition', {}, { timeoutMs: conditionCallMs });
+      return [{ ...server, ...parseBody(conditionSchema, body) }];
+    } catch (error) {
+      if (isObError(error)) return [];
+      throw error;
+    }
+  });
+  return (await Promise.all(responses)).flat();
 }
 
 const stepFinding = (name: string, { ms, acceptedInMs }: HeldStep): SiteFinding => ({

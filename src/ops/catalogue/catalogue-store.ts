@@ -39,7 +39,7 @@ import {
   unseenDrop,
   withWindow,
 } from './entries.ts';
-import { catalogueRowsMax } from './limits.ts';
+import { catalogueRowsMax, windowDisputeMs } from './limits.ts';
 import { editedWindow, primaryWindow, type SiteLookup } from './window-core.ts';
 
 export interface CatalogueStoreOptions {
@@ -54,6 +54,8 @@ export interface CatalogueStoreOptions {
   readonly site: () => Pick<SiteState, 'pairings' | 'defaultArchive'>;
   /** Returns the same object until the configuration changes. */
   readonly config: () => SharedSettings;
+  /** Whether all other servers of the site run with this value. */
+  readonly allConfigure: (key: string, value: unknown) => Promise<boolean>;
 }
 
 /** `number` grows with every change of a record, so a reader can ask for the changes since it last read. */
@@ -106,6 +108,7 @@ export class CatalogueStore {
   readonly #stale = new Set<string>();
   /** The last change of the rows that was read. Null until everything has been. */
   #scanned: number | null = null;
+  #rescanAt = Number.POSITIVE_INFINITY;
   #scannedConfig: SharedSettings | null = null;
   /** The record of a site has changed, on which the windows of the primaries depend. */
   #isSiteChanged = false;
@@ -128,7 +131,7 @@ export class CatalogueStore {
 
   /** The configuration has changed since the last update. */
   get isReconfigured(): boolean {
-    return this.#scannedConfig !== this.#options.config();
+    return this.#scannedConfig !== this.#options.config() || this.#options.clock.now() >= this.#rescanAt;
   }
 
   readonly site = (id: string): SiteRecord | undefined => {
@@ -345,6 +348,21 @@ export class CatalogueStore {
     return isDefault ? { ...entry, defaultLocation: location } : entry;
   }
 
+  /**
+   * A new retention window counts as an edit only once every server has it. Otherwise the election of a
+   * server with an older file would look like an operator's order to shorten the window.
+   */
+  async #withAgreedWindow(config: SharedSettings, known: SiteRecord | undefined): Promise<SharedSettings> {
+    const { allConfigure, clock } = this.#options;
+    const key = 'jobs.retentionMs';
+    const recorded = known?.config?.[key];
+    this.#rescanAt = Number.POSITIVE_INFINITY;
+    if (recorded === undefined || recorded === config[key] || (await allConfigure(key, config[key])))
+      return config;
+    this.#rescanAt = clock.now() + windowDisputeMs;
+    return { ...config, [key]: recorded };
+  }
+
   async #siteEntries(): Promise<Entry[]> {
     const { session, siteId: site, clusterName: name, proxyTokens } = this.#options;
     const [[row], tokens] = await Promise.all([
@@ -359,7 +377,7 @@ export class CatalogueStore {
       site,
       name,
       version,
-      config: this.#scannedConfig,
+      config: await this.#withAgreedWindow(this.#scannedConfig, known),
       jobs: parsed(row, 'jobs'),
       parameters: parsed(row, 'parameters'),
     };

@@ -29,3 +29,5 @@ export const dropFlushMs = 10_000;
 export const dropHoldMs = 30_000;
 /** A root service leader expires no tenant in its first hour, so that a wrong clock can be corrected. */
 export const expiryGraceMs = 3_600_000;
+/** How often the servers are asked again while their configured retention windows differ. */
+export const windowDisputeMs = 60_000;

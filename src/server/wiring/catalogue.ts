@@ -16,6 +16,7 @@ import { dropHoldMs, refreshWaitMs } from '../../ops/catalogue/limits.ts';
 import type { CataloguePorts } from '../../ops/catalogue/ports.ts';
 import { serveFilesOrder, serveLeaderOrder } from '../../ops/catalogue/server-orders.ts';
 import { SiteCatalogue } from '../../ops/catalogue/site-catalogue.ts';
+import { allConfigure } from '../../ops/server-conditions.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { SiteStore } from '../../ops/site/site-store.ts';
 import type { CatalogueCalls } from '../../replica/host.ts';
@@ -123,6 +124,14 @@ export function leadCatalogue(
       proxyTokens: () => site.state.proxies,
       site: () => site.state,
       config: () => settings.shared,
+      allConfigure: async (key, value) =>
+        node.topology !== null &&
+        allConfigure(
+          calls,
+          node.topology.servers.filter(({ nodeId }) => nodeId !== host.self),
+          key,
+          value,
+        ),
     }),
     site: () => site.state,
     root: () => node.root(),

@@ -101,6 +101,25 @@ test('a window follows a single tenant there and back, and only an operator shor
     await follow(world, b, 't1: retention keeps 365d');
   }));
 
+test('a window is shortened only once every server of a cluster has the new value', { tags: 'shard1' }, () =>
+  play(
+    [365, 365],
+    async world => {
+      const { a } = world;
+      const [edited] = a.servers;
+      Object.assign(edited.config.jobs, { retentionMs: 14 * dayMs });
+      await restart(world, a);
+      await world.call(a, 'tenant-transfer-leader', { name: 'sys', server: `${a.hosts[0]}:2885` });
+      await world.scheduler.sleep(4_000);
+      expect(await purgedTo(world, a, 't0')).toBe(365);
+      configure(a, 14);
+      await restart(world, a);
+      await world.eventually('the window is 14 days', async () => (await purgedTo(world, a, 't0')) === 14);
+    },
+    { tenants: 1, sizes: [3, 1] },
+  ),
+);
+
 test('after a failover, a dropped tenant keeps its window, also once it is back', () =>
   play([365, 14], async world => {
     const { a, b } = world;
