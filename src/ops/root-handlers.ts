@@ -136,8 +136,11 @@ export class RootHandlers
           options.source === '' &&
           isObError(error) &&
           (await this.#options.site().catalogue.wasDropped(tenant))
-        )
-          throw new ObError('OBS_SITE_TENANT_DROPPED', { tenant: name }, error);
+        ) {
+          // The code is kept, because scripts match on it.
+          const nextStep = `The tenant was dropped at its primary. To delete this copy: obstandby tenant drop ${name} --yes`;
+          throw new ObError(error.code, { ...error.details, wasDropped: true, nextStep }, error);
+        }
         throw error;
       });
     if (outcome.saved !== null) await this.#untilReplicated(name, progress);

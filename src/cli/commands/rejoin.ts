@@ -112,7 +112,7 @@ function outcomeWhileCold({ cold, standby, databaseBytes = 0 }: TenantInfo): Rei
 
 /** Null unless the failure came from a drop. A site that returns removes some dropped tenants by itself. */
 async function dropDetail(api: CommandContext['api'], name: string, error: unknown): Promise<string | null> {
-  if (isObError(error, 'OBS_SITE_TENANT_DROPPED'))
+  if (isObError(error) && error.details['wasDropped'] === true)
     return `dropped at its primary; to delete this copy: obstandby tenant drop ${name} --yes`;
   const isGone = await api.call('tenant-show', { name }).then(
     ({ status }) => status === 'DROPPING',

@@ -119,7 +119,7 @@ const jobs: Readonly<Record<JobKind, Job>> = {
         `follows ${primary ?? 'its source'}${saved === null ? '' : `; saved ${saved.database}`}`,
       );
     } catch (error) {
-      if (!isObError(error, 'OBS_SITE_TENANT_DROPPED')) throw error;
+      if (!isObError(error) || error.details['wasDropped'] !== true) throw error;
       return skipped('it was dropped at its primary');
     }
   },
