@@ -97,18 +97,27 @@ test('Z10: a site whose orders are unanswered stops when the other site takes th
     expect([await world.write(b, 't0'), await world.write(a, 't0')]).toEqual([false, true]);
   }).run());
 
-test('Z9: a repeated failover promotes the tenants that the first had only ordered', () =>
-  new SiteRoles({ tenants: 2, cools: true }, async world => {
-    const { a, b, scheduler } = world;
+test('Z9: tenants that a failover has only ordered refuse strong reads, and its repeat promotes them', () =>
+  new SiteRoles({ tenants: 3, cools: true }, async world => {
+    const { a, b, scheduler, archive } = world;
     await world.untilCold();
+    // The first site then has the archive as its own destination, which a failover requires.
+    await world.changeRoles(b, { kind: 'switchover' });
     world.network.partition(a.hosts, b.hosts);
-    await world.mustWrite(a, 't0');
-    await world.call(a, 'backup', { name: 't0' });
-    world.kill(a);
+    for (const name of ['t0', 't1']) {
+      await world.mustWrite(b, name);
+      await world.call(b, 'backup', { name });
+    }
+    world.kill(b);
     const interrupt = () => Promise.reject(new ObError('OBS_LOG_LEASE_LOST', { stream: 1 }));
     onTestFinished(applyPatches([wrap(ColdRoles.prototype, it => it.review, interrupt)]));
-    for (const state of ['failed', 'done'])
-      expect((await world.changeRoles(b, { kind: 'failover' }))[0]).toMatchObject({ tenant: 't0', state });
-    scheduler.block(world.archive.become('unmounted'));
-    expect(await world.missing(b, 't0')).toEqual([]);
+    const failOver = async () => (await world.changeRoles(a, { kind: 'failover' })).map(({ state }) => state);
+    expect(await failOver()).toEqual(['failed', 'failed', 'done']);
+    scheduler.block(archive.become('unmounted'));
+    // A stale read would show the first row.
+    expect(await world.missing(a, 't1')).toHaveLength(2);
+    scheduler.block(archive.become('available'));
+    expect(await failOver()).toEqual(['done', 'done', 'skipped']);
+    scheduler.block(archive.become('unmounted'));
+    for (const name of ['t0', 't1']) expect(await world.missing(a, name)).toEqual([]);
   }).run());
