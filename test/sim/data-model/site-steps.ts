@@ -54,7 +54,7 @@ async function rehearse(world: Judge, words: readonly string[], { time, states }
     const extra = restored.filter(name => !expected.some(each => each.name === name));
     if (extra.length > 0) throw new Violation(`differs: the restore has brought back ${extra.join()}`);
     for (const { name, file, isKept } of expected) {
-      const hasFailed = !report.tenants?.some(({ tenant, state }) => tenant === name && state !== 'failed');
+      const hasFailed = !report.tenants?.some(({ tenant, state }) => tenant === name && state === 'done');
       if (report.exitCode === 0 || !hasFailed)
         world.compare(`the restored ${name}`, file, await world.read(world.primary, name));
       else if (isKept) return false;
