@@ -45,8 +45,11 @@ export function* heedEpoch(context: RoleContext, seen: EpochSign): Procedure<Rol
   if (holdsWrites(context.row()) && supersedes(seen, context.row())) {
     yield* call('local', 'refuseWrites', `epoch ${seen.epoch} of site ${seen.site}`);
   }
+  // The order may be carried out during any step below, and its echo would then look like a rival's epoch.
+  const isOrdered = decidedOrder(context.row())?.epoch === seen.epoch && !holdsWrites(context.row());
   // Read the log's end first, before any log of the newer epoch can arrive.
   const { end } = yield* call('local', 'observe');
+  if (isOrdered && namesNoRival(yield* completeSign(context, seen), context.row())) return context.row();
   const row = yield* load(context);
   if (!supersedes(seen, row) && row.fenced === null) return row;
   const sign = yield* completeSign(context, seen);
@@ -58,12 +61,15 @@ export function* heedEpoch(context: RoleContext, seen: EpochSign): Procedure<Rol
   return yield* settleSealed(context, sign);
 }
 
+const namesNoRival = ({ epoch, openings }: EpochSign, { site }: RoleRow): boolean =>
+  openings.every(each => each.epoch !== epoch || each.site === site);
+
 /** True if the sign only echoes the claim of this site's own failover, under which no site has opened yet. */
-function* isOwnClaim(context: RoleContext, { epoch, openings }: EpochSign): Procedure<boolean> {
+function* isOwnClaim(context: RoleContext, sign: EpochSign): Procedure<boolean> {
+  const { epoch, openings } = sign;
   const { operation, step, site } = context.row();
   // A primary that has returned may already have given the tenant away for this site's order.
-  if (decidedOrder(context.row())?.epoch === epoch)
-    return openings.every(each => each.epoch !== epoch || each.site === site);
+  if (decidedOrder(context.row())?.epoch === epoch) return namesNoRival(sign, context.row());
   if (operation?.kind !== 'activate' || step !== 'F4') return false;
   if (!openings.some(each => each.epoch === epoch && each.site === site)) return false;
   return (yield* call('archive', 'configured')) !== null;
