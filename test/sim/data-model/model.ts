@@ -32,7 +32,7 @@ export interface State {
   readonly dropped: readonly Tenant[];
 }
 
-export interface Expectation {
+interface Expectation {
   /** The state after a success, or null if the command must be refused. */
   readonly after: State | null;
   readonly mayRefuse: boolean;
