@@ -1,4 +1,5 @@
 /** What becomes of retention windows and other settings after role changes and edits, under virtual time. */
+// @module-tag shard1
 import { mkdirSync, rmSync } from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Finding } from '../../../src/api/status/findings.ts';
@@ -101,7 +102,7 @@ test('a window follows a single tenant there and back, and only an operator shor
     await follow(world, b, 't1: retention keeps 365d');
   }));
 
-test('a window is shortened only once every server of a cluster has the new value', { tags: 'shard1' }, () =>
+test('a window is shortened only once every server of a cluster has the new value', () =>
   play(
     [365, 365],
     async world => {
@@ -117,8 +118,7 @@ test('a window is shortened only once every server of a cluster has the new valu
       await world.eventually('the window is 14 days', async () => (await purgedTo(world, a, 't0')) === 14);
     },
     { tenants: 1, sizes: [3, 1] },
-  ),
-);
+  ));
 
 test('after a failover, a dropped tenant keeps its window, also once it is back', () =>
   play([365, 14], async world => {
