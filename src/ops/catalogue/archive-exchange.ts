@@ -12,7 +12,7 @@ import { within } from '../../platform/clock.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Attempts } from './attempts.ts';
 import type { StoredEntry } from './catalogue-store.ts';
-import { endedIn } from './entries.ts';
+import { endedIn, showsOlderCopy } from './entries.ts';
 import { archivesAtOnce, auditMs, refreshValidMs, refreshWaitMs } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 import type { RetentionWindows } from './windows.ts';
@@ -80,7 +80,7 @@ export class ArchiveExchange {
   }
 
   sendTo(location: string): Promise<void> {
-    const { store, withArchive, random } = this.#ports;
+    const { store, withArchive, random, siteId } = this.#ports;
     return this.writes.run(location, async () => {
       this.#plan();
       const [owed, { number }, written] = [this.#owed, store, this.#written.get(location)];
@@ -100,6 +100,9 @@ export class ArchiveExchange {
         const read = await this.#windows.read(archive, location, changed);
         if (written !== undefined && (await write(changed))) return;
         const there = read ?? (await readCatalogue(archive, this.#onDamaged)) ?? new Catalogue();
+        store.wasRecovered ||= there.records.some(each =>
+          showsOlderCopy(each, store.entry(keyOf(each)), siteId),
+        );
         await write(entries.filter(({ record }) => there.isNews(record)));
       });
       this.#written.set(location, number);

@@ -97,7 +97,7 @@ export class CatalogueStore {
   number = 0;
   /** Grows whenever an entry or a copy has changed. */
   revision = 0;
-  /** `cluster recover` has given servers up, so the sys tenant may have lost changes. Set by `update`. */
+  /** The sys tenant may have lost changes: `cluster recover` has run, or an archive shows later ones. */
   wasRecovered = false;
   readonly #options: CatalogueStoreOptions;
   readonly #turns = new SerialQueue();
@@ -232,7 +232,7 @@ export class CatalogueStore {
   async #load(): Promise<void> {
     const { session, box } = this.#options;
     const lost = await session.query("SELECT 1 FROM sqlite_schema WHERE name = '__obs_lost_node'");
-    this.wasRecovered = lost.length > 0;
+    this.wasRecovered ||= lost.length > 0;
     for (let after = '', isFull = true; isFull; ) {
       const sql = 'SELECT key, sealed FROM __obs_catalogue WHERE key > ? ORDER BY key LIMIT ?';
       const rows = await session.query(sql, after, catalogueRowsMax);

@@ -120,9 +120,15 @@ export function archivedEntry(
   };
 }
 
+/** Whether a record in an archive of this site shows that its data directory is an older copy. */
+export function showsOlderCopy(record: CatalogueRecord, own: Entry | undefined, siteId: string): boolean {
+  if (!supersedes(record, own?.record)) return false;
+  return record.kind === 'erased' ? own?.isHeld === true : record.site === siteId;
+}
+
 /**
- * The entry for a record in an archive of this site, after `cluster recover`. Undefined if it changes
- * nothing.
+ * The entry for a record in an archive of this site, whose sys tenant lacks its last changes. Undefined if it
+ * changes nothing.
  */
 export function recoveredEntry(
   before: Entry | undefined,

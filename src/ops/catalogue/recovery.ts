@@ -1,6 +1,7 @@
 /**
- * After `cluster recover`, the sys tenant may lack the site's own last changes. This learns them from the
- * catalogues of the site's archives, once for each leadership of the root service.
+ * After `cluster recover`, or a start from an older copy of the data directory, the sys tenant may lack the
+ * site's own last changes. This learns them from the catalogues of the site's archives, once for each
+ * leadership of the root service.
  *
  * Must never delete a copy or accept a token: an archive's records are not authenticated.
  */

@@ -1,5 +1,5 @@
 /** A server that missed its site's last changes recovers the cluster, and learns them from the archive. */
-import { globSync } from 'node:fs';
+import { cpSync, globSync, renameSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
@@ -80,5 +80,44 @@ test.each(['available', 'silent'] as const)(
       expect((await run(a, 'tenant undrop apart')).output).toContain('Tenant apart is back');
       for (const name of ['t1', 'new', 'apart']) await untilFollowed(world, a, b, name);
       expect(await findings(world, a)).toEqual([]);
+    }).run(),
+);
+
+test(
+  'a server that starts from an older copy of its disk accounts for the catalogue too',
+  { tags: 'shard4' },
+  () =>
+    new SiteRoles({ tenants: 1, cools: true }, async world => {
+      const { a, b, scheduler } = world;
+      const { dataDirectory } = a.servers[0].config;
+      const restartAfter = async (change: () => void): Promise<void> => {
+        await scheduler.sleep(10_000);
+        world.kill(a);
+        await scheduler.sleep(1);
+        change();
+        await world.start(a);
+        await scheduler.sleep(10_000);
+      };
+      const create = async (name: string): Promise<void> => {
+        await succeed(a, `tenant create ${name}`);
+        await executeAt(must(a.servers[0].serving, 'a server'), name, createTable);
+        await world.mustWrite(a, name);
+      };
+      world.kill(b);
+      await create('erased');
+      const { incarnation } = await show(world, a, 'erased');
+      await restartAfter(() => cpSync(dataDirectory, `${dataDirectory}.old`, { recursive: true }));
+      await run(a, 'tenant erase erased --yes');
+      await create('late');
+      await restartAfter(() => {
+        rmSync(dataDirectory, { recursive: true });
+        renameSync(`${dataDirectory}.old`, dataDirectory);
+      });
+      expect(await world.write(a, 'erased')).toBe(false);
+      await takeStep(world, a, 'late', 'tenant undrop late');
+      expect(await world.missing(a, 'late')).toEqual([]);
+      await world.start(b);
+      await scheduler.sleep(10_000);
+      await takeStep(world, a, 'erased', `tenant erase erased --incarnation ${incarnation} --yes`);
     }).run(),
 );
