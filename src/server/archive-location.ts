@@ -35,7 +35,11 @@ export async function copyLocation(
   const source = await openObjectStore(from, { ...environment, access: 'read' });
   try {
     const target = await openObjectStore(to, { ...environment, access: 'begin' });
-    return await copyObjects(source, target, onProgress).finally(() => target.close());
+    try {
+      return await copyObjects(source, target, onProgress);
+    } finally {
+      await target.close();
+    }
   } finally {
     await source.close();
   }

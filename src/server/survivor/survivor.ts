@@ -153,7 +153,8 @@ export class Survivor implements Disposable {
           access: 'read',
           timing,
         });
-        const found = await readCatalogue(store, report).finally(() => store.close());
+        await using _ = { [Symbol.asyncDispose]: () => store.close() };
+        const found = await readCatalogue(store, report);
         for (const record of found?.records ?? []) catalogue.add(record);
       } catch (error) {
         report(catalogued(error));

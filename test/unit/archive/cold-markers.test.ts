@@ -4,7 +4,7 @@ import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
 import { sweepWatermarks } from '../../../src/archive/watermark/sweep.ts';
 
 function memoryStore() {
-  const objects = new Map();
+  const objects = new Map<string, Uint8Array>();
   return {
     put: async (key, bytes) => void objects.set(key, bytes),
     get: async key => objects.get(key),

@@ -37,6 +37,6 @@ test.each<[Objects, string?]>([
   [{ c: 'more' }],
   [{}, 's3://bucket/old'],
   [{}, 's3://bucket/old/inner'],
-])('a copy adds nothing to another archive or to its source (%j)', async (target, name = undefined) => {
+])('a copy adds nothing to another archive or to its source (%j)', async (target, name?: string) => {
   expect(await copy(source, target, name)).toEqual(['OBS_ARCHIVE_COPY_REFUSED', target]);
 });
