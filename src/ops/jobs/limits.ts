@@ -5,6 +5,9 @@ export const schedulerTickMs = 250;
 /** Interval at which an unfinished run is offered to the queue again, in case the queue lost it. */
 export const offerAgainMs = 2_000;
 
+/** How long the list of archived tenants is reused, for each of them: 5 s with 20,000. */
+export const archivedValidMsPerTenant = 0.25;
+
 /** How long the scheduler may block the event loop while it parses the stored schedules. */
 export const parseSliceMs = 10;
 

@@ -23,6 +23,7 @@ import { backoffMs } from '../../base/backoff.ts';
 import { ObError } from '../../base/errors.ts';
 import { type WallMicros, wallMicros } from '../../base/scalars.ts';
 import type { Calendar } from '../../platform/calendar.ts';
+import { builtInOf, type JobDefaults } from './built-in-schedules.ts';
 import {
   attemptsMax,
   clockSkewMsMax,
@@ -32,37 +33,12 @@ import {
   retryMsFirst,
   retryMsMax,
 } from './limits.ts';
+import { RankedSet } from './ranked-set.ts';
 
 /** The tenant id under which the site's defaults are stored. */
 export const siteId = 0;
 
 const never = Number.POSITIVE_INFINITY;
-const daily: JobSchedule = { when: '1d', timeZone: 'UTC', jitterMs: 3_600_000, keepMs: null };
-const weekly: JobSchedule = { when: '7d', timeZone: 'UTC', jitterMs: 86_400_000, keepMs: null };
-const off: JobSchedule = { when: 'off', timeZone: 'UTC', jitterMs: 0, keepMs: null };
-
-/** No archive is purged, and no scratch space is used, until an operator asks for it. */
-const builtIn: Readonly<Record<JobKind, JobSchedule>> = {
-  backup: daily,
-  retention: off,
-  'archive-verify': weekly,
-  verify: weekly,
-  'restore-test': off,
-  drill: off,
-  reinstate: off,
-  'expire-cells': daily,
-};
-
-/** The keys of the configuration that change built-in schedules. */
-export interface JobDefaults {
-  readonly retentionMs?: number;
-  readonly restoreTests?: boolean;
-}
-
-function builtInOf(kind: JobKind, { retentionMs = 0, restoreTests = false }: JobDefaults = {}): JobSchedule {
-  if (kind === 'retention' && retentionMs > 0) return { ...daily, keepMs: retentionMs };
-  return kind === 'restore-test' && restoreTests ? weekly : builtIn[kind];
-}
 
 /** The stored state of one kind of job, for a tenant or for the site. */
 export interface JobRow {
@@ -155,8 +131,18 @@ export class ScheduleCore {
   readonly #dispatched = new Set<number>();
   /** When a run last worked on each tenant, by tenant id, oldest first. Entries are kept for `paceMs`. */
   readonly #workTimes = new Map<number, number>();
+  /**
+   * A job is in at most one of these four sets, so that a step looks only at the jobs that have changed or
+   * fallen due. They hold the jobs whose `wakeTime` is unknown; those that await it; and those that await a
+   * slot, with and without a run.
+   */
+  readonly #changed = new Set<Job>();
+  readonly #sleeping = new RankedSet<Job>();
+  readonly #waitingRuns = new RankedSet<Job>();
+  readonly #waitingJobs = new RankedSet<Job>();
   #changes: Changes = { rows: [], finished: [], droppedTenants: [] };
   #lastRunId: number;
+  /** No waiting job can get a slot before this time; 0 after a change. */
   #wakeTime = 0;
   #lastStepTime = 0;
 
@@ -195,27 +181,25 @@ export class ScheduleCore {
   /** False if `step` would do nothing. */
   isStepDue(now: WallMicros): boolean {
     if (now < this.#lastStepTime) return true;
-    if (now < this.#wakeTime) return false;
-    this.#wakeTime = never;
-    for (const jobs of this.#jobs.values())
-      for (const job of jobs) {
-        if (job.wakeTime <= now) job.wakeTime = this.#readyTime(job, now);
-        this.#wakeTime = Math.min(this.#wakeTime, job.wakeTime);
-      }
     this.#lastStepTime = now;
-    return now >= this.#wakeTime;
+    this.#placeChanged(now);
+    const isAnyWaiting = Math.min(this.#waitingRuns.lowestRank, this.#waitingJobs.lowestRank) < never;
+    return now >= this.#sleeping.lowestRank || (isAnyWaiting && now >= this.#wakeTime);
   }
 
   setTenants(tenants: readonly ScheduledTenant[], now: WallMicros): void {
-    for (const tenant of tenants)
-      if (!this.#jobs.has(tenant.id))
-        this.#jobs.set(
-          tenant.id,
-          jobKinds.map(kind => ({ tenant, kind, due: undefined, wakeTime: 0 })),
-        );
+    for (const tenant of tenants.filter(({ id }) => !this.#jobs.has(id))) {
+      const jobs = jobKinds.map(kind => ({ tenant, kind, due: undefined, wakeTime: 0 }));
+      this.#jobs.set(tenant.id, jobs);
+      for (const job of jobs) this.#touch(job);
+    }
     if (this.#jobs.size > tenants.length) {
       const ids = new Set(tenants.map(({ id }) => id));
-      for (const id of this.#jobs.keys()) if (!ids.has(id)) this.#jobs.delete(id);
+      for (const [id, jobs] of this.#jobs) {
+        if (ids.has(id)) continue;
+        this.#jobs.delete(id);
+        for (const job of jobs) this.#withdraw(job);
+      }
     }
     for (const id of this.#stored) {
       if (id === siteId || this.#jobs.has(id)) continue;
@@ -241,38 +225,61 @@ export class ScheduleCore {
   step(archived: ReadonlySet<number>, now: WallMicros): void {
     if (now < this.#lastStepTime) this.#forgetDueTimes();
     this.#lastStepTime = now;
-    this.#wakeTime = never;
-    const waiting: { readonly job: Job; readonly rank: number }[] = [];
-    for (const jobs of this.#jobs.values())
-      for (const job of jobs) {
-        if (job.wakeTime <= now) {
-          // An occurrence passes unused while the tenant has no archive.
-          const isUnused =
-            !applies(job, archived) && this.#readyTime(job, now) <= now && this.#due(job, now) <= now;
-          if (isUnused) job.due = this.#after(job, now, now);
-          job.wakeTime = this.#readyTime(job, now);
-        }
-        if (job.wakeTime > now) {
-          this.#wakeTime = Math.min(this.#wakeTime, job.wakeTime);
-          continue;
-        }
-        const { activeRun } = this.#row(job.tenant.id, job.kind);
-        const rank = activeRun?.trigger === 'manual' ? activeRun.id : (activeRun?.dueTime ?? job.wakeTime);
-        waiting.push({ job, rank });
-      }
+    this.#placeChanged(now);
+    while (this.#sleeping.lowestRank <= now) {
+      const job = this.#sleeping.take();
+      if (!this.#passesUnused(job, archived, now)) this.#awaitSlot(job);
+    }
     const pacedUntil = this.#pacedUntil(now);
     const busy = new Set(this.dispatched.map(id => this.#active.get(id)?.tenantId));
-    for (const { job } of waiting.sort((one, other) => one.rank - other.rank)) {
-      if (this.#dispatched.size >= this.#options.concurrency) return;
-      if (busy.has(job.tenant.id)) continue;
-      const { activeRun } = this.#row(job.tenant.id, job.kind);
-      if (activeRun === null && pacedUntil > now) {
-        this.#wakeTime = Math.min(this.#wakeTime, pacedUntil);
-        continue;
+    const passedOver: Job[] = [];
+    const [runs, jobs] = [this.#waitingRuns, this.#waitingJobs];
+    while (this.#dispatched.size < this.#options.concurrency) {
+      const waiting = pacedUntil > now || runs.lowestRank <= jobs.lowestRank ? runs : jobs;
+      if (waiting.lowestRank === never) break;
+      const job = waiting.take();
+      if (busy.has(job.tenant.id)) passedOver.push(job);
+      else if (!this.#passesUnused(job, archived, now)) {
+        busy.add(job.tenant.id);
+        const { activeRun } = this.#row(job.tenant.id, job.kind);
+        this.#dispatched.add((activeRun ?? this.#queue(job, 'schedule', now)).id);
       }
-      busy.add(job.tenant.id);
-      this.#dispatched.add((activeRun ?? this.#queue(job, 'schedule', now)).id);
     }
+    for (const job of passedOver) this.#awaitSlot(job);
+    this.#wakeTime = pacedUntil > now ? pacedUntil : never;
+  }
+
+  /** Skips the due occurrence of a tenant that has no archive. True if the job then has nothing to run. */
+  #passesUnused(job: Job, archived: ReadonlySet<number>, now: WallMicros): boolean {
+    if (applies(job, archived)) return false;
+    if (this.#due(job, now) <= now) job.due = this.#after(job, now, now);
+    if (this.#row(job.tenant.id, job.kind).activeRun !== null) return false;
+    this.#touch(job);
+    return true;
+  }
+
+  #awaitSlot(job: Job): void {
+    const { activeRun: run } = this.#row(job.tenant.id, job.kind);
+    if (run === null) this.#waitingJobs.set(job, job.wakeTime);
+    else this.#waitingRuns.set(job, run.trigger === 'manual' ? run.id : run.dueTime);
+  }
+
+  #placeChanged(now: WallMicros): void {
+    for (const job of this.#changed) {
+      job.wakeTime = this.#readyTime(job, now);
+      if (job.wakeTime < never) this.#sleeping.set(job, job.wakeTime);
+    }
+    this.#changed.clear();
+  }
+
+  #touch(job: Job): void {
+    this.#withdraw(job);
+    job.wakeTime = 0;
+    this.#changed.add(job);
+  }
+
+  #withdraw(job: Job): void {
+    for (const set of [this.#changed, this.#sleeping, this.#waitingRuns, this.#waitingJobs]) set.delete(job);
   }
 
   /**
@@ -386,7 +393,7 @@ export class ScheduleCore {
     // Configuration management may set the same interval repeatedly, which must not postpone the next run.
     const isSame = row.schedule?.when === schedule?.when && row.schedule?.timeZone === schedule?.timeZone;
     this.#put({ ...row, schedule, anchor: isSame ? row.anchor : now });
-    this.#forgetDueTimes();
+    this.#forgetDueTimes(tenantId);
   }
 
   /** Throws OBS_JOB_PAUSED_FOR_SITE. */
@@ -491,7 +498,7 @@ export class ScheduleCore {
     this.#wakeTime = 0;
     for (const tenantId of row.tenantId === siteId ? this.#jobs.keys() : [row.tenantId]) {
       const job = this.#job(tenantId, row.kind);
-      if (job !== undefined) job.wakeTime = 0;
+      if (job !== undefined) this.#touch(job);
     }
   }
 
@@ -551,9 +558,12 @@ export class ScheduleCore {
     return this.#after(job, dueTime, now) - dueTime;
   }
 
-  #forgetDueTimes(): void {
-    for (const jobs of this.#jobs.values())
-      for (const job of jobs) Object.assign(job, { due: undefined, wakeTime: 0 });
+  #forgetDueTimes(tenantId: number = siteId): void {
+    for (const id of tenantId === siteId ? this.#jobs.keys() : [tenantId])
+      for (const job of this.#jobs.get(id) ?? []) {
+        job.due = undefined;
+        this.#touch(job);
+      }
   }
 }
 

@@ -21,17 +21,17 @@ import { Periodic } from '../../platform/periodic.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { cachedCalendars } from '../../platform/calendar.ts';
+import type { JobDefaults } from './built-in-schedules.ts';
 import type { JobStore } from './job-store.ts';
-import { jobsPerPage, offerAgainMs, parseSliceMs, schedulerTickMs } from './limits.ts';
-import type { JobQueue } from './queue.ts';
 import {
-  type Assignment,
-  type JobDefaults,
-  jobError,
-  type RunReport,
-  ScheduleCore,
-  siteId,
-} from './schedule-core.ts';
+  archivedValidMsPerTenant,
+  jobsPerPage,
+  offerAgainMs,
+  parseSliceMs,
+  schedulerTickMs,
+} from './limits.ts';
+import type { JobQueue } from './queue.ts';
+import { type Assignment, jobError, type RunReport, ScheduleCore, siteId } from './schedule-core.ts';
 
 export interface SchedulerOptions extends ServicePorts {
   readonly store: JobStore;
@@ -52,6 +52,7 @@ export class Scheduler {
   #seenTenants: readonly StoredTenant[] | null = null;
   #tenants: readonly StoredTenant[] = [];
   #archived: ReadonlySet<number> = new Set();
+  #archivedUntil = Number.NEGATIVE_INFINITY;
   /** When each dispatched run is offered next. */
   #offerTimes = new Map<number, number>();
   readonly #ticks: Periodic;
@@ -165,11 +166,14 @@ export class Scheduler {
   }
 
   async #step(): Promise<void> {
-    const { store, logger } = this.#options;
+    const { store, logger, clock } = this.#options;
     try {
       const dispatched = await this.#withCore(async (core, now) => {
         if (core.isStepDue(now)) {
-          this.#archived = await store.archivedTenants();
+          if (clock.now() >= this.#archivedUntil) {
+            this.#archived = await store.archivedTenants();
+            this.#archivedUntil = clock.now() + this.#archived.size * archivedValidMsPerTenant;
+          }
           core.step(this.#archived, now);
         }
         return core.dispatched;

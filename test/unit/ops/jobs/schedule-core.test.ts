@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { JobKind, JobRun, JobSchedule } from '../../../../src/api/cluster/job-types.ts';
 import { must } from '../../../../src/base/assert.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
@@ -141,6 +141,21 @@ test('a backlog is worked off at 100 tenants a minute; skipped and manual runs d
   expect(site.history.splice(0)).toMatchObject([{ trigger: 'manual' }]);
   site.runFor(2 * minute, second);
   expect(site.history).toHaveLength(150);
+});
+
+test('choosing the next run of a backlog examines only a few jobs', () => {
+  const { core, archived } = new Site({ tenants: 1_000, builtIn: true });
+  const now = wallMicros(start + 2 * day);
+  core.step(archived, now);
+  const examined = vi.spyOn(archived, 'has');
+  for (let run = 0; run < 20; run += 1) {
+    const [id] = core.dispatched;
+    core.begin(id, worker, now);
+    core.finish(id, 1, success, now);
+    core.step(archived, now);
+    expect(core.dispatched).toHaveLength(2);
+  }
+  expect(examined.mock.calls.length).toBeLessThanOrEqual(20);
 });
 
 test('the weekly verification of many tenants is spread over a day', () => {

@@ -1,0 +1,32 @@
+/** The schedule of each kind of job until an operator sets another. Pure. */
+import type { JobKind, JobSchedule } from '../../api/cluster/job-types.ts';
+
+const daily: JobSchedule = { when: '1d', timeZone: 'UTC', jitterMs: 3_600_000, keepMs: null };
+const weekly: JobSchedule = { when: '7d', timeZone: 'UTC', jitterMs: 86_400_000, keepMs: null };
+const off: JobSchedule = { when: 'off', timeZone: 'UTC', jitterMs: 0, keepMs: null };
+
+/** No archive is purged, and no scratch space is used, until an operator asks for it. */
+const builtIn: Readonly<Record<JobKind, JobSchedule>> = {
+  backup: daily,
+  retention: off,
+  'archive-verify': weekly,
+  verify: weekly,
+  'restore-test': off,
+  drill: off,
+  reinstate: off,
+  'expire-cells': daily,
+};
+
+/** The keys of the configuration that change built-in schedules. */
+export interface JobDefaults {
+  readonly retentionMs?: number;
+  readonly restoreTests?: boolean;
+}
+
+export function builtInOf(
+  kind: JobKind,
+  { retentionMs = 0, restoreTests = false }: JobDefaults = {},
+): JobSchedule {
+  if (kind === 'retention' && retentionMs > 0) return { ...daily, keepMs: retentionMs };
+  return kind === 'restore-test' && restoreTests ? weekly : builtIn[kind];
+}
