@@ -130,17 +130,20 @@ test('a drop that arrives while the tenant opens after its failover is recorded'
     expect(await world.missing(b, 't0')).toEqual([]);
   }).run());
 
-test('a repeated failover can skip an archive that was lost after the first', () =>
+test('a repeated failover can skip an archive that the site has not read since its restart', () =>
   new SiteRoles({ tenants: 3, cools: true }, async world => {
     const { a, b, scheduler } = world;
     await world.untilCold();
     world.kill(a);
     await world.changeRoles(b, { kind: 'failover' });
     await scheduler.sleep(3_000);
+    world.kill(b);
     scheduler.block(world.archive.become('unmounted'));
+    await world.start(b);
     expect(await world.write(b, 't0')).toBe(false);
     await world.changeRoles(b, { kind: 'failover', overrides: ['archive'] });
-    for (const name of world.names) {
+    // The first failover has opened the third tenant, which now owes an ordinary restart check.
+    for (const name of ['t0', 't1']) {
       await world.mustWrite(b, name);
       expect(await world.missing(b, name)).toEqual([]);
     }
