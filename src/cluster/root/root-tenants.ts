@@ -316,12 +316,15 @@ export class RootTenants {
    */
   async leaderInfo({ id, name }: StoredTenant): Promise<TenantInfo> {
     const { leaders, tenants } = this.#context.options;
-    const call = { findMs: routedFindMs, timeoutMs: rootCallMs, repeatable: true };
-    const ask = async (): Promise<TenantInfo> =>
-      (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', { tenantId: id }, call)) as TenantInfo;
+    const ask = async (awaitsStandbys = false): Promise<TenantInfo> => {
+      const timeoutMs = awaitsStandbys ? rootOrderMs : rootCallMs;
+      const call = { findMs: routedFindMs, timeoutMs, repeatable: true };
+      const body = { tenantId: id, awaitsStandbys };
+      return (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', body, call)) as TenantInfo;
+    };
     const report = this.#context.rootState.leaderReport(id);
     const hadLeader = report !== undefined && report.isCold !== true;
-    let info = await ask();
+    let info = await ask(true);
     // A standby knows whether commits wait for it only while it is connected.
     const isUnsure = ({ role, protection }: TenantInfo): boolean =>
       role === 'STANDBY' && protection?.level === 'resynchronization' && protection.isAwaited !== true;

@@ -73,6 +73,8 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
 }
 
 const ofTenant = z.object({ tenantId: tenantShape });
+/** Releases before 0.5.0 allow the call too little time to wait for standbys. */
+const infoRequest = ofTenant.extend({ awaitsStandbys: z.boolean().default(false) });
 const password = z.object({ rootPassword: z.string() });
 
 export class ClusterComponents {
@@ -214,8 +216,9 @@ export class ClusterComponents {
       throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: `tenant ${tenantId}`, self, node });
     };
     calls.onRequest('tenant.info', async body => {
-      const { tenantId } = parseBody(ofTenant, body);
+      const { tenantId, awaitsStandbys } = parseBody(infoRequest, body);
       mustLead(tenantId);
+      if (!awaitsStandbys) return local.tenantInfo(tenantId, true);
       return local.whileAwake(tenantId, 'followed', async () => local.tenantInfo(tenantId, true));
     });
     calls.onRequest('tenant.finish', async body => {
