@@ -32,7 +32,8 @@ test('the state at the fork is served after a checkpoint has passed it, and no o
   const { host, userTenant } = node;
   await userTenant.engine.checkpoint();
   const { incarnation } = userTenant.record;
-  const link = new PeerLink({ host, localTenant: 'shop', incarnation, isUnlisted: true });
+  const oldSite = { ...host, siteId: 'here' };
+  const link = new PeerLink({ host: oldSite, localTenant: 'shop', incarnation, isUnlisted: true });
   const connection = await link.connect(there.route(), 0);
   onTestFinished(() => connection.close());
   const path = join(host.dataDirectory, 'fetched.db');
