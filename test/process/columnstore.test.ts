@@ -200,6 +200,13 @@ function* randomStatements(seed: number): Generator<string, never> {
   for (;;) yield must(choices[below(choices.length)], 'a kind of statement')();
 }
 
+/**
+ * The MySQL errors that the random statements can cause without a fault: `extra` is added twice (1060) or
+ * dropped twice (1091), two writers create `copied` together (1050), or a writer waits too long for the
+ * others (1205).
+ */
+const expectedErrors = new Set([1050, 1060, 1091, 1205]);
+
 test('after 10,000 random statements with kills and a switchover, both stores hold the same rows', {
   timeout: 900_000,
 }, async () => {
@@ -230,7 +237,7 @@ test('after 10,000 random statements with kills and a switchover, both stores ho
   await using reader = await connect(proxy, 'duckdb');
   const sums: unknown[] = [];
   const statements = randomStatements(Number(process.env['OBS_COLUMNSTORE_SEED'] ?? 1));
-  let failed = 0;
+  const failures: { errno: number; message: string }[] = [];
   for (const fault of faults) {
     let faulting: Promise<unknown> | undefined;
     let isFaulty = false;
@@ -245,10 +252,11 @@ test('after 10,000 random statements with kills and a switchover, both stores ho
       await using writer = await connect(proxy);
       while (sent < 2_000) {
         if (++sent === 500) faulting ??= disturb();
-        await writer.query(statements.next().value).catch(async () => {
+        const wasFaulty = isFaulty;
+        await writer.query(statements.next().value).catch(async ({ errno, message }) => {
           // How many statements a fault rejects depends on the machine's speed, so others replace them.
-          if (isFaulty) sent -= 1;
-          else failed += 1;
+          if (wasFaulty || isFaulty) sent -= 1;
+          else failures.push({ errno, message });
           await writer.query('ROLLBACK');
         });
       }
@@ -270,8 +278,9 @@ test('after 10,000 random statements with kills and a switchover, both stores ho
           .toBe(true);
     }
   }
-  console.log(`${failed} statements failed without a fault; ${sums.length} sums were read`);
-  expect(failed).toBeLessThan(100);
+  console.log(`${failures.length} statements failed without a fault; ${sums.length} sums were read`);
+  expect(failures.filter(({ errno }) => !expectedErrors.has(errno))).toEqual([]);
+  expect(failures.length).toBeLessThan(100);
   expect(new Set(sums)).toEqual(new Set([0]));
   expect(await rowsOf(reader, 'SELECT @@ob_sql_dialect')).toEqual([['duckdb']]);
   for (const site of [rome, oslo])

@@ -127,7 +127,7 @@ export const logMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^(L[146]|D[13]):|without its beginning|malformed|damaged|cannot read/,
-    seed: 443,
+    seed: 339,
   },
   {
     mistake: 'a log takes damage for its end',

@@ -45,6 +45,9 @@ export interface SiteWatcher {
   died(site: LogSite): void;
 }
 
+/** Reads from memory take no event, so the world's bound on events would not end a loop of them. */
+const readsPerEventMax = 100_000;
+
 /** One process of a site. */
 export interface Life {
   readonly disk: Disk;
@@ -73,6 +76,7 @@ export class LogSite {
   isBeginning = false;
   #firstMode: 'APPEND' | 'RAW_WRITE' = 'RAW_WRITE';
   #incarnation = 0;
+  #reads = { event: 0, count: 0 };
   #decoded: { readonly bytes: Uint8Array; readonly state: MachineState } | undefined;
 
   constructor(name: string, loop: EventLoop, random: SimRandom, open: OpenLogStream, watcher: SiteWatcher) {
@@ -194,6 +198,9 @@ export class LogSite {
     const { log, assembler } = life;
     const from = assembler?.position.lsn ?? life.machine.lsn;
     if (from >= log.state().end.lsn) return;
+    if (this.#reads.event !== this.#loop.steps) this.#reads = { event: this.#loop.steps, count: 0 };
+    if (++this.#reads.count > readsPerEventMax)
+      return this.#watcher.broke(new Error(`G7: ${this.name} hangs, reading its log at LSN ${from}`));
     life.isApplying = true;
     const { restarts } = life;
     const isCurrent = () => this.life === life && !life.isPaused && life.restarts === restarts;
@@ -205,7 +212,8 @@ export class LogSite {
         try {
           this.#applyChunk(life, life.assembler, chunk);
         } catch (error) {
-          this.#watcher.broke(error);
+          // Another read would fail at the same place.
+          return this.#watcher.broke(error);
         }
         if (this.life === life) this.apply();
       },
