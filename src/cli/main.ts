@@ -13,7 +13,9 @@ shareLookups();
 extraAuthorities();
 
 const program = new CliCommand('obstandby')
-  .description('Physical standby replication for SQLite tenants')
+  .description(
+    'High availability and disaster recovery for people who run a SQLite database for each customer',
+  )
   .version(ownVersion)
   .showHelpAfterError()
   .addHelpText(

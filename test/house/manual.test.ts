@@ -39,6 +39,12 @@ test('relative links and their anchors resolve', () => {
   expect(broken).toEqual([]);
 });
 
+test('the README, the package and --help describe the product in the same words', () => {
+  const { description } = JSON.parse(readSource('package.json'));
+  expect(readSource('README.md').split('\n\n')[1]).toContain(`${description}.`);
+  expect(readSource('src/cli/main.ts')).toContain(`'${description}'`);
+});
+
 test('each alert links to a runbook', () => {
   const rules = parse(readSource('config/prometheus/alerts.yml')).groups.flatMap(group => group.rules);
   expect(rules.filter(rule => !rule.annotations.runbook?.includes('runbooks.md#'))).toEqual([]);

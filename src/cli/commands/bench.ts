@@ -18,6 +18,7 @@ interface BenchOptions {
   readonly tenants?: string;
   readonly keep?: string;
   readonly singleServer?: boolean;
+  readonly correctnessOnly?: boolean;
 }
 
 function numberOf(flag: string, text: string): number {
@@ -47,11 +48,20 @@ export function addBench(program: CliCommand): void {
     .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
     .option('--keep <dir>', 'fleet: keep the tenants in this directory, and reuse them in later runs')
     .option('--single-server', 'fleet: give the primary site one server instead of three, and no archive')
+    .option(
+      '--correctness-only',
+      'exit with 1 only if a correctness gate fails, such as a lost commit, and not for a missed speed target',
+    )
     .option('--json', 'print only JSON on standard output')
     .description(
       'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
     )
-    .examples('bench commit --json', 'bench commit --small', 'bench rto --long')
+    .examples(
+      'bench commit --json',
+      'bench commit --small',
+      'bench rto --long',
+      'bench fleet --correctness-only',
+    )
     .run(async (output, name: string | undefined, options: BenchOptions) => {
       const { benches } = await import('../../lab/bench/registry.ts');
       const { runBench } = await import('../../lab/bench/bench.ts');
@@ -85,6 +95,7 @@ export function addBench(program: CliCommand): void {
         tenants,
         keep: options.keep,
         singleServer: options.singleServer,
+        correctnessOnly: options.correctnessOnly,
       });
       console.log(JSON.stringify(report));
       return report.ok ? exitCodes.done : exitCodes.failed;

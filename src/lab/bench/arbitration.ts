@@ -14,6 +14,7 @@ import {
   type Figures,
   measureRounds,
   median,
+  mustBeZero,
   percentile,
   secondsOf,
 } from './bench.ts';
@@ -173,9 +174,9 @@ export const arbitrationBench: Bench = {
   goals: {
     followerKillP99Ms: { atMost: 8_000 },
     leaderKillP99Ms: { atMost: 8_000 },
-    lostCommits: { atMost: 0 },
+    lostCommits: mustBeZero,
     siteKillP99Ms: { atMost: 8_000 },
-    siteLostCommits: { atMost: 0 },
+    siteLostCommits: mustBeZero,
   },
   run,
 };

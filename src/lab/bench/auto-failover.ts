@@ -9,7 +9,7 @@ import { LocalProxy } from '../local-proxy.ts';
 import type { LocalSite } from '../local-site.ts';
 import { pairSites, sitePassword } from '../paired-sites.ts';
 import { waitFor } from '../wait.ts';
-import { type Bench, type BenchContext, type Figures, median } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, median, mustBeZero } from './bench.ts';
 
 const thresholdMs = 5_000;
 /** Tenants that have writers. */
@@ -104,9 +104,9 @@ export const autoFailoverBench: Bench = {
   description:
     'full load, then the time until writes resume after the primary site is killed: 20 tenants, or 200 with --long',
   goals: {
-    failoversUnderLoad: { atMost: 0 },
-    lostCommits: { atMost: 0 },
-    notPromoted: { atMost: 0 },
+    failoversUnderLoad: mustBeZero,
+    lostCommits: mustBeZero,
+    notPromoted: mustBeZero,
     lastSeconds: { atMost: 10 },
   },
   run,

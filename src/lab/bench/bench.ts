@@ -1,7 +1,7 @@
 /**
  * The benchmark framework. Figures are medians of interleaved rounds, and each ratio compares with a baseline
- * measured in the same run on the same machine. The report is one line of JSON:
- * `{bench, figures, goals, ok, machine}`.
+ * measured in the same run on the same machine. A goal is either a correctness gate, which must hold on any
+ * machine, or a speed target, which depends on the hardware. The report judges the two kinds separately.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,12 @@ interface Goal {
   readonly optional?: true;
   /** The goal applies from this many tenants. With fewer, a server's fixed cost dominates. */
   readonly fromTenants?: number;
+  /** A correctness gate. Any other goal is a target for speed or for the use of resources. */
+  readonly gate?: true;
 }
+
+/** The gate for a count of things that must never happen, such as lost commits. */
+export const mustBeZero: Goal = { atMost: 0, gate: true };
 
 export interface BenchContext {
   note(text: string): void;
@@ -31,6 +36,8 @@ export interface BenchContext {
   /** A directory in which the data that was set up outlasts the run. */
   readonly keep?: string | undefined;
   readonly singleServer?: boolean | undefined;
+  /** A missed speed target does not fail the run. */
+  readonly correctnessOnly?: boolean | undefined;
 }
 
 export interface Bench {
@@ -44,16 +51,25 @@ export interface Bench {
   readonly run: (context: BenchContext) => Promise<Figures>;
 }
 
+interface Verdict {
+  readonly ok: boolean;
+  /** The names of the figures that missed their goals. */
+  readonly missed: readonly string[];
+}
+
 export interface BenchReport {
   readonly bench: string;
   readonly figures: Readonly<Record<string, number>>;
   readonly goals: Readonly<Record<string, Goal>>;
+  /** Decides the exit code: both verdicts, or with `correctnessOnly` the first. */
   readonly ok: boolean;
+  readonly correctness: Verdict;
+  readonly speed: Verdict;
   readonly machine: Machine;
 }
 
 /**
- * Works in a new directory below `context.directory`. After an error or a missed goal, only the logs stay
+ * Works in a new directory below `context.directory`. After an error or a failed run, only the logs stay
  * there.
  */
 export async function runBench(bench: Bench, context: BenchContext): Promise<BenchReport> {
@@ -61,10 +77,10 @@ export async function runBench(bench: Bench, context: BenchContext): Promise<Ben
   let report: BenchReport | undefined;
   try {
     report = await measureBench(bench, { ...context, directory });
+    for (const line of verdictLines(report)) context.note(line);
     return report;
   } finally {
-    const outcome =
-      report === undefined ? 'failed' : `missed its goals for ${missedGoals(report).join(', ')}`;
+    const outcome = report === undefined ? 'failed' : 'missed a goal';
     if (report?.ok !== true && keepOnlyLogs(directory))
       context.note(`The benchmark ${outcome}. Its logs are in ${directory}`);
     else rmSync(directory, { recursive: true, force: true });
@@ -87,15 +103,36 @@ async function measureBench(bench: Bench, context: BenchContext): Promise<BenchR
   const measured = await bench.run(context);
   const figures = Object.fromEntries(Object.entries(measured).map(([name, value]) => [name, rounded(value)]));
   const goals = context.small ? (bench.smallGoals ?? bench.goals) : bench.goals;
-  return { bench: bench.name, figures, goals, ok: missedGoals({ figures, goals }).length === 0, machine };
+  const [correctness, speed] = [judge(figures, goals, true), judge(figures, goals, false)];
+  const ok = correctness.ok && (speed.ok || context.correctnessOnly === true);
+  return { bench: bench.name, figures, goals, ok, correctness, speed, machine };
 }
 
-function missedGoals({ figures, goals }: Pick<BenchReport, 'figures' | 'goals'>): string[] {
-  return Object.entries(goals)
+function goalsOfKind(goals: BenchReport['goals'], isGate: boolean): [string, Goal][] {
+  return Object.entries(goals).filter(([, goal]) => (goal.gate === true) === isGate);
+}
+
+function judge(figures: BenchReport['figures'], goals: BenchReport['goals'], isGate: boolean): Verdict {
+  const missed = goalsOfKind(goals, isGate)
     .filter(
       ([name, goal]) => (figures['tenants'] ?? 0) >= (goal.fromTenants ?? 0) && !meets(figures[name], goal),
     )
     .map(([name]) => name);
+  return { ok: missed.length === 0, missed };
+}
+
+function verdictLines({ figures, goals, correctness, speed }: BenchReport): string[] {
+  const describe = (name: string): string => {
+    const { atLeast, atMost } = goals[name] ?? {};
+    const bound = atLeast === undefined ? `at most ${atMost}` : `at least ${atLeast}`;
+    return `${name} is ${figures[name] ?? 'missing'} (goal: ${bound})`;
+  };
+  const line = (title: string, { ok, missed }: Verdict, isGate: boolean): string => {
+    if (goalsOfKind(goals, isGate).length === 0) return `${title}: this run has no such goal`;
+    if (ok) return `${title}: passed`;
+    return `${title}: ${isGate ? 'FAILED' : 'missed'}: ${missed.map(describe).join('; ')}`;
+  };
+  return [line('Correctness', correctness, true), line('Speed', speed, false)];
 }
 
 function meets(value: number | undefined, goal: Goal): boolean {

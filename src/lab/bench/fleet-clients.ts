@@ -23,6 +23,7 @@ export class ActiveClients {
   #isStopped = false;
   #rest: Promise<unknown> = Promise.resolve();
   #pauseMs = 0;
+  #restedMs = 0;
 
   constructor(port: number, names: readonly string[]) {
     this.#clients = names.map(name => ({
@@ -33,6 +34,11 @@ export class ActiveClients {
       acknowledgedAt: performance.now(),
     }));
     this.#running = Promise.all(this.#clients.map(client => this.#write(client)));
+  }
+
+  /** The total time for which the clients have rested, so that the servers ran without their load. */
+  get unloadedSeconds(): number {
+    return this.#restedMs / 1_000;
   }
 
   /** Runs an event and waits until all clients write again. Returns any client's longest commit gap. */
@@ -51,8 +57,10 @@ export class ActiveClients {
 
   /** The clients begin no write until `work` has ended. That time is no pause. */
   async restDuring(work: Promise<void>): Promise<void> {
+    const started = performance.now();
     this.#rest = work.catch(() => {});
     await work;
+    this.#restedMs += performance.now() - started;
     for (const client of this.#clients) client.acknowledgedAt = performance.now();
   }
 

@@ -2,6 +2,9 @@
  * The faults of the fleet benchmark. Some tenants are written through the proxy all the time, and the others
  * now and then. The site must recover from each fault without a command. A fault begins once the active
  * tenants write again, even if others still recover.
+ *
+ * Two things can make a time look better than it is: clients that retry, and a load that has stopped. The
+ * report has both beside each figure, as `NAMERetries` and `NAMEUnloadedSeconds`, unless they are zero.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,6 +35,13 @@ export const spread = <Item>(items: readonly Item[], count: number): Item[] =>
     (_, index) => items[Math.floor(index * Math.max(1, items.length / count))] as Item,
   );
 
+/** The totals at the start of a measurement. */
+interface Mark {
+  readonly at: number;
+  readonly retries: number;
+  readonly unloadedSeconds: number;
+}
+
 export class FleetEvents {
   readonly #fleet: Fleet;
   readonly #clients: ActiveClients;
@@ -55,9 +65,10 @@ export class FleetEvents {
       await fleet.query(name, ['DROP TABLE IF EXISTS active', 'CREATE TABLE active (n INT PRIMARY KEY)']);
     const events = new FleetEvents(fleet, active, note);
     try {
+      const started = events.#mark();
       await events.#faults(timeScale * 1_000);
       await events.#roleChanges(timeScale * 1_000);
-      await events.#visitAll();
+      await events.#visitAll(started);
       return events.#figures;
     } finally {
       await fleet.end();
@@ -78,7 +89,7 @@ export class FleetEvents {
     await this.#event('stop15PauseSeconds', async () => stall([(await this.#busiest()).server], 15));
     await this.#event('stopAllPauseSeconds', () => stall(fleet.servers, 10));
     await this.#event('busyPauseSeconds', () => burnProcessors(60 * secondMs));
-    const restarted = performance.now();
+    const restarted = this.#mark();
     await this.#event('siteRestartPauseSeconds', async () => {
       await Promise.all(fleet.servers.map(server => server.kill()));
       await fleet.start();
@@ -86,7 +97,7 @@ export class FleetEvents {
     await this.#writeDormant('dormantAfterRestartMs', fleet.names);
     await this.#timed('recoveredSeconds', () => this.#finish(fleet.untilWritable()));
     await this.#finish(fleet.untilHealthy());
-    this.#record('healthySeconds', secondsSince(restarted));
+    this.#record('healthySeconds', secondsSince(restarted.at), restarted);
     await this.#countLost('lostBeforeSwitchover');
   }
 
@@ -96,7 +107,10 @@ export class FleetEvents {
       this.#timed(`${kind}Seconds`, () =>
         this.#finish(site.call('site-role-change', { kind }).then(mustSucceed)),
       );
-    await this.#event('switchoverPauseSeconds', () => change(standby, 'switchover'));
+    // Writes that failed before the switchover must not count against it.
+    await this.#event('beforeSwitchoverPauseSeconds', () => Promise.resolve());
+    const errors = await this.#event('switchoverPauseSeconds', () => change(standby, 'switchover'));
+    this.#record('switchoverErrors', errors);
     await this.#fleet.enableAutoFailover(Math.max(autoFailoverThresholdMs.min, 10 * secondMs));
     await this.#finish(this.#fleet.untilArmed(cluster));
     await this.#disaster('autoFailover', standby, cluster);
@@ -111,6 +125,7 @@ export class FleetEvents {
   /** A site dies and returns, and no command is given. Meanwhile a client waits for an idle tenant. */
   async #disaster(figure: string, lost: LocalCluster, successor: LocalCluster): Promise<void> {
     await this.#event(`${figure}PauseSeconds`, async () => {
+      const killed = this.#mark();
       await lost.kill();
       await this.#visitors.visit(must(this.#visitors.byRest[0] ?? this.#fleet.names[0], 'a tenant'));
       const writtenAt = Date.now();
@@ -118,6 +133,7 @@ export class FleetEvents {
       this.#record(
         `${figure}FirstWriteMs`,
         writtenAt - must(autoFailover?.failedOverAt, 'a decision') / 1_000,
+        killed,
       );
     });
     await this.#timed(`${figure}RearmedSeconds`, async () => {
@@ -127,13 +143,13 @@ export class FleetEvents {
   }
 
   /** This comes last, because it wakes so many tenants. */
-  async #visitAll(): Promise<void> {
+  async #visitAll(started: Mark): Promise<void> {
     const visitors = this.#visitors;
     const visit = async (name: string): Promise<void> => void (await visitors.visit(name));
     const times = await visitors.stop();
     if (times.length > 0) {
-      this.#record('randomVisitMs', median(times));
-      this.#record('randomVisitP99Ms', percentile(times, 0.99));
+      this.#record('randomVisitMs', median(times), started);
+      this.#record('randomVisitP99Ms', percentile(times, 0.99), started);
     }
     const crowd = visitors.byRest.slice(0, crowdMax);
     this.#record('crowdTenants', crowd.length);
@@ -154,11 +170,11 @@ export class FleetEvents {
   async #kill(): Promise<void> {
     const { server, tenants } = await this.#busiest();
     this.#record('leadersKilled', tenants.length);
-    const killed = performance.now();
+    const killed = this.#mark();
     await this.#event('waitingClientSeconds', () => server.kill());
     await this.#writeDormant('dormantAfterKillMs', tenants);
     await this.#finish(this.#fleet.untilWritable());
-    this.#record('writableSeconds', secondsSince(killed));
+    this.#record('writableSeconds', secondsSince(killed.at), killed);
     await this.#event('rejoinPauseSeconds', () => this.#timed('restartSeconds', () => server.start()));
   }
 
@@ -178,25 +194,47 @@ export class FleetEvents {
 
   async #writeDormant(figure: string, among: readonly string[]): Promise<void> {
     const wanted = new Set(among);
+    const started = this.#mark();
     const times: number[] = [];
     for (const name of this.#visitors.byRest.filter(each => wanted.has(each)).slice(0, dormantSamples))
       times.push(await this.#visitors.visit(name));
-    if (times.length > 0) this.#record(figure, median(times));
+    if (times.length > 0) this.#record(figure, median(times), started);
   }
 
-  async #event(figure: string, event: () => Promise<unknown>): Promise<void> {
-    this.#record(figure, await this.#clients.pauseSeconds(event));
-    for (const [message, count] of this.#clients.errors) this.#note(`  ${count} writes failed: ${message}`);
+  /** Records the active tenants' pause. Returns the number of their writes that failed. */
+  async #event(figure: string, event: () => Promise<unknown>): Promise<number> {
+    const started = this.#mark();
+    this.#record(figure, await this.#clients.pauseSeconds(event), started);
+    let errors = 0;
+    for (const [message, count] of this.#clients.errors) {
+      this.#note(`  ${count} writes failed: ${message}`);
+      errors += count;
+    }
     this.#clients.errors.clear();
+    return errors;
   }
 
   async #timed(figure: string, work: () => Promise<unknown>): Promise<void> {
-    this.#record(figure, await secondsOf(work));
+    const started = this.#mark();
+    this.#record(figure, await secondsOf(work), started);
   }
 
-  #record(figure: string, value: number): void {
+  #mark(): Mark {
+    const { unloadedSeconds } = this.#clients;
+    return { at: performance.now(), retries: this.#fleet.retries, unloadedSeconds };
+  }
+
+  /** With `since`, also records the retries of all visitors and the time without load from then on. */
+  #record(figure: string, value: number, since?: Mark): void {
     this.#figures[figure] = value;
-    this.#note(`${figure}: ${Number(value.toFixed(2))}`);
+    const text = `${figure}: ${Number(value.toFixed(2))}`;
+    if (since === undefined) return this.#note(text);
+    const now = this.#mark();
+    const retries = now.retries - since.retries;
+    const unloadedSeconds = now.unloadedSeconds - since.unloadedSeconds;
+    if (retries > 0) this.#figures[`${figure}Retries`] = retries;
+    if (unloadedSeconds > 0) this.#figures[`${figure}UnloadedSeconds`] = unloadedSeconds;
+    this.#note(`${text} (${retries} retries, ${unloadedSeconds.toFixed(0)} s without load)`);
   }
 }
 

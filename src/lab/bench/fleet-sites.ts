@@ -70,6 +70,7 @@ export class Fleet {
   readonly #nodes = new Map<string, LocalSite>();
   readonly #cursors = new Map<LocalSite, string>();
   #isEnded = false;
+  #retries = 0;
 
   private constructor(
     cluster: LocalCluster,
@@ -176,6 +177,11 @@ export class Fleet {
     await this.untilCold();
   }
 
+  /** How often a query or a command has failed and been repeated. */
+  get retries(): number {
+    return this.#retries;
+  }
+
   /** According to the routes that were read last. */
   leaderOf(name: string): LocalSite | undefined {
     const { leader = null, writable = false } = this.#routes.get(name) ?? {};
@@ -244,6 +250,7 @@ export class Fleet {
       } catch (error) {
         if (this.#isEnded || performance.now() > deadline) throw error;
       }
+      this.#retries += 1;
       await sleep(retryMs);
     }
   }

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { must } from '../../base/assert.ts';
 import type { ClusterLayout } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, median, percentile, secondsOf } from './bench.ts';
+import { type Bench, type BenchContext, median, mustBeZero, percentile, secondsOf } from './bench.ts';
 import { KeptData } from './fleet-data.ts';
 import { FleetEvents, spread } from './fleet-events.ts';
 import { Fleet, secondsSince } from './fleet-sites.ts';
@@ -133,13 +133,20 @@ async function archiveRequests({ servers }: Fleet): Promise<number> {
 async function measureColdQueries(fleet: Fleet): Promise<Record<string, number>> {
   await fleet.readRoutes();
   const times: number[] = [];
+  const retriesBefore = fleet.retries;
   for (const name of spread(fleet.names, coldQueriesMax)) {
     const started = performance.now();
     await fleet.query(name, ['SELECT COUNT(*) AS count FROM beat']);
     times.push(performance.now() - started);
   }
-  return { coldQueryMs: median(times), coldQueryP99Ms: percentile(times, 0.99) };
+  return {
+    coldQueryMs: median(times),
+    coldQueryP99Ms: percentile(times, 0.99),
+    coldQueryRetries: fleet.retries - retriesBefore,
+  };
 }
+
+const gates = { lostCommits: mustBeZero, lostBeforeSwitchover: mustBeZero, switchoverErrors: mustBeZero };
 
 export const fleetBench: Bench = {
   name: 'fleet',
@@ -161,8 +168,8 @@ export const fleetBench: Bench = {
     autoFailoverFirstWriteMs: { atMost: 1_000 },
     autoFailbackFirstWriteMs: { atMost: 1_000 },
     failoverSeconds: { atMost: 15 },
-    lostCommits: { atMost: 0 },
+    ...gates,
   },
-  smallGoals: { lostCommits: { atMost: 0 } },
+  smallGoals: gates,
   run,
 };

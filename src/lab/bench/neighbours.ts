@@ -6,7 +6,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Connection } from 'mysql2/promise';
 import { LocalCluster } from '../local-cluster.ts';
-import { type Bench, type BenchContext, type Figures, measureRounds, percentile } from './bench.ts';
+import {
+  type Bench,
+  type BenchContext,
+  type Figures,
+  measureRounds,
+  mustBeZero,
+  percentile,
+} from './bench.ts';
 import { busyNames, busyRows, cpuMicrosOf, createTenants, updateAll } from './busy-tenants.ts';
 import { connectTo, targetAt } from './primary-site.ts';
 import { fillTable } from './sysbench.ts';
@@ -140,7 +147,7 @@ export const neighboursBench: Bench = {
   goals: {
     bulkP99Ratio: { atMost: 5 },
     runawayP99Ratio: { atMost: 5 },
-    leaderChanges: { atMost: 0 },
+    leaderChanges: mustBeZero,
     manyBusyRatio: { atLeast: 0.7 },
   },
   shortRounds: 3,

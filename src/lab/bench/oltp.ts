@@ -6,7 +6,7 @@
  * The `Distant` figures have 1 ms of round-trip time between the clients and either side. The `First` figures
  * are those of a workload's first seconds. The `Optimistic` ones have `ob_optimistic_transactions` on.
  */
-import type { Bench, BenchContext, Figures } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, mustBeZero } from './bench.ts';
 import { DelayRelay } from './delay-relay.ts';
 import { benchTenant, query } from './primary-site.ts';
 import { compare, type Sides, withBothClusters } from './sysbench-pairs.ts';
@@ -72,7 +72,7 @@ export const oltpBench: Bench = {
     readWriteRatio: { atLeast: 0.8 },
     writeOnlyRatio: { atLeast: 0.5 },
     updateRatio: { atLeast: 1 },
-    clientErrors: { atMost: 0 },
+    clientErrors: mustBeZero,
   },
   shortRounds: 3,
   run,

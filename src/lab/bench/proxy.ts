@@ -9,7 +9,7 @@ import { Ledger } from '../ledger.ts';
 import { LocalCluster } from '../local-cluster.ts';
 import { LocalProxy } from '../local-proxy.ts';
 import { isInFlight, PlainClient } from '../plain-client.ts';
-import { type Bench, type BenchContext, type Figures, measureRounds, median } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, measureRounds, median, mustBeZero } from './bench.ts';
 import { startHaproxy } from './haproxy.ts';
 import { residentMiB } from './machine.ts';
 import {
@@ -168,9 +168,9 @@ async function pauses({ context, size, cluster, standby, proxy }: Setup): Promis
 }
 
 const counts = {
-  switchoverErrors: { atMost: 0 },
-  errorsNotInFlight: { atMost: 0 },
-  lostCommits: { atMost: 0 },
+  switchoverErrors: mustBeZero,
+  errorsNotInFlight: mustBeZero,
+  lostCommits: mustBeZero,
 };
 
 export const proxyBench: Bench = {

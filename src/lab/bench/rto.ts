@@ -12,7 +12,7 @@ import { Ledger } from '../ledger.ts';
 import type { LocalCluster } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
 import { waitFor } from '../wait.ts';
-import { type Bench, type BenchContext, type Figures, median, percentile } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, median, mustBeZero, percentile } from './bench.ts';
 import { benchRows, benchTenant, credentialsOf, leaderTarget, startBenchCluster } from './primary-site.ts';
 import { sysbench, updateScript } from './sysbench.ts';
 
@@ -122,9 +122,9 @@ export const rtoBench: Bench = {
   description: 'write downtime after the leader is killed, and spurious elections under full load',
   goals: {
     p99Ms: { atMost: 2000 },
-    lostCommits: { atMost: 0 },
-    spuriousElections: { atMost: 0 },
-    fullLoadBroken: { atMost: 0 },
+    lostCommits: mustBeZero,
+    spuriousElections: mustBeZero,
+    fullLoadBroken: mustBeZero,
   },
   run,
 };

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { Ledger } from '../ledger.ts';
 import type { LocalSite } from '../local-site.ts';
-import { type Bench, type BenchContext, type Figures, median } from './bench.ts';
+import { type Bench, type BenchContext, type Figures, median, mustBeZero } from './bench.ts';
 import { credentialsOf, rootPassword, sourceAt, startSite } from './primary-site.ts';
 
 const clients = 16;
@@ -84,6 +84,6 @@ async function run(context: BenchContext): Promise<Figures> {
 export const switchoverBench: Bench = {
   name: 'switchover',
   description: 'write downtime during a switchover with 16 clients, with and without an archive',
-  goals: { gapMsMedian: { atMost: 500 }, archiveGapMsMedian: { atMost: 500 }, lostCommits: { atMost: 0 } },
+  goals: { gapMsMedian: { atMost: 500 }, archiveGapMsMedian: { atMost: 500 }, lostCommits: mustBeZero },
   run,
 };

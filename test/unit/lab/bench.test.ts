@@ -2,25 +2,27 @@ import { globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { runBench } from '../../../src/lab/bench/bench.ts';
+import { mustBeZero, runBench } from '../../../src/lab/bench/bench.ts';
 
-/** Runs a benchmark that writes these files and then measures, against a goal of one second. */
-async function run(files: string[], measure: () => number) {
+/** Runs a benchmark that writes these files and then measures, against a target and a gate. */
+async function run(files: string[], measure: () => number, { lost = 0, correctnessOnly = false } = {}) {
   const parent = mkdtempSync(join(tmpdir(), 'obstandby-test-'));
   onTestFinished(() => rmSync(parent, { recursive: true }));
   const notes: string[] = [];
   const bench = {
     name: 'sample',
-    goals: { seconds: { atMost: 1 } },
+    goals: { seconds: { atMost: 1 }, lost: mustBeZero },
     async run({ directory }) {
       mkdirSync(join(directory, 'site/data'), { recursive: true });
       for (const file of files) writeFileSync(join(directory, file), 'text');
-      return { seconds: measure() };
+      return { seconds: measure(), lost };
     },
   };
-  const outcome = await runBench(bench, { directory: parent, note: text => notes.push(text) }).catch(
-    error => error,
-  );
+  const outcome = await runBench(bench, {
+    directory: parent,
+    correctnessOnly,
+    note: text => notes.push(text),
+  }).catch(error => error);
   return { outcome, notes, left: readdirSync(parent).map(name => join(parent, name)) };
 }
 
@@ -31,18 +33,38 @@ const fail = () => {
 
 test.for([
   ['an error', fail, { message: 'the server ended' }, 'failed'],
-  ['a missed goal', () => 2, { ok: false }, 'missed its goals for seconds'],
+  ['a missed goal', () => 2, { ok: false }, 'missed a goal'],
 ] as const)(
   'after %s the logs stay, the data goes, and a note names the place',
   async ([, measure, expected, said]) => {
     const { outcome, notes, left } = await run(files, measure);
     expect(outcome).toMatchObject(expected);
-    expect(notes).toEqual([`The benchmark ${said}. Its logs are in ${left[0]}`]);
+    expect(notes.at(-1)).toBe(`The benchmark ${said}. Its logs are in ${left[0]}`);
     expect(globSync('**/*', { cwd: left[0] }).sort()).toEqual(['site', 'site/server.log']);
   },
 );
 
 test('nothing stays after a success, or after a failure without logs', async () => {
-  expect(await run(files, () => 1)).toMatchObject({ outcome: { ok: true }, notes: [], left: [] });
+  expect(await run(files, () => 1)).toMatchObject({
+    outcome: { ok: true },
+    notes: ['Correctness: passed', 'Speed: passed'],
+    left: [],
+  });
   expect(await run(['site.yaml'], fail)).toMatchObject({ notes: [], left: [] });
+});
+
+test('a missed speed target is reported apart, and fails the run unless only correctness is judged', async () => {
+  const verdicts = { correctness: { ok: true, missed: [] }, speed: { ok: false, missed: ['seconds'] } };
+  expect((await run(files, () => 2)).outcome).toMatchObject({ ok: false, ...verdicts });
+  expect(await run(files, () => 2, { correctnessOnly: true })).toMatchObject({
+    outcome: { ok: true, ...verdicts },
+    notes: ['Correctness: passed', 'Speed: missed: seconds is 2 (goal: at most 1)'],
+    left: [],
+  });
+});
+
+test.for([false, true])('a failed gate fails the run; correctnessOnly is %s', async correctnessOnly => {
+  const { outcome, notes } = await run(files, () => 1, { lost: 3, correctnessOnly });
+  expect(outcome).toMatchObject({ ok: false, correctness: { missed: ['lost'] }, speed: { ok: true } });
+  expect(notes[0]).toBe('Correctness: FAILED: lost is 3 (goal: at most 0)');
 });
