@@ -31,17 +31,41 @@ const serverEntrySchema = clusterServerSchema.extend({
 });
 export type ServerEntry = Readonly<z.output<typeof serverEntrySchema>>;
 
-/** Returns a test for the servers that run a release before this one. */
-export function predates(release: `${number}.${number}`): (server: Pick<ServerEntry, 'version'>) => boolean {
-  const rankOf = (version: string): number => {
-    const [major, minor] = version.split('.');
-    return Number(major) * 1_000 + Number(minor);
-  };
-  return ({ version }) => rankOf(version) < rankOf(release);
+/** The first release with each feature that may be used only when every server of the cluster has it. */
+const featureReleases = {
+  collationFunctions: '0.3',
+  columnstore: '0.3',
+  groups: '0.3',
+  invitations: '0.3',
+  /** The root service reports how the site binds whole doubles. */
+  bindingHistory: '0.3',
+  coldTenants: '0.4',
+  /** A server reports its manual failovers to the root service. */
+  reportedFailovers: '0.4',
+  /** The site's TLS key can change, and the peer port serves proxies. */
+  siteKeys: '0.4',
+  markedWakes: '0.5',
+} as const;
+type Feature = keyof typeof featureReleases;
+
+function rankOf(version: string): number {
+  const [major, minor] = version.split('.');
+  return Number(major) * 1_000 + Number(minor);
 }
 
-/** Releases up to 0.2.0 lack the functions of collations, and columnstore replicas. */
-export const runsOlderRelease: (server: ServerEntry) => boolean = predates('0.3');
+/** Returns a server whose release lacks the feature. Without a topology, none is known to. */
+export const serverWithout = (
+  cluster: { readonly servers: readonly ServerEntry[] } | null,
+  feature: Feature,
+): ServerEntry | undefined =>
+  cluster?.servers.find(({ version }) => rankOf(version) < rankOf(featureReleases[feature]));
+
+export const runsOlderRelease = (server: ServerEntry): boolean =>
+  serverWithout({ servers: [server] }, 'collationFunctions') !== undefined;
+
+/** False without a topology. */
+export const allServersSupport = (topology: Topology | null, feature: Feature): boolean =>
+  topology !== null && serverWithout(topology, feature) === undefined;
 
 const replicaPlaceSchema = z.object({
   node: nodeShape,

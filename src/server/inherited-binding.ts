@@ -4,14 +4,15 @@
  * archives.
  */
 import { isSurvivable } from '../base/errors.ts';
-import { runsOlderRelease, type Topology } from '../cluster/topology.ts';
+import { serverWithout, type Topology } from '../cluster/topology.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
 import { writeInternally } from '../sql/internal-session.ts';
 import { initializeWholeDoubles, readWholeDoubles, type WholeDoubles } from '../sql/whole-doubles.ts';
 
 /** In a rolling upgrade, a root service of 0.2.0 cannot report the site's history, but its version does. */
 export const inheritedRule = ({ bindsIntegers, root, servers }: Topology): WholeDoubles =>
-  bindsIntegers === true || servers.some(server => server.nodeId === root && runsOlderRelease(server))
+  bindsIntegers === true ||
+  serverWithout({ servers: servers.filter(({ nodeId }) => nodeId === root) }, 'bindingHistory')
     ? 'integer'
     : 'real';
 

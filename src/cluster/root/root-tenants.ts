@@ -30,7 +30,7 @@ import {
   parsePrimaryZone,
   primaryZoneText,
 } from '../locality.ts';
-import { runsOlderRelease } from '../topology.ts';
+import { serverWithout } from '../topology.ts';
 import { transferLeader } from './leader-transfer.ts';
 import type { TaskReplica } from './locality-core.ts';
 import { creationWaves, type PlacementServer, placeReplicas } from './placement.ts';
@@ -486,7 +486,7 @@ export class RootTenants {
     if (tenant === sysTenant.name)
       throw new ObError('OBS_LOCALITY_SYNTAX', { why: 'the sys tenant cannot have a columnstore replica' });
     await this.#context.untilHeard();
-    const old = rootState.servers.find(runsOlderRelease);
+    const old = serverWithout(rootState, 'columnstore');
     if (old !== undefined)
       throw new ObError('OBS_COLUMNSTORE_OLD_SERVER', { server: old.address, version: old.version });
     // A server that is down reports a missing DuckDB in its status when it returns.

@@ -24,17 +24,11 @@ import type { TenantHost } from '../../replica/host.ts';
 import { destinationsOf } from '../../replica/sites/host-store.ts';
 import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
+import type { PairedSiteClient, SiteRoute } from '../site/paired-site-client.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Beat } from './beat.ts';
 import { coldVoters, speakerOf } from './placement.ts';
 import { ColdWatermark, type ColdWatermarkOptions } from './watermark.ts';
-
-/** A login at a paired site. */
-interface SiteConnection {
-  readonly site: string;
-  ask(request: object): Promise<unknown>;
-  close(): void;
-}
 
 export interface ColdKeeperOptions extends Pick<ColdWatermarkOptions, 'heedFailover'> {
   readonly host: TenantHost;
@@ -42,11 +36,14 @@ export interface ColdKeeperOptions extends Pick<ColdWatermarkOptions, 'heedFailo
   readonly view: ColdView;
   readonly topology: () => Topology | null;
   readonly pairings: () => readonly Pairing[];
-  readonly connect: (from: string, secret: string) => Promise<SiteConnection>;
+  readonly client: Pick<PairedSiteClient, 'ask' | 'siteAt' | 'disconnect'>;
+  /** The name of the requests about cold tenants. */
+  readonly op: string;
 }
 
 interface Link {
-  connection: SiteConnection | null;
+  /** The site that the route has led to. Null after a beat has failed. */
+  reached: { readonly site: string; readonly route: SiteRoute } | null;
   /** It outlasts the connection, so that a reconnection reads only the changes. */
   followed: { readonly site: string; readonly beat: Beat } | null;
   /** Infinite while a round runs. */
@@ -74,15 +71,15 @@ export class ColdKeeper {
 
   stop(): void {
     this.#ticks.stop();
-    for (const { connection } of this.#links.values()) connection?.close();
     this.#links.clear();
     for (const watermark of this.#watermarks.values()) void watermark.close();
   }
 
-  /** Sends a request on the beat's connection. Throws OBS_PEER_UNREACHABLE, and what that site throws. */
-  async askSite(site: string, request: object): Promise<unknown> {
-    for (const { connection } of this.#links.values())
-      if (connection?.site === site) return connection.ask(request);
+  /** Asks a site that responds to beats. Throws OBS_PEER_UNREACHABLE, and what that site throws. */
+  async askSite(site: string, body: object): Promise<unknown> {
+    const { client, op } = this.#options;
+    for (const { reached } of this.#links.values())
+      if (reached?.site === site) return client.ask(reached.route, { op, body, timeoutMs: coldCallMs, site });
     throw new ObError('OBS_PEER_UNREACHABLE', { address: site, why: 'its beat is not connected' });
   }
 
@@ -107,46 +104,43 @@ export class ColdKeeper {
 
   #startBeats(): void {
     const { host, pairings } = this.#options;
-    for (const [secret, { connection }] of this.#links) {
-      if (pairings().some(each => each.secret === secret)) continue;
-      connection?.close();
-      this.#links.delete(secret);
-    }
+    for (const secret of this.#links.keys())
+      if (!pairings().some(each => each.secret === secret)) this.#links.delete(secret);
     for (const { from, secret } of pairings()) {
       if (from === null || secret === null) continue;
-      const link = this.#links.get(secret) ?? { connection: null, followed: null, dueAt: 0 };
+      const link = this.#links.get(secret) ?? { reached: null, followed: null, dueAt: 0 };
       this.#links.set(secret, link);
-      if (host.clock.now() >= link.dueAt) this.#beat(link, from, secret).catch(host.onFatal);
+      if (host.clock.now() >= link.dueAt) this.#beat(link, { from, secret }).catch(host.onFatal);
     }
   }
 
-  async #beat(link: Link, from: string, secret: string): Promise<void> {
-    const { host, table, view, connect } = this.#options;
+  async #beat(link: Link, route: SiteRoute): Promise<void> {
+    const { host, table, view, client } = this.#options;
     const { clock } = host;
     const began = clock.now();
     const { awaited } = link;
     link.awaited = undefined;
     link.dueAt = Number.POSITIVE_INFINITY;
     try {
-      link.connection ??= await connect(from, secret);
-      if (this.#links.get(secret) !== link) return link.connection.close();
-      const { site } = link.connection;
+      if (link.reached?.route.from !== route.from) link.reached = { route, site: await client.siteAt(route) };
+      if (this.#links.get(route.secret) !== link) return;
+      const { site } = link.reached;
       const ask = (after: number): Promise<unknown> => this.askSite(site, { kind: 'beat', after });
       const terms = () => host.siteLease?.terms ?? null;
       if (link.followed?.site !== site)
         link.followed = { site, beat: new Beat({ clock, table, view, peer: site, ask, terms }) };
       await link.followed.beat.round();
-      host.sightings?.heard(site, 'pairing');
       link.dueAt = 0;
       awaited?.resolve();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       awaited?.reject(error);
       this.#failures.note('exchange a beat with the paired site', error);
-      if (link.connection !== null && isSilence(error))
-        host.sightings?.fellSilent(link.connection.site, began);
-      link.connection?.close();
-      link.connection = null;
+      if (link.reached !== null && isSilence(error)) {
+        host.sightings?.fellSilent(link.reached.site, began);
+        client.disconnect(link.reached.route);
+      }
+      link.reached = null;
       const isRefused = /^OBS_(PEER_BAD_REQUEST|SITE_)/.test(error.code);
       link.dueAt = clock.now() + (isRefused ? beatRefusedMs : coldPollMs);
     }

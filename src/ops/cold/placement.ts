@@ -1,7 +1,7 @@
 /** What the topology says about a cold tenant: whether it may be cold, and which server reports it. Pure. */
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import { replicaPriority } from '../../cluster/root/root-state.ts';
-import { predates, type Topology } from '../../cluster/topology.ts';
+import { allServersSupport, type Topology } from '../../cluster/topology.ts';
 import { tenantEntry } from '../../cluster/topology-copy.ts';
 
 /**
@@ -12,7 +12,7 @@ export function coldVoters(topology: Topology | null, id: TenantId): NodeId[] | 
   const entry = tenantEntry(topology, id);
   if (entry?.status !== 'NORMAL' || entry.previousLocality !== null || entry.arbitration !== 'DISABLED')
     return null;
-  if (topology?.servers.some(predates('0.4')) === true) return null;
+  if (!allServersSupport(topology, 'coldTenants')) return null;
   return entry.replicas.every(({ type }) => type === 'F') ? entry.replicas.map(({ node }) => node) : null;
 }
 

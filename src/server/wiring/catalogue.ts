@@ -21,21 +21,17 @@ import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { SiteStore } from '../../ops/site/site-store.ts';
 import type { CatalogueCalls } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
-import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { userRestorer } from '../restored-users.ts';
+import { EncryptedCalls, type Send, toLeader } from './encrypted-calls.ts';
+import { siteOps } from './paired-site.ts';
 import type { SiteComponentsOptions } from './site.ts';
 
-/** A paired site's request, and the same on its way to the root service. */
-export const catalogueOp = 'catalogue.exchange';
-
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
-const context = 'archive location';
 const relayed = z.object({ user: z.string(), request: z.unknown() });
-const sealedBody = z.object({ sealed: z.string(), incarnation: z.string().default('') });
 const leaderOrder = z.object({
   name: z.string(),
   order: z.discriminatedUnion('kind', [
@@ -52,23 +48,24 @@ const filesOrder = z.object({
 });
 const filesReport = z.object({ savedFiles: z.int(), hasReplica: z.boolean(), unlisted: z.array(z.string()) });
 
-const seal = (box: SecretBox, location: string): object => ({ sealed: encryptJson(box, context, location) });
-const open = (box: SecretBox, body: unknown): string =>
-  String(decryptJson(box, context, parseBody(sealedBody, body).sealed));
-
 /** None of these fails without the root service, which may also run a release without a catalogue. */
 export function catalogueCalls(
   box: SecretBox,
   askRoot: (op: string, body: object, timeoutMs: number) => Promise<unknown>,
 ): CatalogueCalls {
+  const encrypted = new EncryptedCalls(box);
+  const toRoot =
+    (timeoutMs: number): Send =>
+    (op, body) =>
+      askRoot(op, body as object, timeoutMs);
   return {
     refresh: () => failureOf(askRoot('catalogue.refresh', {}, refreshWaitMs + rootCallMs)),
     noteBackup: (incarnation, location) =>
-      failureOf(askRoot('catalogue.backup', { incarnation, ...seal(box, location) }, rootOrderMs)),
+      failureOf(encrypted.ask(toRoot(rootOrderMs), 'catalogue.backup', [location, { incarnation }])),
     withKeys: async name => {
       if (!name.startsWith('s3:') && !name.includes('key_file=')) return name;
       try {
-        return open(box, await askRoot('catalogue.keys', seal(box, name), rootCallMs));
+        return await encrypted.ask(toRoot(rootCallMs), 'catalogue.keys', name);
       } catch (error) {
         if (!isSurvivable(error)) throw error;
         return name;
@@ -81,16 +78,15 @@ export function serveCatalogue(
   { calls, box, host, registry, whileAwake }: SiteComponentsOptions,
   control: () => SiteControl,
 ): void {
-  calls.onRequest(catalogueOp, async body => {
+  const encrypted = new EncryptedCalls(box);
+  calls.onRequest(siteOps.catalogue, async body => {
     const { user, request } = parseBody(relayed, body);
     return control().catalogue.serve(user, request);
   });
   calls.onRequest('catalogue.refresh', async () => control().catalogue.refresh());
-  calls.onRequest('catalogue.keys', async body =>
-    seal(box, control().catalogue.archives.withKeys(open(box, body))),
-  );
-  calls.onRequest('catalogue.backup', async body =>
-    control().catalogue.noteBackup(parseBody(sealedBody, body).incarnation, open(box, body)),
+  encrypted.serve(calls, 'catalogue.keys', async name => control().catalogue.archives.withKeys(name));
+  encrypted.serve(calls, 'catalogue.backup', async ([location, { incarnation }]) =>
+    control().catalogue.noteBackup(incarnation, location),
   );
   calls.onRequest('catalogue.files', async body =>
     serveFilesOrder(host, registry, parseBody(filesOrder, body)),
@@ -102,9 +98,8 @@ export function serveCatalogue(
     );
   });
   const restoreUsers = userRestorer(host);
-  calls.onRequest('catalogue.users', async body => {
-    const { name, incarnation } = parseBody(sealedBody.extend({ name: z.string() }), body);
-    await whileAwake(name, 'serving', tenant => restoreUsers(tenant, open(box, body), incarnation));
+  encrypted.serve(calls, 'catalogue.users', async ([location, { name, incarnation }]) => {
+    await whileAwake(name, 'serving', tenant => restoreUsers(tenant, location, incarnation));
   });
 }
 
@@ -154,15 +149,12 @@ export function leadCatalogue(
       }
     },
     askLeader: async ({ id, name }, order) => {
-      const call = { findMs: routedFindMs, timeoutMs: dropHoldMs + rootCallMs, repeatable: true };
-      return (
-        (await node.leaders.ask(id, `tenant '${name}'`, 'catalogue.order', { name, order }, call)) === true
-      );
+      const send = toLeader(node, id, { findMs: routedFindMs, timeoutMs: dropHoldMs + rootCallMs }, name);
+      return (await send('catalogue.order', { name, order })) === true;
     },
     restoreUsers: ({ id, name }, location, incarnation) => {
-      const call = { findMs: routedFindMs, timeoutMs: routedVerbMs, repeatable: true };
-      const body = { name, incarnation, ...seal(box, location) };
-      return node.leaders.ask(id, `tenant '${name}'`, 'catalogue.users', body, call);
+      const send = toLeader(node, id, { findMs: routedFindMs, timeoutMs: routedVerbMs }, name);
+      return new EncryptedCalls(box).ask(send, 'catalogue.users', [location, { name, incarnation }]);
     },
     askServer: async (server, order) =>
       parseBody(

@@ -2,41 +2,34 @@
 import { z } from 'zod';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
-import {
-  lsn,
-  type NodeId,
-  type RoleEpoch,
-  scn,
-  sysTenantId,
-  type TenantId,
-  wallMicros,
-} from '../../base/scalars.ts';
+import { lsn, type NodeId, scn, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { predates } from '../../cluster/topology.ts';
+import { allServersSupport } from '../../cluster/topology.ts';
 import { beatPageOf } from '../../ops/cold/beat.ts';
 import { ColdKeeper } from '../../ops/cold/keeper.ts';
 import { LocalColdTenants } from '../../ops/cold/local-tenants.ts';
 import { coldVoters } from '../../ops/cold/placement.ts';
-import { type ColdPeriod, Vouching } from '../../ops/cold/vouching.ts';
+import { Vouching } from '../../ops/cold/vouching.ts';
 import { ColdArchives } from '../../ops/site/cold-archives.ts';
-import { ColdRoles, type HandoverRequest, handoverRequest } from '../../ops/site/cold-roles.ts';
+import { ColdRoles, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { Cooler, type ReplicaRequest, type StandbyRequest } from '../../replica/cold/cooler.ts';
+import { Cooler } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
-import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { PeerIdentity } from '../../standby/network/peer-tenant.ts';
-import type { ColdEntry, ColdIntent, ColdPage } from '../../sys/cold-record.ts';
+import type { ColdPage } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
-import { coldOp, connectPairedSite, type SiteComponents } from './site.ts';
+import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
+import { siteOps } from './paired-site.ts';
+import type { SiteComponents } from './site.ts';
 
 export interface ColdComponentsOptions {
   readonly host: TenantHost;
@@ -51,7 +44,6 @@ export interface ColdComponentsOptions {
 }
 
 const storeTiming = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
-const sealedBody = z.object({ sealed: z.string() });
 const whole = z.int().min(0);
 const text = z.string().max(128);
 const changesBody = z.tuple([whole, z.string().nullable()]);
@@ -84,6 +76,7 @@ export class ColdComponents {
   /** Null unless this server leads the root service, and tenants become cold. */
   roles: ColdRoles | null = null;
   readonly #options: ColdComponentsOptions;
+  readonly #encrypted: EncryptedCalls;
   readonly #failures: FailureLog;
   readonly #loops: readonly Periodic[];
   readonly #vouching: Vouching;
@@ -104,21 +97,23 @@ export class ColdComponents {
     const topology = () => node.topology;
     this.local = new LocalColdTenants({ host, registry, view, topology, isEnabled: coolAfterMs > 0 });
     const votersOf = (id: TenantId) => coldVoters(node.topology, id);
-    const askServer = async (to: NodeId, op: string, value: unknown): Promise<unknown> =>
-      this.#open(await calls.request(to, op, this.#seal(value), { timeoutMs: coldCallMs }));
+    const encrypted = new EncryptedCalls(options.box);
+    this.#encrypted = encrypted;
+    const server = (to: NodeId): Send => toServer(calls, to, coldCallMs);
+    const root = this.#leaderOf(sysTenantId);
     this.#vouching = new Vouching({
       host,
       registry,
       votersOf,
-      ask: (to, periods) => askServer(to, 'cold.vouch', periods) as Promise<TenantId[]>,
+      ask: (to, periods) => encrypted.ask(server(to), 'cold.vouch', periods),
     });
     const cooler = new Cooler({
       ...options,
       view,
       votersOf,
-      propose: intent => this.#ask(sysTenantId, 'cold.propose', intent) as Promise<ColdEntry | null>,
-      settle: (entry, outcome) => this.#ask(sysTenantId, `cold.${outcome}`, entry),
-      askReplica: (to, request) => askServer(to, 'cold.replica', request),
+      propose: intent => encrypted.ask(root, 'cold.propose', intent),
+      settle: (entry, outcome) => encrypted.ask(root, `cold.${outcome}`, entry),
+      askReplica: (to, request) => encrypted.ask(server(to), 'cold.replica', request),
       askStandby: (site, request) => this.askSite(site, { kind: 'cool', ...request }),
       onCold: id => this.#review([id]),
     });
@@ -128,32 +123,27 @@ export class ColdComponents {
     ];
     // The records hold no secrets, and are too many to encrypt.
     calls.onRequest('cold.changes', async body => table().changes(...parseBody(changesBody, body)));
-    // Only a holder of the cluster's key can make these bodies, some of which carry proxy keys.
-    const handlers: Record<string, (body: never) => Promise<unknown>> = {
-      'cold.propose': (intent: ColdIntent) => table().propose(intent),
-      'cold.confirm': (entry: ColdEntry) => table().confirm([entry]),
-      'cold.release': (entry: ColdEntry) => table().release([entry]),
-      'cold.replica': (request: ReplicaRequest) => cooler.serveReplica(request),
-      'cold.standby': ([site, request]: [string, StandbyRequest]) => cooler.serveStandby(site, request),
-      'cold.vouch': (periods: ColdPeriod[]) => this.#vouching.vouch(periods),
-      'cold.fence': async ([id, claim]: [TenantId, { epoch: RoleEpoch; site: string }]) => {
-        // The root service repeats this until the role row shows the fence.
-        registry.want(id, 'owed');
-        const sign = { ...claim, address: null, certainty: 'claimed', openings: [] } as const;
-        registry.replica(id)?.userTenant?.role.epochSeen(sign);
-      },
-      'cold.poll': () => this.#poll(),
-      'cold.give': async ([site, request]: [string, HandoverRequest]) => {
-        options.site.control();
-        return this.roles?.give(site, request);
-      },
-      'cold.site': async ([site, request]: [string, object]) => {
-        options.site.control();
-        return this.#keeper?.askSite(site, request);
-      },
-    };
-    for (const [op, handle] of Object.entries(handlers))
-      calls.onRequest(op, async body => this.#seal(await handle(this.#open(body) as never)));
+    encrypted.serve(calls, 'cold.propose', async intent => table().propose(intent));
+    encrypted.serve(calls, 'cold.confirm', async entry => table().confirm([entry]));
+    encrypted.serve(calls, 'cold.release', async entry => table().release([entry]));
+    encrypted.serve(calls, 'cold.replica', request => cooler.serveReplica(request));
+    encrypted.serve(calls, 'cold.standby', ([site, request]) => cooler.serveStandby(site, request));
+    encrypted.serve(calls, 'cold.vouch', periods => this.#vouching.vouch(periods));
+    encrypted.serve(calls, 'cold.fence', async ([id, claim]) => {
+      // The root service repeats this until the role row shows the fence.
+      registry.want(id, 'owed');
+      const sign = { ...claim, address: null, certainty: 'claimed', openings: [] } as const;
+      registry.replica(id)?.userTenant?.role.epochSeen(sign);
+    });
+    encrypted.serve(calls, 'cold.poll', () => this.#poll());
+    encrypted.serve(calls, 'cold.give', async ([site, request]) => {
+      options.site.control();
+      return this.roles?.give(site, request);
+    });
+    encrypted.serve(calls, 'cold.site', async ([site, request]) => {
+      options.site.control();
+      return this.#keeper?.askSite(site, request);
+    });
   }
 
   /** Call once the local replicas are known. Resolves after the first attempt to read the records. */
@@ -180,14 +170,6 @@ export class ColdComponents {
     const { cold: table } = store;
     const { host, node, site, coolAfterMs } = this.#options;
     const control = site.control();
-    const connect = async (from: string, secret: string) => {
-      const connection = await connectPairedSite(host, from, secret, coldCallMs);
-      return {
-        site: connection.peer.site,
-        ask: (request: object) => connection.control(coldOp, request, coldCallMs),
-        close: () => connection.close(),
-      };
-    };
     const [topology, pairings] = [() => node.topology, () => control.pairings];
     if (coolAfterMs === 0) return async () => {};
     const { view } = this;
@@ -197,7 +179,8 @@ export class ColdComponents {
       view,
       topology,
       pairings,
-      connect,
+      client: site.client(),
+      op: siteOps.cold,
       heedFailover: async notice => (await this.roles?.heedFailover(notice)) === true,
     });
     this.#keeper = keeper;
@@ -219,8 +202,8 @@ export class ColdComponents {
         pairings()
           .find(({ id }) => id === peer)
           ?.from?.replaceAll(',', ';') ?? null,
-      fence: (id, claim) => this.#ask(id, 'cold.fence', [id, claim]),
-      publish: () => site.tellServers('cold.poll', this.#seal(null)),
+      fence: (id, claim) => this.#encrypted.ask(this.#leaderOf(id), 'cold.fence', [id, claim]),
+      publish: () => site.tellServers(send => this.#encrypted.ask(send, 'cold.poll', null)),
       hasLease: () => host.siteLease?.isHeld !== false,
     });
     return async () => {
@@ -233,7 +216,7 @@ export class ColdComponents {
 
   /** Sends a request to a paired site on the root service's connection, so it needs no login. */
   askSite(site: string, request: object): Promise<unknown> {
-    return this.#ask(sysTenantId, 'cold.site', [site, request]);
+    return this.#encrypted.ask(this.#leaderOf(sysTenantId), 'cold.site', [site, request]);
   }
 
   /** Answers a paired site. Throws OBS_PEER_BAD_REQUEST. */
@@ -245,14 +228,15 @@ export class ColdComponents {
         what: 'the request about cold tenants is malformed, or its credential was revoked',
       });
     if (request.kind === 'beat') {
-      const marksWakes = node.topology?.servers.some(predates('0.5')) === false;
+      const marksWakes = allServersSupport(node.topology, 'markedWakes');
       return beatPageOf(await this.#changes(request.after, peer.site), peer.site, marksWakes);
     }
-    if (request.kind === 'hand-over') return this.#ask(sysTenantId, 'cold.give', [peer.site, request]);
+    if (request.kind === 'hand-over')
+      return this.#encrypted.ask(this.#leaderOf(sysTenantId), 'cold.give', [peer.site, request]);
     const id = await node.tenantId(request.name);
     if (id === sysTenantId) return false;
     if (request.kind === 'routes') return this.exchangeRoutes?.(id, request.message) ?? { links: [] };
-    return this.#ask(id, 'cold.standby', [peer.site, request]);
+    return this.#encrypted.ask(this.#leaderOf(id), 'cold.standby', [peer.site, request]);
   }
 
   #review(changed: Iterable<TenantId>): void {
@@ -271,25 +255,10 @@ export class ColdComponents {
   }
 
   #changes(after: number, peer: string | null = null): Promise<ColdPage> {
-    return this.#askPlain(sysTenantId, 'cold.changes', [after, peer]) as Promise<ColdPage>;
+    return this.#leaderOf(sysTenantId)('cold.changes', [after, peer]) as Promise<ColdPage>;
   }
 
-  async #ask(id: TenantId, op: string, value: unknown): Promise<unknown> {
-    return this.#open(await this.#askPlain(id, op, this.#seal(value)));
-  }
-
-  #askPlain(id: TenantId, op: string, body: object): Promise<unknown> {
-    const options = { findMs: coldPollMs, timeoutMs: coldCallMs, repeatable: true };
-    const what = id === sysTenantId ? 'the root service' : `tenant ${id}`;
-    return this.#options.node.leaders.ask(id, what, op, body, options);
-  }
-
-  #seal(value: unknown): object {
-    return { sealed: encryptJson(this.#options.box, 'cold', { value }) };
-  }
-
-  #open(body: unknown): unknown {
-    const { sealed } = parseBody(sealedBody, body);
-    return (decryptJson(this.#options.box, 'cold', sealed) as { value: unknown }).value;
+  #leaderOf(id: TenantId): Send {
+    return toLeader(this.#options.node, id, { findMs: coldPollMs, timeoutMs: coldCallMs });
   }
 }

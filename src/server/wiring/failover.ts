@@ -5,7 +5,7 @@ import type { ServerOperations } from '../../api/operations.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { predates } from '../../cluster/topology.ts';
+import { allServersSupport } from '../../cluster/topology.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { cannotEnable, FailoverControl } from '../../ops/failover/failover-control.ts';
 import { FailoverStore } from '../../ops/failover/failover-store.ts';
@@ -21,11 +21,11 @@ import { revokeRequestSchema, waiverSchema } from '../../role/observer/protocol.
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
-import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { connectObserver } from '../observer/client.ts';
-import { connectPairedSite, failoverOp, failoverRootOp } from './site.ts';
+import { pairedSiteClient, siteOps } from './paired-site.ts';
+import { failoverRootOp } from './site.ts';
 
 export interface FailoverComponentsOptions {
   readonly host: TenantHost;
@@ -80,7 +80,7 @@ export class FailoverComponents {
    * is within its lease.
    */
   async lead(engine: TenantEngine, leads: () => boolean): Promise<() => Promise<void>> {
-    const { host, box, operations, site, record } = this.#options;
+    const { host, node, box, operations, site, record } = this.#options;
     const store = new FailoverStore(new SysSession(engine), box, host.clock);
     const control = await FailoverControl.open({
       ...host,
@@ -96,7 +96,9 @@ export class FailoverComponents {
       connectObserver: route => FailoverComponents.connectObserver(route, this.#options.host),
       connectPeer: user => this.#connectPeer(user),
       listPeer: user => site().incarnationsAt(user),
-      canAssure: async peer => this.#isUpgraded && !(await store.hasFollowerBeyond([host.siteId, peer])),
+      canAssure: async peer =>
+        allServersSupport(node.topology, 'reportedFailovers') &&
+        !(await store.hasFollowerBeyond([host.siteId, peer])),
       askServers: reset => this.#askServers(reset),
     }).catch(async (error: unknown) => {
       await store.close();
@@ -126,11 +128,6 @@ export class FailoverComponents {
     });
   }
 
-  /** Before release 0.4.0, a server did not report its manual failovers to the root service. */
-  get #isUpgraded(): boolean {
-    return this.#options.node.topology?.servers.some(predates('0.4')) === false;
-  }
-
   async #askServers(reset: boolean): Promise<void> {
     const { calls, node, host } = this.#options;
     await Promise.all(
@@ -148,28 +145,14 @@ export class FailoverComponents {
     );
   }
 
+  /** Leases have a connection of their own, so that no listing of tenants delays a renewal. */
   #connectPeer(user: string): PeerLink {
     const { host, site } = this.#options;
-    let current: Promise<PeerConnection> | null = null;
-    const drop = (connecting: Promise<PeerConnection> | null): void => {
-      if (current === connecting) current = null;
-      connecting?.then(connection => connection.close()).catch(() => {});
-    };
-    const connect = async (timeoutMs: number): Promise<PeerConnection> => {
-      const { from, secret } = site().routeTo(user);
-      return connectPairedSite(host, from, secret, Math.min(timeoutMs, controlCallMs));
-    };
+    const client = pairedSiteClient(host, () => true);
     return {
-      ask: async (request, timeoutMs) => {
-        const connecting = (current ??= connect(timeoutMs));
-        try {
-          return await (await connecting).control(failoverOp, request, timeoutMs);
-        } catch (error) {
-          drop(connecting);
-          throw error;
-        }
-      },
-      close: () => drop(current),
+      ask: async (body, timeoutMs) =>
+        client.ask(site().routeTo(user), { op: siteOps.failover, body, timeoutMs }),
+      close: () => client.stop(),
     };
   }
 }

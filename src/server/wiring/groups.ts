@@ -4,7 +4,7 @@ import { parseStoreLocation } from '../../archive/store/location.ts';
 import type { Scn } from '../../base/scalars.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
-import { predates } from '../../cluster/topology.ts';
+import { serverWithout } from '../../cluster/topology.ts';
 import { GroupControl } from '../../ops/group/group-control.ts';
 import { GroupClock } from '../../replica/group/group-clock.ts';
 import { MemberProgress } from '../../replica/group/member-progress.ts';
@@ -46,7 +46,7 @@ export class GroupComponents implements GroupServices {
 
   olderServer(): string | null {
     const { topology } = this.#options.cluster.node;
-    return topology?.servers.find(predates('0.3'))?.address ?? null;
+    return serverWithout(topology, 'groups')?.address ?? null;
   }
 
   /** Runs the operations on groups here until the returned function is called. */

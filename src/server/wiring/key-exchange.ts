@@ -1,18 +1,16 @@
 /** Syncs the site's TLS keys to all servers. The root service pushes a new key; servers poll for the rest. */
-import { z } from 'zod';
 import { isFatal, ObError } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { predates, type ServerEntry } from '../../cluster/topology.ts';
+import { type ServerEntry, serverWithout } from '../../cluster/topology.ts';
 import { keyPollMs, siteCallMs } from '../../ops/site/limits.ts';
-import { type KeyState, keyStateSchema, SiteKeys } from '../../ops/site/site-keys.ts';
+import { type KeyState, SiteKeys } from '../../ops/site/site-keys.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
-import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
+import { EncryptedCalls, toLeader, toServer } from './encrypted-calls.ts';
 
 interface KeyExchangeOptions {
   readonly host: TenantHost;
@@ -24,24 +22,23 @@ interface KeyExchangeOptions {
   readonly stored: () => KeyState;
 }
 
-const context = 'site key exchange';
-const sealedBody = z.object({ sealed: z.string() });
-
 export class KeyExchange extends SiteKeys {
   readonly #options: KeyExchangeOptions;
+  readonly #encrypted: EncryptedCalls;
   #isStopped = false;
 
   constructor(options: KeyExchangeOptions) {
     const { host, calls, stored } = options;
     super({ ...options, directory: host.dataDirectory, disk: host.disk });
     this.#options = options;
-    calls.onRequest('site.keys', async () => this.#seal(stored()));
-    calls.onRequest('site.storeKeys', async body => ({ isSaved: await this.#receive(body) }));
+    this.#encrypted = new EncryptedCalls(options.box);
+    this.#encrypted.serve(calls, 'site.keys', async () => stored());
+    this.#encrypted.serve(calls, 'site.storeKeys', async state => ({ isSaved: await this.#receive(state) }));
   }
 
   /** Returns a server whose release has one fixed key and does not serve proxies at its peer port. */
   olderServer(): ServerEntry | undefined {
-    return this.#options.node.topology?.servers.find(predates('0.4'));
+    return serverWithout(this.#options.node.topology, 'siteKeys');
   }
 
   /** Polls until the returned function is called. */
@@ -56,9 +53,9 @@ export class KeyExchange extends SiteKeys {
   /** Keeps the copy while the root service is unavailable. */
   async refresh(): Promise<void> {
     const { node, host } = this.#options;
-    const options = { findMs: rootCallMs, timeoutMs: siteCallMs, repeatable: true };
+    const root = toLeader(node, sysTenantId, { findMs: rootCallMs, timeoutMs: siteCallMs });
     try {
-      await this.#receive(await node.leaders.ask(sysTenantId, 'the root service', 'site.keys', {}, options));
+      await this.#receive(await this.#encrypted.ask(root, 'site.keys', {}));
     } catch (error) {
       if (isFatal(error) && !this.#isStopped) host.onFatal(error);
     }
@@ -70,10 +67,9 @@ export class KeyExchange extends SiteKeys {
     const topology = await node.freshTopology();
     if (topology === null) throw new ObError('OBS_SERVER_STARTING');
     const send = async ({ nodeId, address }: ServerEntry): Promise<void> => {
-      const request = calls.request(nodeId, 'site.storeKeys', this.#seal(state), { timeoutMs: siteCallMs });
+      const request = this.#encrypted.ask(toServer(calls, nodeId, siteCallMs), 'site.storeKeys', state);
       const problem = await request.then(
-        response =>
-          (response as { isSaved: boolean }).isSaved ? null : 'it cannot write to its data directory',
+        ({ isSaved }) => (isSaved ? null : 'it cannot write to its data directory'),
         (error: Error) => error.message,
       );
       if (problem !== null)
@@ -84,13 +80,8 @@ export class KeyExchange extends SiteKeys {
     await Promise.all(topology.servers.map(send));
   }
 
-  #seal(state: KeyState): object {
-    return { sealed: encryptJson(this.#options.box, context, state) };
-  }
-
-  #receive(body: unknown): Promise<boolean> {
-    const { sealed } = parseBody(sealedBody, body);
-    this.use(parseBody(keyStateSchema, decryptJson(this.#options.box, context, sealed)));
+  #receive(state: KeyState): Promise<boolean> {
+    this.use(state);
     return this.save();
   }
 }

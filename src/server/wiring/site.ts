@@ -18,7 +18,7 @@ import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { predates } from '../../cluster/topology.ts';
+import { serverWithout } from '../../cluster/topology.ts';
 import type { ApiTokens } from '../../ops/api-tokens.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
@@ -26,6 +26,7 @@ import { peerCommandMs } from '../../ops/failover/limits.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
 import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
 import { invitationCallMs, listingCallMs, movesMs, siteCallMs } from '../../ops/site/limits.ts';
+import type { PairedSiteClient } from '../../ops/site/paired-site-client.ts';
 import { demandPoll, PromotionDemand } from '../../ops/site/promotion-demand.ts';
 import { PromotionQueue } from '../../ops/site/promotion-queue.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
@@ -34,15 +35,13 @@ import { SiteStore } from '../../ops/site/site-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
-import { addressesOf, PeerLink } from '../../replica/leader/peer-link.ts';
+import { PeerLink } from '../../replica/leader/peer-link.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { WhileAwake } from '../../ops/while-awake.ts';
 import { tlsSecretPrefix } from '../../rpc/cluster-tls.ts';
-import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
-import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import type { PeerDirectory, PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
@@ -52,8 +51,10 @@ import type { ServerConfig } from '../config/schema.ts';
 import type { ServerSettings } from '../config/shared-settings.ts';
 import { sealForFleet } from '../security/fleet-keys.ts';
 import { callInviter, redeemOp } from '../joining/invitation-call.ts';
-import { catalogueOp, leadCatalogue, serveCatalogue } from './catalogue.ts';
+import { leadCatalogue, serveCatalogue } from './catalogue.ts';
+import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
 import { KeyExchange } from './key-exchange.ts';
+import { pairedSiteClient, siteOps } from './paired-site.ts';
 
 export interface SiteComponentsOptions {
   readonly host: TenantHost;
@@ -80,19 +81,9 @@ export interface SiteComponentsOptions {
   readonly serveCold: (request: unknown, peer: PeerIdentity) => Promise<unknown>;
 }
 
-const listOp = 'list-tenants';
-const proxyOp = 'admit-proxy';
-const callMs: Readonly<Record<string, number>> = { [listOp]: listingCallMs, [proxyOp]: invitationCallMs };
-/** A paired site's request about automatic failover, and the same on its way to the root service. */
-export const failoverOp = 'auto-failover';
+/** A paired site's request about automatic failover, on its way to the root service. */
 export const failoverRootOp = 'failover.peer';
-/** A paired site's request about cold tenants. */
-export const coldOp = 'cold-tenants';
-const sealedBody = z.object({ sealed: z.string() });
-const relayed = z.object({ op: z.string(), user: z.string(), from: z.string(), request: z.unknown() });
-const storedVerifier = z.object({ id: z.string(), storedKey: z.hex(), serverKey: z.hex() }).nullable();
 const ofUser = z.object({ user: z.string(), site: z.string().optional(), request: z.unknown().optional() });
-const ofProxy = z.object({ name: z.string(), hash: z.string(), known: z.array(z.string()) });
 const addressList = z.array(z.string().transform(netAddress));
 const movesBody = z.object({
   moves: z.array(z.object({ user: z.string(), current: addressList, former: addressList })),
@@ -109,7 +100,9 @@ export class SiteComponents {
   readonly #options: SiteComponentsOptions;
   /** Repeats the addresses of moved sites, for servers that have restarted. */
   readonly #moves: Periodic;
+  readonly #encrypted: EncryptedCalls;
   #control: SiteControl | null = null;
+  #client: PairedSiteClient | null = null;
 
   constructor(options: SiteComponentsOptions) {
     const { calls, box, host, registry } = options;
@@ -121,26 +114,23 @@ export class SiteComponents {
       names: this.demand.answer(parseBody(demandPoll, body)),
     }));
     serveCatalogue(options, () => this.control());
-    calls.onRequest('site.pairedSites', async body => {
-      const { name, hash, known } = this.#open(ofProxy, body);
-      return this.#seal(await this.control().proxies.pairedSites(name, hash, known));
-    });
-    calls.onRequest('site.invitation', async body =>
-      this.#seal(this.control().findInvitation(parseBody(ofUser, body).user) ?? null),
+    const encrypted = new EncryptedCalls(box);
+    this.#encrypted = encrypted;
+    encrypted.serve(calls, 'site.pairedSites', async ({ name, hash, known }) =>
+      this.control().proxies.pairedSites(name, hash, known),
     );
-    calls.onRequest('site.admit', async body => {
-      const { op, user, request, from } = this.#open(relayed, body);
+    encrypted.serve(
+      calls,
+      'site.invitation',
+      async ({ user }) => this.control().findInvitation(user) ?? null,
+    );
+    encrypted.serve(calls, 'site.admit', async ({ op, user, request, from }) => {
       const control = this.control();
-      return this.#seal(
-        await (op === redeemOp
-          ? control.redeem(user, request, from)
-          : control.proxies.serve(user, request, from)),
-      );
+      return op === redeemOp
+        ? control.redeem(user, request, from)
+        : control.proxies.serve(user, request, from);
     });
-    calls.onRequest('site.secret', async body => {
-      const secret = this.control().secretOf(parseBody(ofUser, body).user);
-      return { sealed: encryptJson(box, 'site secret', { secret }) };
-    });
+    encrypted.serve(calls, 'site.secret', async ({ user }) => ({ secret: this.control().secretOf(user) }));
     calls.onRequest('site.listing', async body => {
       const { user, site, request } = parseBody(ofUser, body);
       if (site !== undefined) host.sightings?.heard(site, 'pairing');
@@ -175,16 +165,22 @@ export class SiteComponents {
       await store.close();
       throw error;
     });
-    const catalogue = leadCatalogue(this.#options, engine, store, (from, secret, message) =>
-      askPairedSite(host, from, secret, catalogueOp, message),
+    const client = pairedSiteClient(host, route =>
+      store.state.pairings.some(({ from, secret }) => from === route.from && secret === route.secret),
     );
-    const control = new SiteControl({ ...host, catalogue, store, operations, ports: this.#ports() });
+    const catalogue = leadCatalogue(this.#options, engine, store, (from, secret, body) =>
+      client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
+    );
+    const control = new SiteControl({ ...host, catalogue, store, operations, ports: this.#ports(client) });
+    this.#client = client;
     this.#control = control;
     this.#publishMoves();
     return async () => {
       this.#moves.stop();
       this.#control = null;
+      this.#client = null;
       control.stop();
+      client.stop();
       await Promise.all([catalogue.close(), store.close()]);
     };
   }
@@ -197,7 +193,15 @@ export class SiteComponents {
 
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
   control(): SiteControl {
-    if (this.#control !== null) return this.#control;
+    return this.#control ?? this.#notLeading();
+  }
+
+  /** Throws as `control` does. */
+  client(): PairedSiteClient {
+    return this.#client ?? this.#notLeading();
+  }
+
+  #notLeading(): never {
     const { self } = this.#options.host;
     const leader = this.#options.node.leaders.leaderOf(sysTenantId);
     const node = leader === self ? null : leader;
@@ -215,14 +219,9 @@ export class SiteComponents {
 
   /** The response has other sites' proxy keys, so a token alone must not open it. */
   async pairedSites(name: string, hash: string, known: readonly string[]): Promise<object> {
-    const response = await this.#askRoot(
-      'site.pairedSites',
-      this.#seal({ name, hash, known }),
-      invitationCallMs,
-    );
-    return {
-      sealed: sealForFleet(this.#options.proxyKey, JSON.stringify(this.#open(z.unknown(), response))),
-    };
+    const root = this.#toRoot(invitationCallMs);
+    const sites = await this.#encrypted.ask(root, 'site.pairedSites', { name, hash, known });
+    return { sealed: sealForFleet(this.#options.proxyKey, JSON.stringify(sites)) };
   }
 
   /** Empty unless this server leads the root service. */
@@ -257,7 +256,7 @@ export class SiteComponents {
         : { user: userOf(secret), current: splitAddresses(from), former },
     );
     if (moves.length === 0) return;
-    void this.tellServers('site.moves', { moves });
+    void this.tellServers(send => send('site.moves', { moves }));
     this.#moves.start();
   }
 
@@ -277,21 +276,19 @@ export class SiteComponents {
     });
   }
 
-  async tellServers(op: string, body: object): Promise<void> {
+  /** Calls every server, and ignores those that fail. */
+  async tellServers(call: (send: Send) => Promise<unknown>): Promise<void> {
     const { calls } = this.#options;
-    await Promise.allSettled(
-      this.#servers().map(server => calls.request(server, op, body, { timeoutMs: rootCallMs })),
-    );
+    await Promise.allSettled(this.#servers().map(server => call(toServer(calls, server, rootCallMs))));
   }
 
   async #secretOf(user: string): Promise<string | null> {
     if (!isSiteUser(user)) return null;
-    const { sealed } = (await this.#askRoot('site.secret', { user })) as { sealed: string };
-    return (decryptJson(this.#options.box, 'site secret', sealed) as { secret: string | null }).secret;
+    return (await this.#encrypted.ask(this.#toRoot(), 'site.secret', { user })).secret;
   }
 
   async #invitationVerifier(user: string): Promise<ScramVerifier | undefined> {
-    const stored = this.#open(storedVerifier, await this.#askRoot('site.invitation', { user }));
+    const stored = await this.#encrypted.ask(this.#toRoot(), 'site.invitation', { user });
     if (stored === null) return undefined;
     return {
       salt: Buffer.from(stored.id),
@@ -301,40 +298,24 @@ export class SiteComponents {
     };
   }
 
-  /** The request and the response carry secrets, and the connections between servers may be plain. */
-  async #admit(op: string, request: unknown, { user, remoteAddress }: PeerIdentity): Promise<unknown> {
+  #admit(op: string, request: unknown, { user, remoteAddress }: PeerIdentity): Promise<unknown> {
     const from = remoteAddress.slice(0, remoteAddress.lastIndexOf(':'));
-    const body = this.#seal({ op, user, from, request });
-    const options = { findMs: rootCallMs, timeoutMs: invitationCallMs, repeatable: true };
-    const { leaders } = this.#options.node;
-    return this.#open(
-      z.unknown(),
-      await leaders.ask(sysTenantId, 'the root service', 'site.admit', body, options),
-    );
+    const root = toLeader(this.#options.node, sysTenantId, {
+      findMs: rootCallMs,
+      timeoutMs: invitationCallMs,
+    });
+    return this.#encrypted.ask(root, 'site.admit', { op, user, from, request });
   }
 
-  #seal(value: object | null): object {
-    return { sealed: encryptJson(this.#options.box, 'invitation', { value }) };
-  }
-
-  #open<Shape extends z.ZodType>(shape: Shape, body: unknown): z.output<Shape> {
-    const opened = decryptJson(this.#options.box, 'invitation', parseBody(sealedBody, body).sealed);
-    return parseBody(shape, (opened as { value: unknown }).value);
-  }
-
-  async #askRoot(op: string, body: object, timeoutMs: number = siteCallMs): Promise<unknown> {
-    const options = { findMs: rootCallMs, timeoutMs, repeatable: true };
-    try {
-      return await this.#options.node.leaders.ask(sysTenantId, 'the root service', op, body, options);
-    } catch (error) {
-      if (!isSurvivable(error) || /^OBS_(PEER|FAILOVER)_/.test(error.code)) throw error;
-      // The other site must neither take this site for dead nor its credential for revoked.
-      throw new ObError(
-        'OBS_PEER_NOT_READY',
-        { tenant: 'sys', why: 'the root service is unavailable' },
-        error,
-      );
-    }
+  #toRoot(timeoutMs: number = siteCallMs): Send {
+    const send = toLeader(this.#options.node, sysTenantId, { findMs: rootCallMs, timeoutMs });
+    return (op, body) =>
+      send(op, body).catch((error: unknown) => {
+        if (!isSurvivable(error) || /^OBS_(PEER|FAILOVER)_/.test(error.code)) throw error;
+        // The other site must neither take this site for dead nor its credential for revoked.
+        const why = 'the root service is unavailable';
+        throw new ObError('OBS_PEER_NOT_READY', { tenant: 'sys', why }, error);
+      });
   }
 
   #listingTenant(): PeerTenant {
@@ -358,13 +339,14 @@ export class SiteComponents {
       refusal,
       openSnapshot: () => Promise.reject(refusal()),
       control: (op, request, peer) => {
-        if (op === listOp)
-          return this.#askRoot('site.listing', { user: peer.user, site: peer.site, request }, listingCallMs);
-        if (op === coldOp) return this.#options.serveCold(request, peer);
-        if (op === catalogueOp) return this.#askRoot(op, { user: peer.user, request });
-        if (op === failoverOp && isSiteUser(peer.user))
-          return this.#askRoot(failoverRootOp, { user: peer.user, request }, peerCommandMs);
-        return op === redeemOp || op === proxyOp ? this.#admit(op, request, peer) : Promise.reject(refusal());
+        const { user, site } = peer;
+        if (op === siteOps.list) return this.#toRoot(listingCallMs)('site.listing', { user, site, request });
+        if (op === siteOps.cold) return this.#options.serveCold(request, peer);
+        if (op === siteOps.catalogue) return this.#toRoot()(op, { user, request });
+        if (op === siteOps.failover && isSiteUser(user))
+          return this.#toRoot(peerCommandMs)(failoverRootOp, { user, request });
+        if (op === redeemOp || op === siteOps.proxy) return this.#admit(op, request, peer);
+        return Promise.reject(refusal());
       },
       epochSeen: () => {},
       peerSeen: () => Promise.resolve(),
@@ -388,7 +370,7 @@ export class SiteComponents {
     };
   }
 
-  #ports(): SitePorts {
+  #ports(client: PairedSiteClient): SitePorts {
     const { host, node, config, secretKey, clusterSecret, record } = this.#options;
     // The leader announces what the sys tenant has, even if its own copy is behind.
     const pin = (): string => {
@@ -427,8 +409,7 @@ export class SiteComponents {
               isEncrypted: clusterSecret.startsWith(tlsSecretPrefix) || config.cluster.tlsCertFile !== null,
             },
       mustBeUpgraded: kind => {
-        const older =
-          kind === 'observer' ? this.keys.olderServer() : node.topology?.servers.find(predates('0.3'));
+        const older = serverWithout(node.topology, kind === 'observer' ? 'siteKeys' : 'invitations');
         if (older !== undefined)
           throw refusedError(`server ${older.address} runs release ${older.version}`, 'upgrade it');
       },
@@ -447,52 +428,20 @@ export class SiteComponents {
           )
         ).secret;
       },
-      requestListing: (from, secret, request) => askPairedSite(host, from, secret, listOp, request),
-      requestProxyAccess: (from, secret, request) => askPairedSite(host, from, secret, proxyOp, request),
+      requestListing: (from, secret, body) =>
+        client.ask({ from, secret }, { op: siteOps.list, body, timeoutMs: listingCallMs }),
+      requestProxyAccess: (from, secret, body) =>
+        client.ask({ from, secret }, { op: siteOps.proxy, body, timeoutMs: invitationCallMs }),
       openArchive: (location, access) => openHostStore(host, location, access),
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
       isSourceSilent: tenant => isSourceSilent(host, tenant),
-      disconnect: user => this.tellServers('site.disconnect', { user }),
+      disconnect: user => {
+        client.prune();
+        return this.tellServers(send => send('site.disconnect', { user }));
+      },
       publishMoves: () => this.#publishMoves(),
     };
-  }
-}
-
-export function connectPairedSite(
-  host: TenantHost,
-  from: string,
-  secret: string,
-  timeoutMs: number,
-): Promise<PeerConnection> {
-  const link = new PeerLink({ host, localTenant: 'sys', incarnation: null });
-  const credential = { kind: 'password', user: userOf(secret), password: secret } as const;
-  const route = { addresses: addressesOf(from.replaceAll(',', ';')), tenant: 'sys', credential };
-  return link.connect(route, roleEpoch(0), timeoutMs).catch((error: unknown) => {
-    if (!isSurvivable(error)) throw error;
-    if (error.code === 'OBS_PEER_ACCESS_DENIED')
-      throw new ObError('OBS_SITE_CREDENTIAL_REFUSED', { address: from }, error);
-    if (error.code !== 'OBS_PEER_NO_SUCH_TENANT') throw error;
-    throw new ObError(
-      'OBS_SITE_PAIRING_INVALID',
-      { why: `the site at ${from} must be upgraded first` },
-      error,
-    );
-  });
-}
-
-async function askPairedSite(
-  host: TenantHost,
-  from: string,
-  secret: string,
-  op: string,
-  request: object,
-): Promise<unknown> {
-  const connection = await connectPairedSite(host, from, secret, siteCallMs);
-  try {
-    return await connection.control(op, request, callMs[op] ?? siteCallMs);
-  } finally {
-    connection.close();
   }
 }
 

@@ -1,0 +1,170 @@
+/**
+ * Sends requests to paired sites, on one connection for each pairing. The other site checks the credential
+ * with every request, so a connection does not outlast a revocation. Must never return another site's response
+ * to a caller that has named the site.
+ */
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { PeerConnection } from '../../standby/network/peer-connection.ts';
+import { siteCallMs } from './limits.ts';
+
+/** A connection that has had no response this long is tested before a long request. */
+export const connectionTrustedMs = 3_000;
+
+export interface SiteRoute {
+  readonly from: string;
+  readonly secret: string;
+}
+
+export interface SiteRequest {
+  readonly op: string;
+  readonly body: unknown;
+  readonly timeoutMs: number;
+  /** The id of the only site that may receive the request. */
+  readonly site?: string;
+}
+
+export type SiteConnection = Pick<PeerConnection, 'open' | 'control' | 'describe' | 'close'> & {
+  readonly peer: { readonly site: string };
+};
+
+export interface PairedSiteClientOptions {
+  readonly clock: Clock;
+  readonly login: (route: SiteRoute, timeoutMs: number) => Promise<SiteConnection>;
+  /** The connection of any other route is closed as soon as no request uses it. */
+  readonly isKept: (route: SiteRoute) => boolean;
+  /** Called for each response, which is a sign of life as a login is. */
+  readonly onHeard: (site: string) => void;
+}
+
+interface Session {
+  readonly route: SiteRoute;
+  readonly login: Promise<SiteConnection>;
+  /** Null until the login has succeeded. */
+  connection: SiteConnection | null;
+  heardAt: number;
+  requests: number;
+  /** New requests get another session. */
+  isRetired: boolean;
+}
+
+/** The other site did not execute the request. A new login shows whether the credential was revoked. */
+const wasRejected = (error: unknown): boolean =>
+  isObError(error, 'OBS_PEER_BAD_REQUEST') || isObError(error, 'OBS_PEER_BUSY');
+
+const hasRoute = ({ route }: Session, { from, secret }: SiteRoute): boolean =>
+  route.from === from && route.secret === secret;
+
+export class PairedSiteClient {
+  readonly #options: PairedSiteClientOptions;
+  readonly #sessions = new Set<Session>();
+  #isStopped = false;
+
+  constructor(options: PairedSiteClientOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the unchecked response. Throws what a login throws, and what the other site throws. */
+  async ask(route: SiteRoute, request: SiteRequest): Promise<unknown> {
+    const { op, body, timeoutMs, site } = request;
+    const send = async (connection: SiteConnection): Promise<unknown> => {
+      if (site !== undefined && site !== connection.peer.site)
+        throw new ObError('OBS_PEER_UNREACHABLE', {
+          address: route.from,
+          why: 'another site responds there',
+        });
+      const response = await connection.control(op, body, timeoutMs);
+      this.#options.onHeard(connection.peer.site);
+      return response;
+    };
+    if (timeoutMs > siteCallMs) await this.#retireIfDead(route);
+    const isReused = (this.#current(route)?.connection ?? null) !== null;
+    try {
+      return await this.#use(route, timeoutMs, send);
+    } catch (error) {
+      if (!isReused || !wasRejected(error)) throw error;
+      return this.#use(route, timeoutMs, send);
+    }
+  }
+
+  /** Returns the id of the site that this route leads to. Throws what a login throws. */
+  siteAt(route: SiteRoute): Promise<string> {
+    return this.#use(route, siteCallMs, async ({ peer }) => peer.site);
+  }
+
+  /** Fails the requests that wait on this route, for a caller that has found the connection dead. */
+  disconnect(route: SiteRoute): void {
+    for (const session of this.#sessions) if (hasRoute(session, route)) this.#close(session);
+  }
+
+  /** Closes the connections that are no longer needed. */
+  prune(): void {
+    for (const session of this.#sessions) {
+      const isNeeded = !this.#isStopped && this.#isUsable(session) && this.#options.isKept(session.route);
+      if (session.requests === 0 && !isNeeded) this.#close(session);
+    }
+  }
+
+  /** Requests that have begun may finish. From now on, no connection is kept. */
+  stop(): void {
+    this.#isStopped = true;
+    this.prune();
+  }
+
+  #isUsable({ isRetired, connection }: Session): boolean {
+    return !isRetired && connection?.open !== false;
+  }
+
+  #current(route: SiteRoute): Session | undefined {
+    return [...this.#sessions].find(session => this.#isUsable(session) && hasRoute(session, route));
+  }
+
+  /** A request with a long time limit must notice a dead server as soon as a login would. */
+  async #retireIfDead(route: SiteRoute): Promise<void> {
+    const session = this.#current(route);
+    if (!session?.connection || this.#options.clock.now() - session.heardAt < connectionTrustedMs) return;
+    try {
+      await this.#use(route, siteCallMs, connection => connection.describe(siteCallMs));
+    } catch (error) {
+      // The login that follows reports the cause.
+      if (!isSurvivable(error)) throw error;
+    }
+  }
+
+  async #use<Value>(
+    route: SiteRoute,
+    timeoutMs: number,
+    work: (connection: SiteConnection) => Promise<Value>,
+  ): Promise<Value> {
+    const session = this.#current(route) ?? this.#open(route, Math.min(timeoutMs, siteCallMs));
+    session.requests += 1;
+    try {
+      session.connection = await session.login;
+      const value = await work(session.connection);
+      session.heardAt = this.#options.clock.now();
+      return value;
+    } catch (error) {
+      // Another server of that site may do better. An error of the operation itself says nothing about that.
+      if (session.connection === null || (isObError(error) && error.code.startsWith('OBS_PEER_')))
+        session.isRetired = true;
+      throw error;
+    } finally {
+      session.requests -= 1;
+      if (session.requests === 0 && !this.#sessions.has(session)) session.connection?.close();
+      this.prune();
+    }
+  }
+
+  #open({ from, secret }: SiteRoute, timeoutMs: number): Session {
+    const route = { from, secret };
+    const login = this.#options.login(route, timeoutMs);
+    const session = { route, login, connection: null, heardAt: 0, requests: 0, isRetired: false };
+    this.#sessions.add(session);
+    return session;
+  }
+
+  #close(session: Session): void {
+    this.#sessions.delete(session);
+    session.connection?.close();
+  }
+}
