@@ -75,6 +75,8 @@ const calls = {
 
 export type SysMethod = keyof typeof calls;
 
+export const sysMethods = Object.keys(calls) as readonly SysMethod[];
+
 type Run<Method extends SysMethod> = (typeof calls)[Method]['run'];
 export type SysParameters<Method extends SysMethod> =
   Parameters<Run<Method>> extends [unknown, ...infer Rest] ? Rest : never;

@@ -8,14 +8,10 @@
  */
 import { isObError, type ObError } from '../base/errors.ts';
 import { sysCallMs, sysCallRetryMs } from '../base/limits.ts';
-import type { TenantId } from '../base/scalars.ts';
 import { TaskLimiter } from '../base/task-limiter.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
-import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
-import type { JournalEntry, StepId } from '../role/steps.ts';
 import type { SecretBox } from '../rpc/secret-box.ts';
-import type { HistoryQuery, NewHistoryEvent, StoredHistoryEvent } from './history-table.ts';
 import {
   isRepeatable,
   openSysReply,
@@ -24,19 +20,9 @@ import {
   type SysParameters,
   type SysValue,
   sealSysRequest,
+  sysMethods,
 } from './sys-calls.ts';
-import type {
-  KnownFollower,
-  StoredArchiveDest,
-  StoredEvent,
-  StoredFollower,
-  StoredRestoreSource,
-  StoredSourceEnd,
-  StoredTenant,
-  SysStore,
-  TenantStartState,
-} from './sys-store.ts';
-import type { StoredToken } from './token-table.ts';
+import type { SysStore } from './sys-store.ts';
 
 /** Sends a body to the sys tenant's leader. Fails as `not-leader` or `unavailable` while none is known. */
 type AskSysLeader = (body: object, timeoutMs: number) => Promise<unknown>;
@@ -54,7 +40,37 @@ export interface SysClientOptions {
 /** This is well below a connection's request limit, so heartbeats pass while thousands of tenants call. */
 const remoteCallsMax = 96;
 
-export class SysClient implements SysStore {
+type SysCalls = {
+  readonly [Method in SysMethod]: (...parameters: SysParameters<Method>) => Promise<SysValue<Method>>;
+};
+
+/** Each method of the store is the call of that name, except for `startState` and `roleStore`. */
+export function sysClient(options: SysClientOptions): SysStore {
+  const caller = new SysCaller(options);
+  const callOf =
+    (method: SysMethod) =>
+    (...parameters: SysParameters<SysMethod>) =>
+      caller.ask(method, parameters);
+  const calls = Object.fromEntries(sysMethods.map(method => [method, callOf(method)])) as unknown as SysCalls;
+  return {
+    ...calls,
+    startState: (id, leads = false) => calls.unitState(id, true, true, leads),
+    roleStore: (id, onStep) => ({
+      load: () => calls.role(id),
+      async compareAndSet(expected, next, journal) {
+        const answer = await calls.compareAndSet(id, expected, next, journal);
+        const stored = answer.stored || JSON.stringify(answer.row) === JSON.stringify(next);
+        if (stored && next.step !== null && next.step !== expected.step) onStep(next.step);
+        if (stored) options.onRoleRow?.(expected, next);
+        return { stored, row: answer.row };
+      },
+      writeJournal: entries => calls.writeJournal(id, entries),
+      readJournal: operationId => calls.readJournal(id, operationId),
+    }),
+  };
+}
+
+class SysCaller {
   readonly #remoteCalls = new TaskLimiter(remoteCallsMax);
   readonly #options: SysClientOptions;
   #respondedAt = Number.NEGATIVE_INFINITY;
@@ -63,118 +79,7 @@ export class SysClient implements SysStore {
     this.#options = options;
   }
 
-  tenants(...parameters: SysParameters<'tenants'>): Promise<readonly StoredTenant[]> {
-    return this.#ask('tenants', parameters);
-  }
-
-  addTenant(tenant: Omit<StoredTenant, 'id' | 'status'>): Promise<StoredTenant> {
-    return this.#ask('addTenant', [tenant]);
-  }
-
-  updateTenant(...parameters: SysParameters<'updateTenant'>): Promise<void> {
-    return this.#do('updateTenant', parameters);
-  }
-
-  removeTenant(id: TenantId): Promise<void> {
-    return this.#do('removeTenant', [id]);
-  }
-
-  insertRole(id: TenantId, row: RoleRow): Promise<void> {
-    return this.#do('insertRole', [id, row]);
-  }
-
-  role(id: TenantId): Promise<RoleRow> {
-    return this.#ask('role', [id]);
-  }
-
-  roleSummaries(after: TenantId): ReturnType<SysStore['roleSummaries']> {
-    return this.#ask('roleSummaries', [after]);
-  }
-
-  latestRoleJournals(id: TenantId): Promise<readonly JournalEntry[]> {
-    return this.#ask('latestRoleJournals', [id]);
-  }
-
-  roleStore(id: TenantId, onStep: (step: StepId) => void): RoleStore {
-    return {
-      load: () => this.role(id),
-      compareAndSet: async (expected, next, journal) => {
-        const answer = await this.#ask('compareAndSet', [id, expected, next, journal]);
-        const stored = answer.stored || JSON.stringify(answer.row) === JSON.stringify(next);
-        if (stored && next.step !== null && next.step !== expected.step) onStep(next.step);
-        if (stored) this.#options.onRoleRow?.(expected, next);
-        return { stored, row: answer.row };
-      },
-      writeJournal: (entries: readonly JournalEntry[]) => this.#do('writeJournal', [id, entries]),
-      readJournal: operationId => this.#ask('readJournal', [id, operationId]),
-    };
-  }
-
-  startState(id: TenantId, leads = false): Promise<TenantStartState> {
-    return this.#ask('unitState', [id, true, true, leads]);
-  }
-
-  setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void> {
-    return this.#do('setRestoreSource', [id, source]);
-  }
-
-  setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void> {
-    return this.#do('setSourceEnd', [id, end]);
-  }
-
-  setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void> {
-    return this.#do('setArchiveDest', [id, dest]);
-  }
-
-  followers(id: TenantId): Promise<readonly KnownFollower[]> {
-    return this.#ask('followers', [id]);
-  }
-
-  rememberFollower(id: TenantId, follower: StoredFollower): Promise<void> {
-    return this.#do('rememberFollower', [id, follower]);
-  }
-
-  forgetFollower(id: TenantId, site: string): Promise<boolean> {
-    return this.#ask('forgetFollower', [id, site]);
-  }
-
-  addEvent(id: TenantId, event: StoredEvent): Promise<void> {
-    return this.#do('addEvent', [id, event]);
-  }
-
-  events(id: TenantId): Promise<readonly StoredEvent[]> {
-    return this.#ask('events', [id]);
-  }
-
-  apiTokens(): Promise<readonly StoredToken[]> {
-    return this.#ask('apiTokens', []);
-  }
-
-  addApiToken(token: StoredToken): Promise<void> {
-    return this.#do('addApiToken', [token]);
-  }
-
-  removeApiToken(hash: string): Promise<void> {
-    return this.#do('removeApiToken', [hash]);
-  }
-
-  addHistory(events: readonly NewHistoryEvent[]): Promise<void> {
-    return this.#do('addHistory', [events]);
-  }
-
-  history(query: HistoryQuery): Promise<readonly StoredHistoryEvent[]> {
-    return this.#ask('history', [query]);
-  }
-
-  degrades(query: HistoryQuery): Promise<readonly StoredHistoryEvent[]> {
-    return this.#ask('degrades', [query]);
-  }
-
-  async #do<Method extends SysMethod>(method: Method, parameters: SysParameters<Method>): Promise<void> {
-    await this.#ask(method, parameters);
-  }
-
-  async #ask<Method extends SysMethod>(
+  async ask<Method extends SysMethod>(
     method: Method,
     parameters: SysParameters<Method>,
   ): Promise<SysValue<Method>> {
@@ -206,7 +111,8 @@ export class SysClient implements SysStore {
       this.#respondedAt = clock.now();
       return reply;
     });
-    return openSysReply(box, body) as SysValue<Method>;
+    // A method without a result is answered with null.
+    return (openSysReply(box, body) ?? undefined) as SysValue<Method>;
   }
 }
 

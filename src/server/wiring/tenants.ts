@@ -61,7 +61,7 @@ import { LoginLimiter } from '../../standby/network/login-limiter.ts';
 import { SiteMoves } from '../../standby/site-moves.ts';
 import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
 import { serveSysCall } from '../../sys/sys-calls.ts';
-import { SysClient } from '../../sys/sys-client.ts';
+import { sysClient } from '../../sys/sys-client.ts';
 import { SysSession } from '../../sys/sys-session.ts';
 import type { SysTables } from '../../sys/sys-tables.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
@@ -163,7 +163,7 @@ export class TenantComponents {
       siteId,
       cluster: cluster === null ? null : this.#ports(cluster.links),
       sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
-      store: new SysClient({
+      store: sysClient({
         local: () => this.replicas.sys?.store ?? null,
         remote: (body, timeoutMs) => this.#askSysStore(body, timeoutMs),
         box: this.box,

@@ -11,7 +11,7 @@ import { nodeRandom } from '../../../src/platform/random.ts';
 import { newPrimaryRow, type RoleRow } from '../../../src/role/row.ts';
 import { SecretBox } from '../../../src/rpc/secret-box.ts';
 import { serveSysCall } from '../../../src/sys/sys-calls.ts';
-import { SysClient } from '../../../src/sys/sys-client.ts';
+import { sysClient } from '../../../src/sys/sys-client.ts';
 import type { SysStore } from '../../../src/sys/sys-store.ts';
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import { DirectEngine } from '../../support/direct-engine.ts';
@@ -28,7 +28,7 @@ afterEach(async () => {
 type Fate = 'arrives' | 'answer lost' | 'no leader';
 
 interface Rig {
-  readonly store: SysClient;
+  readonly store: SysStore;
   readonly tables: SysTables;
   readonly bodies: string[];
   /** The outcomes of the next calls. All later calls are delivered. */
@@ -46,7 +46,7 @@ async function startRig(remoteKey = key): Promise<Rig> {
     bodies: [],
     fates: [],
     local: null,
-    store: new SysClient({
+    store: sysClient({
       local: () => rig.local,
       remote: async body => {
         rig.bodies.push(JSON.stringify(body));
@@ -197,7 +197,7 @@ test('a call that has queued for long still has the time to finish', async () =>
     clock.advance(100);
     return answer;
   };
-  const store = new SysClient({ local: () => null, remote, box, clock });
+  const store = sysClient({ local: () => null, remote, box, clock });
   await Promise.all(Array.from({ length: 400 }, () => store.apiTokens()));
   expect(Math.min(...timeouts.slice(200))).toBeGreaterThan(sysCallMs / 2);
 });
