@@ -40,7 +40,6 @@ import { readUser, rememberUsers } from '../sql/users.ts';
 import type { ServerRow } from '../sql/views/view-types.ts';
 import { LogServer } from '../standby/network/log-server.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
-import { blockMsPerTurn } from '../tenant/limits.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
 import {
@@ -331,7 +330,6 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
   const { peer } = context.certificates;
   const load = new LoadShedder(nodeClock, config.palf.leaseMs);
   const pool = new WorkerPool({
-    blockMs: () => (load.isBusy ? blockMsPerTurn : 0),
     budget: new ResourceBudget(nodeClock, logger),
     workers: config.tenant.workerThreads,
     extraWorkers: config.tenant.dedicatedThreadsMax,

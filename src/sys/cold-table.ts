@@ -28,8 +28,9 @@ import {
 } from './cold-record.ts';
 import { clearanceMs } from './limits.ts';
 import { replaceRoles } from './role-store.ts';
+import type { Draft } from './sys-plan.ts';
 import { coldVersion } from './sys-schema.ts';
-import type { Statements, SysRow, SysSession } from './sys-session.ts';
+import type { SysRow, SysSession } from './sys-session.ts';
 
 /** Records in one page, and in one transaction. */
 const pageRecordsMax = 500;
@@ -86,9 +87,10 @@ export class ColdTable {
     if (first === undefined) return;
     if (Number(first['tenant_id']) === siteRow) this.#site = parsed<ColdSite>(first, 'note') ?? this.#site;
     if (continuesRun) return;
-    await this.#session.transaction(async statements => {
-      this.#site = { contacts: this.#site.contacts, run: await this.#nextNumber(statements) };
-      await this.#saveSite(statements);
+    this.#site = await this.#session.change(async draft => {
+      const site = { contacts: this.#site.contacts, run: await this.#nextNumber(draft) };
+      saveSite(draft, site);
+      return site;
     });
   }
 
@@ -119,16 +121,18 @@ export class ColdTable {
   }
 
   readonly #proposeAll = async (
-    statements: Statements,
+    draft: Draft,
     intents: readonly ColdIntent[],
   ): Promise<(ColdEntry | null)[]> => {
-    const roles = await statements.query(
-      `SELECT tenant_id, row FROM __obs_role LEFT JOIN __obs_cold USING (tenant_id)
+    const [first, roles] = await Promise.all([
+      this.#nextNumber(draft),
+      draft.query(
+        `SELECT tenant_id, row FROM __obs_role LEFT JOIN __obs_cold USING (tenant_id)
        WHERE tenant_id IN (SELECT value FROM json_each(?)) AND record IS NULL`,
-      JSON.stringify(intents.map(({ id }) => id)),
-    );
+        JSON.stringify(intents.map(({ id }) => id)),
+      ),
+    ]);
     const rows = new Map(roles.map(each => [Number(each['tenant_id']), parsed<RoleRow>(each, 'row')]));
-    const first = await this.#nextNumber(statements);
     const added: { id: TenantId; record: ColdRecord }[] = [];
     const entries = intents.map(intent => {
       const { id, revision } = intent;
@@ -140,11 +144,8 @@ export class ColdTable {
       return entryOf({ record, row }, record.number);
     });
     if (added.length === 0) return entries;
-    await put(statements, first, added);
-    await statements.run(
-      'INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version',
-      coldVersion,
-    );
+    this.#put(draft, added);
+    draft.write('INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version', coldVersion);
     return entries;
   };
 
@@ -172,24 +173,28 @@ export class ColdTable {
     return pages.flat().filter(({ record }) => record.isPending !== true);
   }
 
-  /** Changes the role rows of those tenants whose records stand, in one transaction. Returns the new rows. */
+  /**
+   * Changes the role rows of those tenants whose records stand, in one transaction. Returns the new rows.
+   * If a tenant changes or wakes meanwhile, the results of `change` are discarded and it is called again, so
+   * only the returned rows show what was stored.
+   */
   rewrite(
     ids: readonly TenantId[],
     change: (row: RoleRow, record: ColdRecord) => RoleRow | null,
     keepsRole = false,
   ): Promise<RoleRow[]> {
-    return this.#session.transaction(async statements => {
+    return this.#session.change(async draft => {
       const rows = new Map<TenantId, RoleRow>();
       const kept: ColdRecord[] = [];
-      for (const { record, row } of await read(statements, ids)) {
+      for (const { record, row } of await read(draft, ids)) {
         const changed = record.isPending === true ? null : change(row, record);
         if (changed === null) continue;
         const revision = row.revision + 1;
         rows.set(record.id, { ...changed, revision });
         if (keepsRole && record.revision === row.revision) kept.push({ ...record, revision });
       }
-      await replaceRoles(statements, rows);
-      await this.#replace(statements, kept);
+      replaceRoles(draft, rows);
+      this.#replace(draft, kept);
       return [...rows.values()];
     });
   }
@@ -232,9 +237,9 @@ export class ColdTable {
     return { standby: { site, end, silentMs: this.#clock.now() - (this.#askedAt.get(site) ?? this.#since) } };
   }
 
-  /** Call in the transaction that removes the tenant, before its rows go. */
-  async forget(statements: Statements, id: TenantId): Promise<void> {
-    await this.#wake(statements, [id]);
+  /** Call first in the plan that removes the tenant. */
+  async forget(draft: Draft, id: TenantId): Promise<void> {
+    await this.#wake(draft, [id]);
   }
 
   /** Call once the records that this beat does not cover are removed or doubted. */
@@ -244,7 +249,7 @@ export class ColdTable {
     const now = this.#clock.now();
     if (!hasRecords || now - this.#savedAt < contactSaveMs) return;
     this.#savedAt = now;
-    await this.#session.transaction(statements => this.#saveSite(statements));
+    await this.#session.change(draft => saveSite(draft, this.#site));
   }
 
   /** Call once the records that this archive shows as claimed are removed, and the unlisted ones flagged. */
@@ -252,7 +257,7 @@ export class ColdTable {
     const { run, checked = [] } = this.#site;
     if (run === 0 || checked.includes(key)) return;
     this.#site = { ...this.#site, checked: [...checked, key] };
-    await this.#session.transaction(statements => this.#saveSite(statements));
+    await this.#session.change(draft => saveSite(draft, this.#site));
   }
 
   #close(): Scn {
@@ -261,11 +266,8 @@ export class ColdTable {
   }
 
   /** Removes the tenants' records. A tenant that is named twice gets its record the first time. */
-  readonly #wake = async (
-    statements: Statements,
-    ids: readonly TenantId[],
-  ): Promise<(Removed | undefined)[]> => {
-    const removed = (await read(statements, ids)).map(({ record, row }) => {
+  readonly #wake = async (draft: Draft, ids: readonly TenantId[]): Promise<(Removed | undefined)[]> => {
+    const removed = (await read(draft, ids)).map(({ record, row }) => {
       const clearance = clearanceOf(record, this.#site);
       // It has not served in a role that it was given while it was cold.
       const hasServed = clearance.hasServed && row.revision === record.revision;
@@ -273,7 +275,7 @@ export class ColdTable {
         coldRoleOf(row).role === 'PRIMARY' ? { ...clearance, hasServed, time: this.#clock.wall() } : null;
       return { record, row, note };
     });
-    await this.#remove(statements, removed);
+    this.#remove(draft, removed);
     return ids.map((id, at) =>
       ids.indexOf(id) === at ? removed.find(({ record }) => record.id === id) : undefined,
     );
@@ -285,31 +287,31 @@ export class ColdTable {
       const numbers = new Map(
         records.slice(start, start + pageRecordsMax).map(each => [each.id, each.number]),
       );
-      await this.#session.transaction(async statements => {
+      await this.#session.change(async draft => {
         const changed: ColdRecord[] = [];
         const removed: Stored[] = [];
-        for (const stored of await read(statements, [...numbers.keys()])) {
+        for (const stored of await read(draft, [...numbers.keys()])) {
           if (numbers.get(stored.record.id) !== stored.record.number) continue;
           const next = change(stored);
           if (next === null) removed.push(stored);
           else changed.push(next);
         }
-        await this.#replace(statements, changed);
-        await this.#remove(statements, removed);
+        this.#replace(draft, changed);
+        this.#remove(draft, removed);
       });
     }
   }
 
-  async #replace(statements: Statements, records: readonly ColdRecord[]): Promise<void> {
+  #replace(draft: Draft, records: readonly ColdRecord[]): void {
     const rows = records.map(record => ({ id: record.id, record }));
-    if (rows.length > 0) await put(statements, await this.#nextNumber(statements), rows);
+    if (rows.length > 0) this.#put(draft, rows);
   }
 
   /**
    * A standby keeps the last heartbeat that covered it as its last contact. Earlier releases may lead once no
    * record remains.
    */
-  async #remove(statements: Statements, removed: readonly Removed[]): Promise<void> {
+  #remove(draft: Draft, removed: readonly Removed[]): void {
     if (removed.length === 0) return;
     const ends = removed.flatMap(({ record: { id, peer, end, isPending }, row: { role, epoch } }) => {
       const contact = this.#site.contacts[peer ?? ''];
@@ -317,25 +319,33 @@ export class ColdTable {
       return [[id, { lsn: end.lsn, scn: Math.max(end.scn, contact.scn), wall: contact.time, epoch }]];
     });
     if (ends.length > 0)
-      await statements.run(
+      draft.write(
         `INSERT INTO __obs_source_end SELECT value ->> 0, value ->> 1 FROM json_each(?) WHERE true
          ON CONFLICT DO UPDATE SET source_end = json_patch(source_end, excluded.source_end)
          WHERE source_end ->> 'wall' < excluded.source_end ->> 'wall'`,
         JSON.stringify(ends),
       );
     const rows = removed.map(({ record: { id }, note = null }) => ({ id, note }));
-    await put(statements, await this.#nextNumber(statements), rows);
-    await statements.run(
+    this.#put(draft, rows);
+    draft.write(
       'DELETE FROM __obs_version WHERE version = ? AND NOT EXISTS (SELECT 1 FROM __obs_cold WHERE record IS NOT NULL)',
       coldVersion,
     );
   }
 
-  #saveSite(statements: Statements): Promise<void> {
-    return put(statements, this.#site.run, [{ id: siteRow, note: this.#site }]);
+  /** Numbers the changes from `#nextNumber` on. SQL does that, so changes of different tenants never conflict. */
+  #put({ write }: Draft, rows: readonly { id: number; record?: ColdRecord; note?: Woken | null }[]): void {
+    write(
+      `INSERT OR REPLACE INTO __obs_cold
+       SELECT value ->> 'id', max(?, (SELECT coalesce(max(change), 0) + 1 FROM __obs_cold)) + key,
+         value ->> 'record', value ->> 'note'
+       FROM json_each(?)`,
+      this.#firstNumber,
+      JSON.stringify(rows),
+    );
   }
 
-  async #nextNumber({ query }: Statements): Promise<number> {
+  async #nextNumber({ query }: Draft): Promise<number> {
     const [last] = await query('SELECT max(change) AS change FROM __obs_cold');
     return Math.max(this.#firstNumber, Number(last?.['change'] ?? 0) + 1);
   }
@@ -362,24 +372,14 @@ const entryOf = ({ record, row }: Stored, change: number): ColdEntry => ({
   change,
 });
 
-async function read(statements: Statements, ids: readonly TenantId[]): Promise<Stored[]> {
-  const rows = await statements.query(
+async function read(reader: Pick<Draft, 'query'>, ids: readonly TenantId[]): Promise<Stored[]> {
+  const rows = await reader.query(
     `${withRoles} WHERE tenant_id IN (SELECT value FROM json_each(?))`,
     JSON.stringify(ids),
   );
   return rows.flatMap(row => storedOf(row) ?? []);
 }
 
-/** Numbers the changes from `first`. It is one statement, because every wake waits for the transaction. */
-async function put(
-  { run }: Statements,
-  first: number,
-  rows: readonly { id: number; record?: ColdRecord; note?: ColdSite | Woken | null }[],
-): Promise<void> {
-  await run(
-    `INSERT OR REPLACE INTO __obs_cold
-     SELECT value ->> 'id', ? + key, value ->> 'record', value ->> 'note' FROM json_each(?)`,
-    first,
-    JSON.stringify(rows),
-  );
+function saveSite({ write }: Draft, site: ColdSite): void {
+  write('INSERT OR REPLACE INTO __obs_cold VALUES (?, ?, NULL, ?)', siteRow, site.run, JSON.stringify(site));
 }

@@ -39,14 +39,14 @@ export class GroupTable {
 
   /** Stores all changes, or none if one of the rows is no longer as expected. */
   store(changes: readonly RowChange[]): Promise<boolean> {
-    return this.#session.transaction(async statements => {
+    return this.#session.change(async draft => {
       const checked: RoleWrite[] = [];
       for (const change of changes) {
-        const [found] = await statements.query(`${roles} AND name = ?`, change.expected.tenant);
+        const [found] = await draft.query(`${roles} AND name = ?`, change.expected.tenant);
         if (found === undefined || !isAsExpected(String(found['row']), change.expected)) return false;
         checked.push({ ...change, id: tenantId(Number(found['id'])) });
       }
-      await storeRoles(statements, checked);
+      await storeRoles(draft, checked);
       return true;
     });
   }

@@ -5,7 +5,8 @@
  */
 import { degradeFoldMicros, historyPerModuleMax } from '../base/limits.ts';
 import { sysTenantId, type TenantId, tenantId } from '../base/scalars.ts';
-import type { Statements, SysRow, SysSession } from './sys-session.ts';
+import type { Draft } from './sys-plan.ts';
+import type { SysRow, SysSession } from './sys-session.ts';
 
 export interface HistoryEvent {
   readonly time: number;
@@ -30,12 +31,9 @@ export interface HistoryQuery {
   readonly limit: number;
 }
 
-export async function insertHistory(
-  { run }: Statements,
-  lists: readonly (readonly NewHistoryEvent[])[],
-): Promise<undefined[]> {
+export function insertHistory({ write }: Draft, lists: readonly (readonly NewHistoryEvent[])[]): undefined[] {
   const events = lists.flat();
-  await run(
+  write(
     `INSERT OR IGNORE INTO __obs_history (uuid, time, address, tenant_id, tenant, module, event, detail)
      SELECT value ->> 'uuid', value ->> 'time', value ->> 'address', value ->> 'tenantId', value ->> 'tenant',
        value ->> 'module', value ->> 'event', value -> 'detail'
@@ -43,7 +41,7 @@ export async function insertHistory(
     JSON.stringify(events),
   );
   for (const module of new Set(events.map(each => each.module)))
-    await run(
+    write(
       `DELETE FROM __obs_history WHERE module = ?
        AND id <= (SELECT id FROM __obs_history WHERE module = ? ORDER BY id DESC LIMIT 1 OFFSET ?)`,
       module,

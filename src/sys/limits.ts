@@ -5,3 +5,6 @@
  * Together they must be shorter than `leaderAwaitedMs`, after which a failover takes a tenant for dead.
  */
 export const clearanceMs = 5_000;
+
+/** The texts, parameters and rows of changes that are sent whole. Larger ones go statement by statement. */
+export const wholeChangesBytesMax = 4_194_304;

@@ -6,8 +6,9 @@ import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
 import type { RowChange } from '../role/transition.ts';
+import type { Draft } from './sys-plan.ts';
 import { groupsVersion } from './sys-schema.ts';
-import type { Statements, SysRow, SysSession } from './sys-session.ts';
+import type { SysRow, SysSession } from './sys-session.ts';
 
 const latestOperations =
   'SELECT operation_id FROM __obs_role_journal WHERE tenant_id = ? GROUP BY operation_id ORDER BY max(begun) DESC LIMIT ?';
@@ -77,10 +78,10 @@ const comparedFields = ['revision', 'role', 'switchoverStatus', 'epoch', 'step']
 
 /** Compares and sets rows in order. The result of a write that fails is the row that it found, if any. */
 export async function storeRoles(
-  statements: Statements,
+  draft: Draft,
   writes: readonly RoleWrite[],
 ): Promise<('stored' | RoleRow | undefined)[]> {
-  const found = await statements.query(
+  const found = await draft.query(
     'SELECT tenant_id, row FROM __obs_role WHERE tenant_id IN (SELECT value FROM json_each(?))',
     JSON.stringify(writes.map(({ id }) => id)),
   );
@@ -93,17 +94,17 @@ export async function storeRoles(
     return 'stored';
   });
   const stored = writes.filter((_, index) => results[index] === 'stored');
-  await replaceRoles(statements, after);
-  await writeJournals(statements, stored);
-  if (stored.some(({ expected, next }) => next.group && !expected.group)) await markGroups(statements);
-  if (stored.some(({ expected, next }) => expected.group && !next.group)) await unmarkGroups(statements);
+  replaceRoles(draft, after);
+  writeJournals(draft, stored);
+  if (stored.some(({ expected, next }) => next.group && !expected.group)) markGroups(draft);
+  if (stored.some(({ expected, next }) => expected.group && !next.group)) unmarkGroups(draft);
   return results;
 }
 
-/** Replaces rows that this transaction has read. The caller marks any change of their groups. */
-export async function replaceRoles({ run }: Statements, rows: ReadonlyMap<TenantId, RoleRow>): Promise<void> {
+/** Replaces rows that this plan has read. The caller marks any change of their groups. */
+export function replaceRoles({ write }: Draft, rows: ReadonlyMap<TenantId, RoleRow>): void {
   if (rows.size === 0) return;
-  await run(
+  write(
     `UPDATE __obs_role SET revision = value ->> '$[1].revision', role = value ->> '$[1].role',
        switchover_status = value ->> '$[1].switchoverStatus', epoch = value ->> '$[1].epoch',
        step = value ->> '$[1].step', row = value ->> 1
@@ -112,26 +113,29 @@ export async function replaceRoles({ run }: Statements, rows: ReadonlyMap<Tenant
   );
 }
 
-/** Call in the transaction that stores a member's row. */
-export async function markGroups({ run }: Statements): Promise<void> {
-  await run('INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version', groupsVersion);
+/** Call in the plan that stores a member's row. */
+export function markGroups({ write }: Draft): void {
+  write('INSERT INTO __obs_version SELECT ? EXCEPT SELECT version FROM __obs_version', groupsVersion);
 }
 
 /** Lets earlier releases in again, once the last member has gone. */
-export async function unmarkGroups({ query, run }: Statements): Promise<void> {
-  if ((await query('SELECT 1 FROM __obs_version WHERE version = ?', groupsVersion)).length === 0) return;
-  const members = await query("SELECT 1 FROM __obs_role WHERE row ->> '$.group.name' IS NOT NULL LIMIT 1");
-  if (members.length === 0) await run('DELETE FROM __obs_version WHERE version = ?', groupsVersion);
+export function unmarkGroups({ write }: Draft): void {
+  // CASE avoids the scan of all roles at a site without groups.
+  write(
+    `DELETE FROM __obs_version WHERE CASE WHEN version = ?
+     THEN NOT EXISTS (SELECT 1 FROM __obs_role WHERE row ->> '$.group.name' IS NOT NULL) END`,
+    groupsVersion,
+  );
 }
 
 /**
  * The key is (operation, site, step). A repeat overwrites its entry in place. The oldest operations are
  * deleted, unless all entries belong to the one that is running.
  */
-async function writeJournals({ run }: Statements, writes: readonly JournalWrite[]): Promise<undefined[]> {
+function writeJournals({ write }: Draft, writes: readonly JournalWrite[]): undefined[] {
   const entries = writes.flatMap(({ id, journal }) => journal.map(entry => [id, entry]));
   if (entries.length > 0)
-    await run(
+    write(
       `INSERT INTO __obs_role_journal (tenant_id, operation_id, site, step, begun, entry)
        SELECT value ->> 0, value ->> '$[1].operationId', value ->> '$[1].site', value ->> '$[1].step',
          (SELECT coalesce(max(begun), 0) + 1 FROM __obs_role_journal WHERE tenant_id = value ->> 0) + key,
@@ -144,7 +148,7 @@ async function writeJournals({ run }: Statements, writes: readonly JournalWrite[
     journal.some(({ operationId }) => operationId !== expected?.operation?.id),
   );
   if (grown.length > 0)
-    await run(
+    write(
       `DELETE FROM __obs_role_journal WHERE (tenant_id, operation_id) IN (
          SELECT tenant_id, operation_id FROM (
            SELECT tenant_id, operation_id,

@@ -1,21 +1,34 @@
 /**
  * A session of the root service in the sys tenant. Changes run in order, and each is durable when its promise
- * resolves. Those that wait during a commit share the next one, each under a savepoint. Queries do not queue
- * behind them. The session closes when the leadership ends, so work that comes later is told to go to the
- * next leader.
+ * resolves. Those that wait during a commit share the next one. Queries do not queue behind them. The session
+ * closes when the leadership ends, so work that comes later is told to go to the next leader.
+ *
+ * A group of plans (`sys-plan.ts`) and single statements is sent to the worker whole. If that fails, or if the
+ * group has a `transaction`, the session holds the writer and runs each change under a savepoint. Every
+ * statement then takes a turn of the event loop, so frequent changes should be plans.
  *
  * Must never report the outcome of a change, even a refusal, before its group has committed: it may rest on
  * an earlier change of that group.
  */
-import { assert, must } from '../base/assert.ts';
+import { must } from '../base/assert.ts';
 import type { Cell } from '../base/cell.ts';
 import { coalesced } from '../base/coalesced.ts';
 import { ObError } from '../base/errors.ts';
-import { sysRowsMax } from '../base/limits.ts';
+import { sysCallMs } from '../base/limits.ts';
 import type { TenantId } from '../base/scalars.ts';
-import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
+import type { EngineSession, StatementRequest, StatementResult, TenantEngine } from '../tenant/engine.ts';
+import { wholeChangesBytesMax } from './limits.ts';
+import {
+  type Draft,
+  type Drafted,
+  drafted,
+  type Plan,
+  type SysRow,
+  sysRows,
+  sysStatement,
+} from './sys-plan.ts';
 
-export type SysRow = Readonly<Record<string, Cell>>;
+export type { SysRow };
 
 /** Tenants whose rows are read in one query. */
 const tenantsPerQueryMax = 500;
@@ -23,10 +36,11 @@ const tenantsPerQueryMax = 500;
 /** Changes in one commit. The first of them waits for the statements of all. */
 const changesPerCommitMax = 64;
 
-interface Change {
-  readonly work: (statements: Statements) => Promise<unknown>;
-  readonly isOneStatement: boolean;
-}
+/** The value of a `statement` is the number of rows that it changed. */
+type Change =
+  | { readonly plan: Plan<unknown> }
+  | { readonly statement: StatementRequest }
+  | { readonly work: (statements: Statements) => Promise<unknown> };
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
@@ -46,18 +60,13 @@ export class SysSession {
 
   constructor(engine: TenantEngine) {
     this.#engine = engine;
-    this.#writer = engine.openSession({ internal: true, urgent: true });
+    this.#writer = engine.openSession({ internal: true });
   }
 
   /** Sees every change that has resolved, and none that is not committed. */
   async query(sql: string, ...parameters: Cell[]): Promise<SysRow[]> {
     this.#mustBeOpen();
-    const reader = this.#engine.openSession({ internal: true });
-    try {
-      return await statementsOf(reader).query(sql, ...parameters);
-    } finally {
-      await reader.close();
-    }
+    return sysRows(await this.#read(sysStatement(sql, parameters)));
   }
 
   /** The rows of these tenants, or of all. */
@@ -87,24 +96,26 @@ export class SysSession {
   }
 
   run(sql: string, ...parameters: Cell[]): Promise<number> {
-    return this.#holdReads(
-      'all',
-      this.#submit(({ run }) => run(sql, ...parameters), true),
-    );
+    return this.#holdReads('all', this.#submit({ statement: sysStatement(sql, parameters) }));
   }
 
   /** Commits all of `work`'s statements or none. `work` must not catch the error of a statement. */
   transaction<Value>(work: (statements: Statements) => Promise<Value>): Promise<Value> {
-    return this.#holdReads('all', this.#submit(work, false));
+    return this.#holdReads('all', this.#submit({ work }));
+  }
+
+  /** Commits all of the plan's writes or none. Resolves with the value of the run that was committed. */
+  change<Value>(plan: Plan<Value>): Promise<Value> {
+    return this.#holdReads('all', this.#submit({ plan }));
   }
 
   /**
-   * As `transaction`, but one call of `work` takes all the items that wait for it, and returns a result for
-   * each. An item may overtake other changes that have not resolved. Of the rows that `rowsOf` reads, it must
-   * change only those of `tenant`, or none if that is null.
+   * As `change`, but one call of `work` takes all the items that wait for it, and returns a result for each.
+   * An item may overtake other changes that have not resolved. Of the rows that `rowsOf` reads, it must change
+   * only those of `tenant`, or none if that is null.
    */
   async batched<Item, Result>(
-    work: (statements: Statements, items: readonly Item[]) => Promise<Result[]>,
+    work: (draft: Draft, items: readonly Item[]) => Result[] | Promise<Result[]>,
     item: Item,
     tenant: TenantId | null,
   ): Promise<Result> {
@@ -115,10 +126,11 @@ export class SysSession {
       const close = (): void => {
         if (this.#batches.get(work)?.items === items) this.#batches.delete(work);
       };
-      const results = this.#submit(statements => {
+      const plan: Plan<Result[]> = draft => {
         close();
-        return work(statements, items);
-      }, false);
+        return work(draft, items);
+      };
+      const results = this.#submit<Result[]>({ plan });
       batch = { items, results: results.finally(close) };
       this.#batches.set(work, batch);
     }
@@ -147,12 +159,17 @@ export class SysSession {
     throw new ObError('OBS_TENANT_NOT_LEADER', { tenant: 'sys', leader, node: null });
   }
 
-  async #submit<Value>(
-    work: (statements: Statements) => Promise<Value>,
-    isOneStatement: boolean,
-  ): Promise<Value> {
+  readonly #read = async (request: StatementRequest): Promise<StatementResult> => {
+    const reader = this.#engine.openSession({ internal: true });
+    try {
+      return await reader.execute(request);
+    } finally {
+      await reader.close();
+    }
+  };
+
+  async #submit<Value>(change: Change): Promise<Value> {
     this.#mustBeOpen();
-    const change = { work, isOneStatement };
     const committed = this.#commit(change);
     this.#settled = committed.catch(() => {});
     const outcome = must((await committed).get(change), 'the outcome of a change');
@@ -162,14 +179,44 @@ export class SysSession {
 
   /** If this rejects, its error is the outcome of every change in the group. */
   async #commitGroup(group: readonly Change[]): Promise<ReadonlyMap<Change, Outcome>> {
+    const [first] = group;
+    if (group.length === 1 && first !== undefined && 'statement' in first)
+      return new Map([[first, { value: await runChange(this.#writer, first) }]]);
+    return (await this.#commitWhole(group)) ?? this.#commitStepwise(group);
+  }
+
+  /**
+   * All plans read the committed rows at once. Each one's guards follow the writes of the plans before it, so
+   * a conflict within the group is found like any other. Resolves with undefined if nothing was changed.
+   */
+  async #commitWhole(group: readonly Change[]): Promise<ReadonlyMap<Change, Outcome> | undefined> {
+    const changes = group.filter(change => 'plan' in change || 'statement' in change);
+    if (changes.length < group.length) return undefined;
+    const draftOf = async (change: (typeof changes)[number]): Promise<Drafted<unknown>> =>
+      'plan' in change
+        ? drafted(change.plan, this.#read)
+        : { value: 0, guards: [], writes: [change.statement] };
+    const settled = await Promise.allSettled(changes.map(draftOf));
+    const drafts = settled.flatMap(each => (each.status === 'fulfilled' ? each.value : []));
+    // A plan's error may rest on rows that are outdated. It is reported if the next run throws it again.
+    if (drafts.length < group.length) return undefined;
+    const statements = drafts.flatMap(({ guards, writes }) => [...guards, ...writes]);
+    const whole = { statements, bytesMax: wholeChangesBytesMax, waitMs: sysCallMs };
+    const results = await this.#writer.executeWhole(whole);
+    if (results === undefined) return undefined;
+    const resultOf = new Map(statements.map((statement, index) => [statement, results[index]]));
+    const valueOf = (change: Change, index: number): unknown =>
+      'statement' in change ? changedRows(resultOf.get(change.statement)) : drafts[index]?.value;
+    return new Map(group.map((change, index) => [change, { value: valueOf(change, index) }]));
+  }
+
+  async #commitStepwise(group: readonly Change[]): Promise<ReadonlyMap<Change, Outcome>> {
     const writer = this.#writer;
-    const statements = statementsOf(writer);
     const only = group.length === 1 ? group[0] : undefined;
-    if (only?.isOneStatement === true) return new Map([[only, { value: await only.work(statements) }]]);
     const outcomes = new Map<Change, Outcome>();
     await writer.begin('write');
     try {
-      if (only !== undefined) outcomes.set(only, { value: await only.work(statements) });
+      if (only !== undefined) outcomes.set(only, { value: await runChange(writer, only) });
       else for (const change of group) outcomes.set(change, await underSavepoint(writer, change));
       await writer.commit();
       return outcomes;
@@ -184,11 +231,11 @@ export class SysSession {
  * Throws if the transaction cannot continue. COMMIT releases the savepoints, and ROLLBACK TO finds the newest
  * one.
  */
-async function underSavepoint(writer: EngineSession, { work }: Change): Promise<Outcome> {
+async function underSavepoint(writer: EngineSession, change: Change): Promise<Outcome> {
   const statements = statementsOf(writer);
   await statements.run('SAVEPOINT change');
   try {
-    return { value: await work(statements) };
+    return { value: await runChange(writer, change) };
   } catch (error) {
     // With a notice, the error may be the change's own, and the next statement throws the reason that applies
     // to all.
@@ -198,21 +245,23 @@ async function underSavepoint(writer: EngineSession, { work }: Change): Promise<
   }
 }
 
+async function runChange(writer: EngineSession, change: Change): Promise<unknown> {
+  if ('work' in change) return change.work(statementsOf(writer));
+  if ('statement' in change) return changedRows(await writer.execute(change.statement));
+  const { value, writes } = await drafted(change.plan, request => writer.execute(request));
+  for (const write of writes) await writer.execute(write);
+  return value;
+}
+
 function statementsOf(session: EngineSession): Statements {
   return {
-    async query(sql, ...parameters) {
-      const result = await session.execute({ sql, parameters, rowsMax: sysRowsMax });
-      assert(result.kind === 'rows', 'a query of the sys tenant has rows');
-      return result.rows.map(row =>
-        Object.fromEntries(result.columns.map((column, index) => [column.name, row[index] ?? null])),
-      );
-    },
-    async run(sql, ...parameters) {
-      const result = await session.execute({ sql, parameters, rowsMax: sysRowsMax });
-      return result.kind === 'done' ? result.changes : 0;
-    },
+    query: async (sql, ...parameters) => sysRows(await session.execute(sysStatement(sql, parameters))),
+    run: async (sql, ...parameters) => changedRows(await session.execute(sysStatement(sql, parameters))),
   };
 }
+
+const changedRows = (result: StatementResult | undefined): number =>
+  result?.kind === 'done' ? result.changes : 0;
 
 export interface Statements {
   readonly query: (sql: string, ...parameters: Cell[]) => Promise<SysRow[]>;

@@ -25,6 +25,7 @@ import {
 } from './history-table.ts';
 import { followerRoutes, isSameLogin, routeFromJson, routeToJson } from './peer-route.ts';
 import { markGroups, SysRoleStore, unmarkGroups } from './role-store.ts';
+import type { Draft } from './sys-plan.ts';
 import {
   coldVersion,
   enrolledVersion,
@@ -33,7 +34,7 @@ import {
   sysMigrations,
   tenantTables,
 } from './sys-schema.ts';
-import { type Statements, type SysRow, SysSession } from './sys-session.ts';
+import { type SysRow, SysSession } from './sys-session.ts';
 import type {
   KnownFollower,
   RoleSummary,
@@ -134,7 +135,7 @@ export class SysTables implements SysStore {
   }
 
   async addTenant(tenant: Omit<StoredTenant, 'id' | 'status'>): Promise<StoredTenant> {
-    return this.#session.transaction(async ({ query, run }) => {
+    return this.#session.change(async ({ query, write }) => {
       const [taken] = await query('SELECT * FROM __obs_tenant WHERE name = ?', tenant.name);
       // A repeat of a call whose answer was lost.
       const isOwn = taken?.['incarnation'] === tenant.incarnation && taken['status'] === 'CREATING';
@@ -143,7 +144,7 @@ export class SysTables implements SysStore {
       // This is not max(id). A dropped tenant's id is never reused, as its directory may not be removed yet.
       const [last] = await query("SELECT seq AS id FROM sqlite_sequence WHERE name = '__obs_tenant'");
       const id = tenantId(Math.max(firstUserTenant, Number(last?.['id'] ?? 0) + 1));
-      await run(
+      write(
         "INSERT INTO __obs_tenant (id, name, incarnation, status, create_time, page_bytes) VALUES (?, ?, ?, 'CREATING', ?, ?)",
         id,
         tenant.name,
@@ -169,23 +170,20 @@ export class SysTables implements SysStore {
   }
 
   async removeTenant(id: TenantId): Promise<void> {
-    await this.#session.transaction(async statements => {
-      await this.cold.forget(statements, id);
+    await this.#session.change(async draft => {
+      await this.cold.forget(draft, id);
       for (const table of tenantTables) {
-        await statements.run(
-          `DELETE FROM ${table} WHERE ${table === '__obs_tenant' ? 'id' : 'tenant_id'} = ?`,
-          id,
-        );
+        draft.write(`DELETE FROM ${table} WHERE ${table === '__obs_tenant' ? 'id' : 'tenant_id'} = ?`, id);
       }
-      await unmarkGroups(statements);
+      unmarkGroups(draft);
     });
   }
 
   // --- roles ---
 
   async insertRole(id: TenantId, row: RoleRow): Promise<void> {
-    await this.#session.transaction(async statements => {
-      await statements.run(
+    await this.#session.change(draft => {
+      draft.write(
         'INSERT OR REPLACE INTO __obs_role (tenant_id, revision, role, switchover_status, epoch, step, row) VALUES (?, ?, ?, ?, ?, ?, ?)',
         id,
         row.revision,
@@ -195,7 +193,7 @@ export class SysTables implements SysStore {
         row.step,
         JSON.stringify(row),
       );
-      if (row.group !== undefined) await markGroups(statements);
+      if (row.group !== undefined) markGroups(draft);
     });
   }
 
@@ -422,32 +420,23 @@ const storedTenant = (row: SysRow): StoredTenant => ({
   pageBytes: Number(row['page_bytes']),
 });
 
-async function insertEvents(
-  { run }: Statements,
-  events: readonly (StoredEvent & { id: TenantId })[],
-): Promise<undefined[]> {
-  await run(
+function insertEvents({ write }: Draft, events: readonly (StoredEvent & { id: TenantId })[]): undefined[] {
+  write(
     `INSERT INTO __obs_event (tenant_id, time, module, event, detail)
      SELECT value ->> 'id', value ->> 'time', value ->> 'module', value ->> 'event', value -> 'detail'
      FROM json_each(?) ORDER BY key`,
     JSON.stringify(events),
   );
-  await run('DELETE FROM __obs_event WHERE id <= (SELECT max(id) FROM __obs_event) - ?', sysEventsMax);
+  write('DELETE FROM __obs_event WHERE id <= (SELECT max(id) FROM __obs_event) - ?', sysEventsMax);
   return [];
 }
 
 /** Takes each tenant's encrypted source in hexadecimal, or null to remove it. */
-async function storeSources(
-  { run }: Statements,
-  sources: readonly [TenantId, string | null][],
-): Promise<undefined[]> {
+function storeSources({ write }: Draft, sources: readonly [TenantId, string | null][]): undefined[] {
   const json = JSON.stringify([...new Map(sources)]);
   if (sources.some(([, hex]) => hex === null))
-    await run(
-      'DELETE FROM __obs_restore_source WHERE tenant_id IN (SELECT value ->> 0 FROM json_each(?))',
-      json,
-    );
-  await run(
+    write('DELETE FROM __obs_restore_source WHERE tenant_id IN (SELECT value ->> 0 FROM json_each(?))', json);
+  write(
     `INSERT OR REPLACE INTO __obs_restore_source (tenant_id, sealed)
      SELECT value ->> 0, unhex(value ->> 1) FROM json_each(?) WHERE value ->> 1 IS NOT NULL`,
     json,

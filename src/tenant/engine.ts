@@ -76,9 +76,14 @@ export interface StatementRequest {
   readonly hidesRowid?: boolean;
 }
 
-/** The statements between a BEGIN and a COMMIT that a client has sent together. */
+export interface WholeStatement extends StatementRequest {
+  /** The transaction commits only if this query returns exactly these rows. */
+  readonly expectedRows?: readonly (readonly Cell[])[];
+}
+
+/** The statements between a BEGIN and a COMMIT, sent together. */
 export interface WholeTransaction {
-  readonly statements: readonly StatementRequest[];
+  readonly statements: readonly WholeStatement[];
   /** The limit for all texts, parameters and results. */
   readonly bytesMax: number;
   /** How long it waits for the writer. */
@@ -204,8 +209,6 @@ export interface BeginOptions {
 export interface SessionOptions {
   /** An internal session (users, grants) may access the tables that are hidden from clients. */
   readonly internal?: boolean;
-  /** A busy server's event loop waits briefly for the statements of its write transactions. */
-  readonly urgent?: boolean;
   /** A write transaction that is idle for longer is rolled back, and the session's next call fails. */
   readonly idleInTransactionMs?: number;
   /** The default for `StatementRequest.weak`. */

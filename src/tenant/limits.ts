@@ -89,8 +89,6 @@ export const writersWaitingMax = 65_536;
  * to the event loop.
  */
 export const ungatheredMessagesMax = 32;
-/** How long a busy server blocks for urgent steps in one turn of the event loop. It is far below a lease. */
-export const blockMsPerTurn = 40;
 /** This many reads go to an idle worker at once, so that it runs them while the event loop decodes more. */
 export const readsGatheredMax = 8;
 /** Statements that may share one SQLite commit. */

@@ -22,6 +22,7 @@ import type {
   RowStream,
   StatementDescription,
   StatementResult,
+  WholeStatement,
 } from './engine.ts';
 import type { RewindRecord } from './rewind-record.ts';
 import type { WorkerLoad } from './isolation/load-meter.ts';
@@ -171,7 +172,12 @@ export interface WorkerOperations {
     request: {
       session: SessionHandle;
       foreignKeys: boolean;
-      whole?: { readonly statements: readonly Statement[]; readonly bytesMax: number };
+      whole?: {
+        readonly statements: readonly Statement[];
+        /** By statement. */
+        readonly expectedRows: readonly WholeStatement['expectedRows'][];
+        readonly bytesMax: number;
+      };
     };
     answer: readonly StatementResult[];
   };

@@ -288,16 +288,19 @@ export class ColdRoles {
     const asked = new Map(tenants.map(each => [each.token, each]));
     await view.refresh();
     const ids = [...view.entries.values()].flatMap(each => (asked.has(each.token) ? each.id : []));
-    const tokens: string[] = [];
-    await table.rewrite(ids, (row, record) => {
+    const tokens = new Set<string>();
+    // A new row counts only once it is stored: its tenant may wake first.
+    const offered = new Map<string, string>();
+    const stored = await table.rewrite(ids, (row, record) => {
       const request = asked.get(record.token);
       if (request === undefined || record.peer !== site) return null;
       const start = { epoch: request.epoch, site, cut: record.end };
       const next = given(row, request.oldEpoch, start, address);
-      if (hasGiven(next ?? row, start)) tokens.push(record.token);
+      if (hasGiven(row, start)) tokens.add(record.token);
+      else if (next !== null && hasGiven(next, start)) offered.set(row.tenant, record.token);
       return next;
     });
-    return tokens;
+    return [...tokens, ...stored.flatMap(({ tenant }) => offered.get(tenant) ?? [])];
   }
 
   /** Returns the tokens that `peer` has given. */

@@ -17,7 +17,7 @@ export class WorkerSignals {
   readonly memory: SharedArrayBuffer;
   readonly #words: BigInt64Array;
 
-  constructor(memory = new SharedArrayBuffer(24)) {
+  constructor(memory = new SharedArrayBuffer(16)) {
     this.memory = memory;
     this.#words = new BigInt64Array(memory);
   }
@@ -37,19 +37,6 @@ export class WorkerSignals {
 
   get allowsLong(): boolean {
     return Atomics.load(this.#words, 1) === 1n;
-  }
-
-  /** The worker has sent the last reply to a message. */
-  finish(): void {
-    Atomics.add(this.#words, 2, 1n);
-    Atomics.notify(this.#words, 2);
-  }
-
-  /** Blocks the thread until the worker has finished more than `count` messages, for about `ms` at most. */
-  awaitFinish(count: number, ms: number): void {
-    // The worker may not have counted or announced its previous message yet.
-    for (let seen = Atomics.load(this.#words, 2); seen <= count; seen = Atomics.load(this.#words, 2))
-      if (Atomics.wait(this.#words, 2, seen, ms) === 'timed-out') return;
   }
 }
 

@@ -222,11 +222,14 @@ export class TenantSession implements EngineSession {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#transaction.stopWaiting(this.#closedError());
-    this.#cancelWait?.(this.#closedError());
-    this.interrupt(this.#closedError());
-    // The running call finishes first; its own caller receives any failure.
-    if (this.#busy) await new Promise<void>(resolve => this.#waiting.push(resolve));
+    // An error is costly to create, and most sessions close with no call to receive one.
+    this.#transaction.stopWaiting(() => this.#closedError());
+    if (this.#busy) {
+      this.#cancelWait?.(this.#closedError());
+      this.interrupt(this.#closedError());
+      // The running call finishes first; its own caller receives any failure.
+      await new Promise<void>(resolve => this.#waiting.push(resolve));
+    }
     this.#closeStream();
     if (this.inTransaction) await this.#transaction.rollback().catch(() => undefined);
     this.#host.forget(this);

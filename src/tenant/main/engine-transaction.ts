@@ -66,7 +66,6 @@ export class EngineTransaction {
   readonly #host: TransactionHost;
   readonly #session: SessionHandle;
   readonly #internal: boolean;
-  readonly #urgent: boolean;
   readonly #idleMs: number;
   #open: Open | undefined;
   /** The error for the client's next call, if the engine ended its transaction. */
@@ -74,13 +73,12 @@ export class EngineTransaction {
   #idleTimer: Timer | undefined;
   #committing = false;
   #cancelWait: ((error: ObError) => void) | undefined;
-  #closedBy: ObError | undefined;
+  #closedBy: (() => ObError) | undefined;
 
   constructor(host: TransactionHost, session: SessionHandle, options: SessionOptions) {
     this.#host = host;
     this.#session = session;
     this.#internal = options.internal ?? false;
-    this.#urgent = options.urgent ?? false;
     this.#idleMs = options.idleInTransactionMs ?? host.limits.idleInTransactionMs;
   }
 
@@ -287,7 +285,7 @@ export class EngineTransaction {
         pending.settle(settled);
       };
       const holdsWriter = open.kind === 'write';
-      host.channel.send('step', request, { settle, limit, holdsWriter, isUrgent: this.#urgent });
+      host.channel.send('step', request, { settle, limit, holdsWriter });
     });
   }
 
@@ -308,7 +306,8 @@ export class EngineTransaction {
     let mayHaveCommitted = false;
     try {
       return await this.#inSharedTurn(transaction.waitMs, async () => {
-        const whole = { statements, bytesMax: transaction.bytesMax };
+        const expectedRows = transaction.statements.map(each => each.expectedRows);
+        const whole = { statements, expectedRows, bytesMax: transaction.bytesMax };
         return this.#sendBatched({ session: this.#session, foreignKeys, whole }, () => {
           mayHaveCommitted = true;
         });
@@ -357,10 +356,10 @@ export class EngineTransaction {
   /** Calls `send`, which must not throw, once the writer is free, unless the transaction or session ended. */
   #inSharedTurn<Value>(waitMs: number, send: () => Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
-      if (this.#closedBy !== undefined) throw this.#closedBy;
+      if (this.#closedBy !== undefined) throw this.#closedBy();
       this.#host.refuseWrites();
       const grant = () => {
-        const ending = this.#closedBy ?? this.#notice;
+        const ending = this.#closedBy?.() ?? this.#notice;
         if (ending === undefined) resolve(send());
         else reject(ending);
       };
@@ -393,11 +392,7 @@ export class EngineTransaction {
         };
         pipeline.settle(settled.sequence, { release, undone: reject }, true);
       };
-      channel.send(
-        'commit',
-        { session: this.#session, isFinal },
-        { settle, holdsWriter: true, isUrgent: this.#urgent },
-      );
+      channel.send('commit', { session: this.#session, isFinal }, { settle, holdsWriter: true });
       if (isFinal) open.turn.release();
     });
   }
@@ -434,10 +429,10 @@ export class EngineTransaction {
   }
 
   /** The session is closing: ends a wait for the writer, and any later one. */
-  stopWaiting(reason: ObError): void {
+  stopWaiting(reason: () => ObError): void {
     this.#closedBy = reason;
     this.stopIdleTimer();
-    this.#cancelWait?.(reason);
+    this.#cancelWait?.(reason());
   }
 
   startIdleTimer(): void {
@@ -461,7 +456,7 @@ export class EngineTransaction {
 
   #writerTurn(waitMs: number): Promise<WriterTurn> {
     return new Promise((resolve, reject) => {
-      if (this.#closedBy !== undefined) throw this.#closedBy;
+      if (this.#closedBy !== undefined) throw this.#closedBy();
       this.#cancelWait = error => {
         turn.release();
         reject(error);

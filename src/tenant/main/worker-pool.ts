@@ -53,8 +53,6 @@ export interface WorkerPoolOptions {
   readonly clock?: Clock;
   /** Without it, any number of databases may be open. */
   readonly budget?: ResourceBudget;
-  /** How long one turn of the event loop may block for urgent steps. By default it never does. */
-  readonly blockMs?: () => number;
   /** Called once, when a worker exits, fails or is stuck. */
   readonly onFatal: (error: Error) => void;
 }
@@ -76,8 +74,6 @@ export interface Settler<Value> {
   readonly limit?: StatementLimit | undefined;
   /** Other writers wait for this request, so it does not wait for other requests. */
   readonly holdsWriter?: boolean;
-  /** It is a step of a session with `SessionOptions.urgent`. */
-  readonly isUrgent?: boolean;
 }
 
 export interface Captured {
@@ -126,10 +122,6 @@ interface Line extends PlacedWorker {
   longTenant: TenantHandle | undefined;
   /** Counts the messages sent and the long statements begun. */
   progress: number;
-  /** Counts the messages that the worker has finished. */
-  finished: number;
-  /** The latest urgent step, until it is answered. */
-  urgentStep: number | undefined;
   isStopped: boolean;
 }
 
@@ -139,13 +131,10 @@ export class WorkerPool {
   readonly #placement: Placement<Line>;
   readonly #clock: Clock;
   readonly #stuckMs: number | undefined;
-  readonly #blockMs: () => number;
   readonly #pending = new AwaitedReplies<Settler<never>>();
   readonly #captured = new Map<TenantHandle, (captured: Captured) => void>();
   readonly #corrupt = new Map<TenantHandle, (error: ObError) => void>();
   readonly #onFatal: (error: Error) => void;
-  /** When blocking must end, if this turn of the event loop has blocked. */
-  #blockDeadline: number | undefined;
   #nextTenant: TenantHandle = 1;
   #failed = false;
   #closed = false;
@@ -159,7 +148,6 @@ export class WorkerPool {
     this.#onFatal = options.onFatal;
     this.#clock = options.clock ?? nodeClock;
     this.#stuckMs = options.stuckMs;
-    this.#blockMs = options.blockMs ?? (() => 0);
     this.#placement = new Placement({
       clock: this.#clock,
       workers: options.workers,
@@ -240,14 +228,11 @@ export class WorkerPool {
       longRequest: 0,
       longTenant: undefined,
       progress: 0,
-      finished: 0,
-      urgentStep: undefined,
       isStopped: false,
     };
     port.on('message', (flat: FlatMessage) => {
       const { finished, replies } = unflattenReplies(flat);
       if (finished) {
-        line.finished += 1;
         line.busySinceMs = undefined;
         line.longTenant = undefined;
       }
@@ -255,7 +240,6 @@ export class WorkerPool {
       // The worker continues while the responses are written.
       this.#postIfUrgent(line, 1);
       this.#flush(line);
-      if (this.#blockMs() > 0) afterMicrotasks(() => this.#awaitUrgentStep(line));
     });
     worker.on('error', error => this.#fail(error instanceof Error ? error : new Error(String(error))));
     worker.on('exit', code => {
@@ -304,7 +288,6 @@ export class WorkerPool {
     else line.outgoing.push({ ...request, kind, id, tenant } as unknown as WorkerRequest);
     line.hasWrites ||= kind === 'write' || kind === 'transaction';
     line.holdsWriter ||= settler.holdsWriter === true;
-    if (settler.isUrgent === true) line.urgentStep = id;
     if (tenant === line.longTenant && kind === 'read') sendOvertaking(line, line.outgoing.length - 1);
     this.#flush(line);
   }
@@ -326,21 +309,6 @@ export class WorkerPool {
         this.#post(line);
       });
     });
-  }
-
-  /**
-   * A reply that arrives before the port's listener returns is delivered in the same turn of the event loop.
-   * Otherwise each statement costs a turn. On a busy server, a transaction of the sys tenant would then take
-   * seconds, and all wakes and role changes wait for it.
-   */
-  #awaitUrgentStep(line: Line): void {
-    if (line.urgentStep === undefined || line.longTenant !== undefined) return;
-    this.#postIfUrgent(line, readsGatheredMax);
-    if (line.busySinceMs === undefined) return;
-    const now = this.#clock.now();
-    if (this.#blockDeadline === undefined) setImmediate(() => (this.#blockDeadline = undefined));
-    this.#blockDeadline ??= now + this.#blockMs();
-    if (now < this.#blockDeadline) line.signals.awaitFinish(line.finished, this.#blockDeadline - now);
   }
 
   #postIfUrgent(line: Line, readsMin: number): void {
@@ -377,7 +345,6 @@ export class WorkerPool {
         continue;
       }
       const settler = this.#pending.take(reply.id);
-      if (reply.id === line.urgentStep) line.urgentStep = undefined;
       if (reply.kind === 'answer') {
         settler.settle({ kind: 'answer', sequence: reply.sequence, value: reply.value as never });
       } else {

@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isObError, ObError } from '../../base/errors.ts';
-import type { StatementResult } from '../engine.ts';
+import type { StatementResult, WholeStatement } from '../engine.ts';
 import { withDeadline } from '../isolation/interrupt-check.ts';
 import { readSetCompareMsMax, shortTransactionMsMax } from '../limits.ts';
 import { statementError } from '../sqlite-errors.ts';
@@ -33,18 +33,27 @@ const takenKinds: ReadonlySet<StatementKind> = new Set(['read', 'with', 'write',
 export const conflict = (why = 'data that it used has changed'): ObError =>
   new ObError('OBS_TENANT_SERIALIZATION', { why });
 
+/** Throws OBS_TENANT_SERIALIZATION if rows are expected, and the result has others. */
+export function mustHaveRows(result: StatementResult, expected: WholeStatement['expectedRows']): void {
+  if (expected === undefined) return;
+  if (result.kind !== 'rows' || !isDeepStrictEqual(result.rows, expected)) throw conflict();
+}
+
 /** The writer must be in a transaction during every call, and the caller rolls back after a failure. */
 export class ShortTransaction {
   readonly #writer: SqlConnection;
   readonly #steps: Step[] = [];
   /** The room that is left for texts, parameters and results. */
   #bytes: number;
+  readonly #isTimed: boolean;
   #ms = 0;
   #schemaVersion: number | undefined;
 
-  constructor(writer: SqlConnection, bytesMax: number) {
+  /** Unless `isTimed`, it also takes slow statements. */
+  constructor(writer: SqlConnection, bytesMax: number, isTimed = true) {
     this.#writer = writer;
     this.#bytes = bytesMax;
+    this.#isTimed = isTimed;
   }
 
   get length(): number {
@@ -61,15 +70,16 @@ export class ShortTransaction {
     if (room < 0 || !takenKinds.has(kind) || ((given.pragmas ?? 0) & deferForeignKeysBit) !== 0) return null;
     const statement = { ...given, bytesMax: room };
     const before = process.threadCpuUsage();
-    const step = unlessFailing(shortTransactionMsMax, () => {
+    const msMax = this.#isTimed ? shortTransactionMsMax : Number.POSITIVE_INFINITY;
+    const step = unlessFailing(msMax, () => {
       const prepared = this.#writer.statement(statement.sql, kind, statement.plannedFor);
-      if (prepared.mayRunLong(bindable(statement.parameters))) return undefined;
+      if (this.#isTimed && prepared.mayRunLong(bindable(statement.parameters))) return undefined;
       return { statement, prepared, result: this.#run(prepared, statement), hidesRowid };
     });
     if (step === undefined) return null;
     const { user, system } = process.threadCpuUsage(before);
     const [ms, bytes] = [this.#ms + (user + system) / 1_000, room - resultBytes(step.result)];
-    if (ms > shortTransactionMsMax || bytes < 0) return null;
+    if (ms > msMax || bytes < 0) return null;
     [this.#ms, this.#bytes] = [ms, bytes];
     this.#schemaVersion ??= this.#writer.schemaVersion;
     this.#steps.push(step);

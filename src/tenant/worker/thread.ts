@@ -146,7 +146,6 @@ port.on('message', (message: FlatMessage | OvertakingReads) => {
   if (!queue.isEmpty) replies.push({ kind: 'backlog' });
   isServing = false;
   send(true);
-  signals.finish();
 });
 
 reply({ kind: 'started' });

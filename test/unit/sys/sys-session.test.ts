@@ -2,10 +2,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
 import { tenantId } from '../../../src/base/scalars.ts';
+import { wholeChangesBytesMax } from '../../../src/sys/limits.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
-import { WorkerSignals } from '../../../src/tenant/isolation/interrupt-check.ts';
-import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
 import { outcomeOf, TenantSite } from '../../support/tenant-site.ts';
 import { until } from '../../support/wait.ts';
 
@@ -89,9 +87,9 @@ test('a query passes an unfinished change, but the rows of one tenant wait for i
 
 test('the rows of a tenant wait for its own batched change, but not for that of another', async () => {
   const resumed = Promise.withResolvers<void>();
-  const work = async ({ run }, ids) => {
+  const work = async ({ write }, ids) => {
     await resumed.promise;
-    return [await run('INSERT INTO t VALUES (?)', ids[0])];
+    return [write('INSERT INTO t VALUES (?)', ids[0])];
   };
   const change = session.batched(work, 7, tenantId(7));
   const rows = session.rowsOf('t', tenantId(7));
@@ -101,39 +99,83 @@ test('the rows of a tenant wait for its own batched change, but not for that of 
   await change;
 });
 
-/**
- * Runs 100 statements that each seem to take `statementMs`. Returns the waits of each turn of the event loop.
- */
-async function waitsByTurn(statementMs) {
-  const clock = new ManualClock();
-  const pool = new WorkerPool({ workers: 1, clock, blockMs: () => 10_000, onFatal: expect.unreachable });
-  const busy = await TenantSite.open({ pool });
-  const writer = new SysSession(busy.engine);
-  const waits = vi.spyOn(WorkerSignals.prototype, 'awaitFinish');
-  const turns = new Map();
-  await writer.transaction(async ({ query }) => {
-    for (let n = 0; n < 100; n += 1) {
-      const turn = performance.nodeTiming.uvMetricsInfo.loopCount;
-      waits.mockClear();
-      await query('SELECT length(randomblob(200000))');
-      clock.advance(statementMs);
-      turns.set(turn, (turns.get(turn) ?? 0) + Math.min(1, waits.mock.calls.length));
-    }
-  });
-  waits.mockRestore();
-  await writer.close();
-  await busy.close();
-  await pool.close();
-  return [...turns.values()];
+/** Inserts the number after the largest one, and returns it. */
+const insertNext = async ({ query, write }) => {
+  const [{ next }] = await query('SELECT coalesce(max(tenant_id), 0) + 1 AS next FROM t');
+  write('INSERT INTO t VALUES (?)', next);
+  return next;
+};
+
+/** Returns a function that lists the kinds of the requests to the worker since this call. */
+function watchRequests() {
+  const send = vi.spyOn(site.engine.channel, 'send');
+  return () => send.mock.calls.map(([kind]) => kind);
 }
 
-test('on a busy server, the statements of a transaction share turns of the event loop', async () => {
-  expect((await waitsByTurn(0)).length).toBeLessThanOrEqual(6);
+test('plans and statements that wait together take one read each, and one request to commit', async () => {
+  const requests = watchRequests();
+  const changes = [session.change(insertNext), insert(5), session.run('DELETE FROM t WHERE tenant_id = 9')];
+  expect(await Promise.all(changes)).toEqual([1, 1, 0]);
+  expect(requests()).toEqual(['read', 'transaction']);
+  expect(await stored()).toEqual([1, 5]);
 });
 
-test('one turn of the event loop blocks for a limited time in all', async () => {
-  // Two waits fit, and a third statement may be waited for in the next turn.
-  expect(Math.max(...(await waitsByTurn(5_000)))).toBeLessThanOrEqual(3);
+test('a plan sees the earlier plans of its group', async () => {
+  expect(await Promise.all([1, 2, 3].map(() => session.change(insertNext)))).toEqual([1, 2, 3]);
+  expect(commits()).toHaveLength(1);
+});
+
+test('a plan decides again if another session changes what it has read', async () => {
+  const other = new SysSession(site.engine);
+  const decisions = [];
+  const value = await session.change(async draft => {
+    decisions.push(await insertNext(draft));
+    if (decisions.length === 1) await other.run('INSERT INTO t VALUES (7)');
+    return decisions.at(-1);
+  });
+  await other.close();
+  expect([value, decisions, await stored()]).toEqual([8, [1, 8], [7, 8]]);
+});
+
+test('a plan that throws, or whose write fails, is undone alone', async () => {
+  const refuse = ({ write }) => {
+    write('INSERT INTO t VALUES (5)');
+    throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: 'shop' });
+  };
+  const collide = ({ write }) => [6, 6].map(id => write('INSERT INTO t VALUES (?)', id));
+  for (const plan of [refuse, collide]) {
+    const outcomes = await Promise.all([plan, insertNext].map(each => outcomeOf(session.change(each))));
+    expect(outcomes).toEqual([expect.stringMatching(/^OBS_/), 'done']);
+  }
+  expect(await stored()).toEqual([1, 2]);
+});
+
+test('a plan with nested scans of a large database is sent whole, and one of many bytes is not', async () => {
+  await session.run('CREATE TABLE large AS SELECT zeroblob(2000000) AS bytes');
+  const requests = watchRequests();
+  const product = 'INSERT INTO t SELECT a.value * b.value FROM json_each(?) a, json_each(?) b';
+  await session.change(({ write }) => write(product, '[1, 2]', '[3]'));
+  expect(requests()).toEqual(['transaction']);
+  const text = 'x'.repeat(wholeChangesBytesMax);
+  await session.change(({ write }) => write('INSERT INTO t VALUES (length(?))', text));
+  expect(requests()).toContain('commit');
+  expect(await stored()).toEqual([3, 6, wholeChangesBytesMax]);
+});
+
+test('a plan has an unknown outcome if the leadership ends during its commit', async () => {
+  site.log.hold();
+  const error = session.change(insertNext).catch((failure: unknown) => failure);
+  await until(() => expect(commits()).toHaveLength(1));
+  site.log.lose();
+  site.engine.leadershipEnded();
+  expect(await error).toMatchObject({ kind: 'unknown' });
+});
+
+test('a query creates no error when its session closes', async () => {
+  // The error names the tenant.
+  const named = vi.spyOn(site.engine, 'tenant', 'get');
+  await stored();
+  expect(named).not.toHaveBeenCalled();
 });
 
 test('closing lets earlier changes finish, and sends later work to the next leader', async () => {
