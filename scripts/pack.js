@@ -1,9 +1,10 @@
 /**
- * Packs obstandby into the given directory or the current one. The tarball is that of `npm pack` without the
- * package's scripts: only an install from git needs `prepare`, but npm 11 warns of it in a tarball too.
+ * Packs obstandby into the given directory or the current one. The tarball is that of `npm pack`, without the
+ * two install scripts of which npm 11 warns: `prepare`, which only an install from git needs, and that of
+ * `bullmq`'s optional native addon.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 
@@ -11,9 +12,28 @@ const { scripts: _scripts, ...manifest } = JSON.parse(readFileSync('package.json
 const name = `${manifest.name}-${manifest.version}.tgz`;
 const stage = mkdtempSync(join(tmpdir(), 'obstandby-pack-'));
 
+/**
+ * Adds a package and its required dependencies to the bundle. npm would bundle the optional ones too, but only
+ * those for this platform, and `npm ci` then refuses the lockfile of a project that installs the tarball.
+ * @param {string} dependency
+ */
+function bundleWithoutOptional(dependency) {
+  const [from, to] = [join('node_modules', dependency), join(stage, 'package/node_modules', dependency)];
+  if (existsSync(to)) return;
+  cpSync(from, to, { recursive: true });
+  const { optionalDependencies: _optional, ...own } = JSON.parse(
+    readFileSync(join(from, 'package.json'), 'utf8'),
+  );
+  writeFileSync(join(to, 'package.json'), `${JSON.stringify(own, null, 2)}\n`);
+  for (const each of Object.keys(own.dependencies ?? {}))
+    if (!existsSync(join(from, 'node_modules', each))) bundleWithoutOptional(each);
+}
+
 try {
   execFileSync('npm', ['pack', '--loglevel=warn', '--pack-destination', stage], { stdio: 'inherit' });
   execFileSync('tar', ['-xzf', name], { cwd: stage });
+  bundleWithoutOptional('bullmq');
+  manifest.bundleDependencies.push('bullmq');
   writeFileSync(join(stage, 'package/package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
   execFileSync('tar', ['-czf', resolve(process.argv[2] ?? '.', name), 'package'], { cwd: stage });
 } finally {
