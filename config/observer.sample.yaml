@@ -10,6 +10,8 @@ listen:
   host: "127.0.0.1"
   # Port for the sites; 0 selects a free port. The observer opens no outgoing connections. (0 … 65535)
   port: 2889
+  # host:port of a site. If this machine no longer has the IP address in host, the observer listens on the address that leads there instead.
+  routeTo: null
 
 # Monitoring: JSON status and /metrics (bearer token from <dataDirectory>/http.token).
 http:

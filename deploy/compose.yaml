@@ -15,9 +15,6 @@ x-site: &site
   OBSTANDBY_PEER_HOST: 0.0.0.0
   OBSTANDBY_SYS_PASSWORD_FILE: /run/secrets/sys-password
   OBSTANDBY_ARCHIVE_LOCATION: s3://obstandby/archive?create=true
-  OBSTANDBY_JOBS_RETENTION_MS: 14d
-  OBSTANDBY_JOBS_RESTORE_TESTS: "true"
-  OBSTANDBY_TENANT_COLLATION: utf8mb4_0900_ai_ci
   AWS_ENDPOINT_URL_S3: http://minio:9000
   AWS_REGION: us-east-1
   AWS_ACCESS_KEY_ID: obstandby
@@ -41,6 +38,7 @@ services:
     build:
       context: ..
       dockerfile: deploy/Dockerfile
+    env_file: kubernetes/production.env
     environment:
       <<: *site
       OBSTANDBY_CLUSTER_NAME: site-a
@@ -75,6 +73,7 @@ services:
   site-b:
     <<: *image
     command: [join]
+    env_file: kubernetes/production.env
     environment:
       <<: *site
       OBSTANDBY_CLUSTER_NAME: site-b

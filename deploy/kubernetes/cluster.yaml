@@ -21,6 +21,8 @@ metadata:
 spec:
   # Two of three are a majority.
   maxUnavailable: 1
+  # Otherwise no pod could be evicted while none is ready, not even for the change that repairs them.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: obstandby
@@ -98,10 +100,9 @@ spec:
             - { name: OBSTANDBY_CLUSTER_SECRET_FILE, value: /run/obstandby/cluster-secret }
             - { name: OBSTANDBY_PEER_HOST, value: 0.0.0.0 }
             - { name: OBSTANDBY_SYS_PASSWORD_FILE, value: /etc/obstandby/sys-password }
-            - { name: OBSTANDBY_JOBS_RETENTION_MS, value: 14d }
-            - { name: OBSTANDBY_JOBS_RESTORE_TESTS, value: "true" }
-            - { name: OBSTANDBY_TENANT_COLLATION, value: utf8mb4_0900_ai_ci }
           envFrom:
+            # kustomization.yaml makes it from production.env. A variable in env overrides it.
+            - configMapRef: { name: obstandby-settings }
             # For OBSTANDBY_ARCHIVE_LOCATION and the AWS_* variables. Without an archive there are no backups.
             - secretRef: { name: obstandby-archive, optional: true }
           ports:

@@ -3,6 +3,9 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
   - cluster.yaml
+configMapGenerator:
+  - name: obstandby-settings
+    envs: [production.env]
 images:
   # Build deploy/Dockerfile, push the image to your registry, and name it here.
   - name: obstandby

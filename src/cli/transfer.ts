@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { OperationInput } from '../api/operations.ts';
 import type { Progress } from '../api/tenant-types.ts';
-import { isObError, ObError } from '../base/errors.ts';
+import { isObError, messageOf, ObError } from '../base/errors.ts';
 import { uploadChunkBytesMax } from '../base/limits.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { ArchiveLocation } from '../server/archive-location.ts';
@@ -28,12 +28,21 @@ function interrupted(signal: NodeJS.Signals): void {
   process.kill(process.pid, signal);
 }
 
+const newDirectoryIn = (parent: string): string => mkdtempSync(join(parent, '.obstandby-'));
+
+function adoptionDirectory(): string {
+  try {
+    return newDirectoryIn(tmpdir());
+  } catch (error) {
+    throw new ObError('OBS_ADOPT_TEMPORARY_DIRECTORY', { path: tmpdir(), why: messageOf(error) }, error);
+  }
+}
+
 /** The directory is deleted at the end, also after Ctrl-C. */
 async function inTemporaryDirectory<Result>(
-  parent: string,
+  directory: string,
   use: (path: string) => Promise<Result>,
 ): Promise<Result> {
-  const directory = mkdtempSync(join(parent, '.obstandby-'));
   if (temporaryDirectories.size === 0) process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
   temporaryDirectories.add(directory);
   try {
@@ -50,8 +59,8 @@ const originFrom = (digest: string, relative: string, { name, dialect }: Adoptio
   hash('sha256', JSON.stringify([digest, relative, name, dialect]));
 
 /** The origin with which `adopt` would mark the tenant now. Throws OBS_ADOPT_*. */
-export const originOf = (source: string, relative: string, tenant: Adoption): Promise<string> =>
-  inTemporaryDirectory(tmpdir(), async path =>
+export const originOf = async (source: string, relative: string, tenant: Adoption): Promise<string> =>
+  inTemporaryDirectory(adoptionDirectory(), async path =>
     originFrom(await copyForAdoption(source, path), relative, tenant),
   );
 
@@ -59,7 +68,7 @@ export const originOf = (source: string, relative: string, tenant: Adoption): Pr
  * Creates a tenant from a database or a dump, whose path within the folder is `relative`. Prints and returns
  * warnings. Throws OBS_ADOPT_*.
  */
-export function adopt(
+export async function adopt(
   api: ApiClient,
   source: string,
   adoption: Adoption,
@@ -69,7 +78,7 @@ export function adopt(
   const { dialect, ...tenant } = adoption;
   const report = (step: string, isDone: boolean, detail: string): void =>
     progress({ step, site: '', state: isDone ? 'done' : 'running', detail, ms: 0 });
-  return inTemporaryDirectory(tmpdir(), async path => {
+  return inTemporaryDirectory(adoptionDirectory(), async path => {
     report('copy and check', false, source);
     const origin = originFrom(await copyForAdoption(source, path), relative, adoption);
     const warnings = prepareCopy(source, path, dialect);
@@ -128,7 +137,7 @@ export async function writeExport(to: string, copy: (path: string) => Promise<vo
   try {
     const taken = [to, `${to}-wal`, `${to}-journal`].find(path => existsSync(path));
     if (taken !== undefined) throw new Error(`${taken} already exists`);
-    await inTemporaryDirectory(dirname(to), async path => {
+    await inTemporaryDirectory(newDirectoryIn(dirname(to)), async path => {
       await copy(path);
       finishExport(path);
       await using file = await open(path, 'r+');

@@ -1,6 +1,6 @@
 /** The files in `deploy`, read by the real tools and run as plain processes. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
@@ -34,6 +34,24 @@ async function succeeds({ ended }): Promise<string> {
 
 test('the image does not run as root', () => {
   expect(image.user).toMatch(/^[1-9]\d*:[1-9]\d*$/);
+});
+
+test('restart.sh replaces all pods when none is ready, and none becomes ready without a majority', async () => {
+  const containers = containersFor(['operator']);
+  // An evicted pod has a file, and is ready once two have one.
+  const kubectl = `#!/bin/sh
+    case "$*" in
+      *'get pods'*) printf 'False,obstandby-%s\\n' 0 1 2 ;;
+      *eviction*) touch "$(basename "$(dirname "$5")")" ;;
+      *Ready*) [ "$(ls | wc -l)" -ge 2 ] && echo 'new True' ;;
+      *started*) [ -e "$5" ] && echo 'new true' ;;
+      *) echo old ;;
+    esac`;
+  writeFileSync(join(containers.volume('bin'), 'kubectl'), kubectl, { mode: 0o700 });
+  const mounts = { [image.directory]: containers.volume('pods') };
+  const script = ['sh', join(root, 'deploy/kubernetes/restart.sh'), 'rome'];
+  await succeeds(containers.run({ host: 'operator', mounts, environment: {} }, script));
+  expect(readdirSync(containers.volume('pods'))).toEqual(['obstandby-0', 'obstandby-1', 'obstandby-2']);
 });
 
 test.runIf(has('docker-compose', 'minio'))(
@@ -125,14 +143,21 @@ test.runIf(has('kustomize'))(
   async () => {
     const built = execFileSync('kustomize', ['build', 'deploy/kubernetes'], { cwd: root, encoding: 'utf8' });
     const objects = parseAllDocuments(built).map(document => document.toJS());
-    const [set, service, budget] = ['StatefulSet', 'Service', 'PodDisruptionBudget'].map(kind =>
-      objects.find(object => object.kind === kind),
-    );
+    const [set, service, budget, settings] = [
+      'StatefulSet',
+      'Service',
+      'PodDisruptionBudget',
+      'ConfigMap',
+    ].map(kind => objects.find(object => object.kind === kind));
     const { metadata, spec: pod } = set.spec.template;
     expect(service.metadata.name).toBe(set.spec.serviceName);
     expect(set.spec.updateStrategy).toEqual({ type: 'OnDelete' });
     expect(service.spec.selector).toEqual(metadata.labels);
-    expect(budget.spec).toEqual({ maxUnavailable: 1, selector: { matchLabels: metadata.labels } });
+    expect(budget.spec).toEqual({
+      maxUnavailable: 1,
+      unhealthyPodEvictionPolicy: 'AlwaysAllow',
+      selector: { matchLabels: metadata.labels },
+    });
 
     const manual = readFileSync(join(root, 'docs/operate/deployment.md'), 'utf8');
     const [, namespace, bootstrap] = /^kubectl -n (\w+) exec obstandby-0 -- (.*)$/m.exec(manual);
@@ -140,9 +165,11 @@ test.runIf(has('kustomize'))(
     const hostOf = name => `${name}.${service.metadata.name}.${namespace}.svc`;
     const containers = containersFor(names.map(hostOf));
     const [server] = pod.containers;
+    expect(server.envFrom).toContainEqual({ configMapRef: { name: settings.metadata.name } });
     const run = (name, container, words) => {
       const fields = { 'metadata.name': name, 'metadata.namespace': namespace };
-      const environment = { ...image.environment };
+      const hasSettings = container.envFrom?.some(each => each.configMapRef?.name === settings.metadata.name);
+      const environment = { ...image.environment, ...(hasSettings && settings.data) };
       for (const { name: variable, value, valueFrom } of container.env ?? [])
         environment[variable] =
           value?.replaceAll(/\$\((\w+)\)/g, (_, other) => environment[other]) ??

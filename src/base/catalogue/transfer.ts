@@ -6,6 +6,10 @@ export const transferErrors = {
     message: 'cannot adopt {path}: {why}',
     hint: 'No tenant was created. Check the file with sqlite3 and PRAGMA integrity_check. Decrypt an encrypted database first.',
   },
+  OBS_ADOPT_TEMPORARY_DIRECTORY: {
+    message: 'cannot make a temporary copy in {path}: {why}',
+    hint: 'No tenant was created. Set TMPDIR to a writable directory with room for the database. In a container with a read-only root, mount a volume or a tmpfs on /tmp.',
+  },
   OBS_ADOPT_HOT_JOURNAL: {
     message:
       'cannot adopt {path}: it has a hot journal, {path}-journal, from a transaction that was interrupted',

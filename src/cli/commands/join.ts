@@ -8,7 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { addressText, isWildcardHost, netAddress } from '../../base/address.ts';
+import { addressText, isLocalHost, isWildcardHost, netAddress } from '../../base/address.ts';
 import { durationText } from '../../base/duration.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
@@ -22,7 +22,8 @@ import { proxyConfigText } from '../../server/proxy/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { nullOnObError } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
-import { defaultFiles, findConfig, processEnvironment } from '../options/program-options.ts';
+import { existingConfig, type FileOptions, programOf, unusedOptions } from '../options/join-configuration.ts';
+import { defaultFiles, processEnvironment } from '../options/program-options.ts';
 import {
   caFileOf,
   connectTarget,
@@ -36,18 +37,11 @@ import { defaultKeep, portsFrom, writeFirstFiles } from './init.ts';
 import { localSettings, runProxyCommand } from './proxy.ts';
 import { serve } from './server.ts';
 
-interface JoinOptions {
+interface JoinOptions extends FileOptions {
   readonly invitationFile?: string;
   readonly config?: string;
   readonly match: string;
   readonly wait: string;
-  readonly host?: string;
-  readonly port?: string;
-  readonly data?: string;
-  readonly archive?: string;
-  readonly keep?: string;
-  readonly libsql?: boolean;
-  readonly caFile?: string;
 }
 
 interface Joining {
@@ -113,10 +107,11 @@ export function addJoin(program: CliCommand): void {
       const steps = await import('../../server/joining/invited.ts');
       const text = (await readInvitation(output, options)).replaceAll(/\s/g, '');
       const invitation = steps.parseInvitation(text);
-      const own = invitation.kind === 'site' ? 'server' : invitation.kind;
-      const found = directory === undefined ? findConfig(options, own) : undefined;
-      const path = found === undefined ? join(directory ?? '', defaultFiles[own]) : found;
+      const found = directory === undefined ? existingConfig(options, invitation.kind) : undefined;
+      const path =
+        found === undefined ? join(directory ?? '', defaultFiles[programOf(invitation.kind)]) : found;
       const newFile = found === undefined && path !== null && !existsSync(path) ? path : null;
+      for (const note of unusedOptions(options, invitation.kind, newFile !== null)) output.note(note);
       const machine = new steps.InvitedMachine(invitation);
       const accept = { site: joinAsSite, server: joinAsServer, proxy: joinAsProxy, observer: joinAsObserver }[
         invitation.kind
@@ -144,6 +139,10 @@ async function readInvitation(output: Output, { invitationFile }: JoinOptions): 
   );
 }
 
+/** The site for which this machine's address was chosen, unless the operator chose it. */
+const routeTo = ({ options, invitation }: Joining): string | undefined =>
+  options.host === undefined ? invitation.addresses.split(';')[0] : undefined;
+
 async function joinAsSite(joining: Joining): Promise<number> {
   const { output, options, text, invitation, steps, machine, path, newFile } = joining;
   let written: readonly string[] = [];
@@ -153,7 +152,7 @@ async function joinAsSite(joining: Joining): Promise<number> {
       keep: options.keep ?? (retentionMs > 0 ? durationText(retentionMs) : defaultKeep),
       name: invitation.invitee,
       host: options.host ?? machine.host,
-      routeTo: options.host === undefined ? invitation.addresses.split(';')[0] : undefined,
+      routeTo: routeTo(joining),
       port: options.port ?? '2881',
     };
     written = writeFirstFiles(dirname(newFile), { ...options, ...own }).files;
@@ -274,7 +273,7 @@ async function joinAsObserver(joining: Joining): Promise<number> {
     const { sql: port } = portsFrom(options.port ?? '2889');
     await withRetries(joining, () => machine.check());
     const dataDirectory = options.data === undefined ? 'data' : resolve(options.data);
-    const listen = { host: options.host ?? machine.host, port };
+    const listen = { host: options.host ?? machine.host, port, routeTo: routeTo(joining) };
     await steps.writePrivate(
       newFile,
       steps.observerConfigText({ dataDirectory, listen, http: { port: port + 3 } }),
@@ -300,6 +299,10 @@ async function joinAsObserver(joining: Joining): Promise<number> {
         throw usageError('specify with --host the address at which both sites reach the observer');
       await withRetries(joining, () => machine.announceObserver(addressText({ ...bound, host }), secretFile));
       await steps.writePrivate(accepted, invitation.id);
+      if (options.host === undefined && !isLocalHost(host))
+        output.note(
+          `The sites will connect to ${host}. If that address can change, join with --host and a host name instead.`,
+        );
       output.result(
         { ok: true, joined: true, site: invitation.site },
         `Joined ${invitation.site}. To use this observer, run there: obstandby auto-failover enable --others leave --plan`,

@@ -1,6 +1,7 @@
 /** `obstandby tenant create|alter|jobs|transfer-leader|list|open|checkpoint`: manages tenants. */
 import { Option } from 'commander';
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
+import { isWildcardHost, parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { tenantCollations } from '../../base/collations.ts';
 import { bytesText } from '../../base/quantities.ts';
@@ -32,8 +33,11 @@ type AlterOptions = Omit<TenantPlacement, 'arbitration'> & { readonly arbitratio
 /** The command that connects to the new tenant. The address is omitted if the leader is not known yet. */
 async function connectText(api: ApiClient, name: string, hasPassword: boolean): Promise<string> {
   const info = await api.call('tenant-show', { name }).catch(nullOnObError);
-  const [, host, port] = /^(.*):(\d+)$/.exec(info?.placement?.leaderSql ?? '') ?? [];
-  const at = host === undefined ? '' : `-h ${host.replace(/^\[(.*)\]$/, '$1')} -P ${port} `;
+  const leader = parseAddress(info?.placement?.leaderSql ?? '');
+  const at =
+    leader === undefined
+      ? ''
+      : `-h ${isWildcardHost(leader.host) ? '127.0.0.1' : leader.host} -P ${leader.port} `;
   const connect = `mysql ${at}-u root@${name}`;
   return hasPassword
     ? `${connect} -p`

@@ -5,16 +5,21 @@ import { isIP } from 'node:net';
 import { netAddress } from '../../base/address.ts';
 import type { ServerConfig } from '../config/schema.ts';
 
-/** Returns the same object unless `peer.host` must be replaced. Other listeners on that host move with it. */
-export async function withOwnAddress(config: ServerConfig): Promise<ServerConfig> {
-  const { host: old, routeTo } = config.peer;
-  if (routeTo === null || isIP(old) === 0) return config;
+/** The address that leads to `routeTo`, if this machine no longer has the IP address `old`. Otherwise null. */
+export async function replacementOf(old: string, routeTo: string | null): Promise<string | null> {
+  if (routeTo === null || isIP(old) === 0) return null;
   const type = isIP(old) === 4 ? 'udp4' : 'udp6';
-  if ((await addressAfter(createSocket(type).bind(0, old), 'listening')) !== null) return config;
+  if ((await addressAfter(createSocket(type).bind(0, old), 'listening')) !== null) return null;
   // Connecting a UDP socket selects the local address, and sends nothing.
   const [socket, other] = [createSocket(type), netAddress(routeTo)];
   socket.connect(other.port, other.host);
-  const host = await addressAfter(socket, 'connect');
+  return addressAfter(socket, 'connect');
+}
+
+/** Returns the same object unless `peer.host` must be replaced. Other listeners on that host move with it. */
+export async function withOwnAddress(config: ServerConfig): Promise<ServerConfig> {
+  const { host: old, routeTo } = config.peer;
+  const host = await replacementOf(old, routeTo);
   if (host === null) return config;
   const moved = <Section extends { readonly host: string }>(section: Section): Section =>
     section.host === old ? { ...section, host } : section;

@@ -4,10 +4,11 @@ import { ObError } from '../../base/errors.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { listening } from '../network/listening.ts';
+import { replacementOf } from '../network/own-address.ts';
 import { ownVersion } from '../process/package-version.ts';
-import type { WitnessConfig } from '../witness/config.ts';
 import { close, listen, type MetricFamily } from '../witness/http.ts';
 import { type RunningWitness, readOrCreateSecret, startWitness } from '../witness/process.ts';
+import type { ObserverConfig } from './config.ts';
 import { secretLengthMin } from './limits.ts';
 import { observerListener } from './listener.ts';
 import { ObserverService, type ObserverStatus, type PairStatus } from './service.ts';
@@ -16,10 +17,18 @@ import { ObserverService, type ObserverStatus, type PairStatus } from './service
  * Throws OBS_OBSERVER_*, OBS_SERVER_DIRECTORY_UNWRITABLE, OBS_SERVER_CANNOT_LISTEN; nothing is left running
  * then.
  */
-export const startObserver = (
-  config: WitnessConfig,
-): Promise<RunningWitness<{ readonly secretFile: string }>> =>
-  startWitness('observer', config, async ({ logger, onFatal, onStop }) => {
+export async function startObserver(
+  given: ObserverConfig,
+): Promise<RunningWitness<{ readonly secretFile: string }>> {
+  const host = await replacementOf(given.listen.host, given.listen.routeTo);
+  const config = host === null ? given : { ...given, listen: { ...given.listen, host } };
+  return startWitness('observer', config, async ({ logger, onFatal, onStop }) => {
+    if (host !== null)
+      logger.warn(
+        { host },
+        'listen.host is no address of this machine; following listen.routeTo. Sites that know only the old ' +
+          'address cannot reach the observer: disable automatic failover, and enable it with --observer',
+      );
     const directory = config.dataDirectory;
     const secretFile = join(directory, 'observer.secret');
     const secret = await readOrCreateSecret(secretFile);
@@ -44,6 +53,7 @@ export const startObserver = (
       metrics: () => metricsOf(service.status()),
     };
   });
+}
 
 function metricsOf({ pairs, revocations }: ObserverStatus): MetricFamily[] {
   const active = pairs.filter(({ isEnded }) => !isEnded);

@@ -1,9 +1,9 @@
 /** Observer configuration: its listen address and its data directory. */
 import { z } from 'zod';
 import { noEnvironment, parseSettings, sampleText } from '../config/file.ts';
-import { type ConfigKey, host, keysOf, port, section, text } from '../config/keys.ts';
+import { address, type ConfigKey, host, keysOf, port, section, text } from '../config/keys.ts';
 import { configPath } from '../config/values.ts';
-import { configReader, monitoringKeys, portProblems, type WitnessConfig } from '../witness/config.ts';
+import { configReader, monitoringKeys, portProblems } from '../witness/config.ts';
 
 const schema = z.strictObject({
   dataDirectory: text(
@@ -17,6 +17,10 @@ const schema = z.strictObject({
         2889,
         'Port for the sites; 0 selects a free port. The observer opens no outgoing connections.',
       ),
+      routeTo: address(
+        'host:port of a site. If this machine no longer has the IP address in host, the observer ' +
+          'listens on the address that leads there instead.',
+      ),
     },
     'Connections from the sites. They always use TLS, with a key derived from observer.secret.',
   ),
@@ -24,11 +28,13 @@ const schema = z.strictObject({
   ...monitoringKeys(2892),
 });
 
+export type ObserverConfig = z.output<typeof schema>;
+
 function parseObserverConfig(
   source: string,
   baseDirectory: string,
   environment = noEnvironment,
-): WitnessConfig {
+): ObserverConfig {
   const config = parseSettings(source, { program: 'observer', schema, relations: portProblems }, environment);
   return { ...config, dataDirectory: configPath(baseDirectory, config.dataDirectory) };
 }

@@ -25,10 +25,14 @@ export function fatalExit(
   };
 }
 
+const killedExitCode = 137;
+
 /** Exits as a crash would, with the signal's exit status. */
 export function exitNow(): never {
   process.kill(process.pid, 'SIGKILL');
-  // The first process of a container is immune to that signal, but not to an abort.
+  // The first process of a container is immune to its own signals, so an abort would end in a segmentation
+  // fault. Replacing the program ends all threads and closes all descriptors, as the signal would.
+  process.execve?.(process.execPath, [process.execPath, '-e', `process.exit(${killedExitCode})`], {});
   process.abort();
 }
 

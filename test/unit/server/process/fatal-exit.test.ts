@@ -2,7 +2,7 @@
  * A process that must end while something does not return: a call to a disk, or a write to a log that nobody
  * reads.
  */
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { join } from 'node:path';
@@ -55,6 +55,32 @@ test('a process that must end says why and ends, though a call to a disk does no
     dataDirectory: '/data',
   });
 });
+
+const asFirstProcess = ['--user', '--map-root-user', '--pid', '--kill-child'];
+
+test.runIf(spawnSync('unshare', [...asFirstProcess, 'true']).status === 0)(
+  'the first process of a container ends with the exit code of SIGKILL, though a call to a disk does not return',
+  async () => {
+    const pipe = join(temporaryDirectory(), 'pipe');
+    execFileSync('mkfifo', [pipe]);
+    const script = `
+      const { readFile } = await import('node:fs/promises');
+      const { exitNow } = await import(${source('server/process/fatal-exit.ts')});
+      void readFile(${JSON.stringify(pipe)});
+      await readFile('/dev/null');
+      process.stdout.write(String(process.pid), exitNow);`;
+    const child = spawn('unshare', [
+      ...asFirstProcess,
+      process.execPath,
+      '--input-type=module',
+      '-e',
+      script,
+    ]);
+    atEnd(() => void child.kill('SIGKILL'));
+    const ended = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'exit')]);
+    expect(ended).toEqual(['1', '', [137, null]]);
+  },
+);
 
 /**
  * Its standard error is a pipe that nobody reads yet; `script` has a logger, and a process of ours beside it.
