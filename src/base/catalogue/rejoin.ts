@@ -1,4 +1,4 @@
-/** Errors of `reinstate` and `drill`. */
+/** Errors of `reinstate`, `drill` and the repair of a site's only replica. */
 import type { CatalogueRow } from '../error-kind.ts';
 
 export const rejoinErrors = {
@@ -15,6 +15,10 @@ export const rejoinErrors = {
     kind: 'unavailable',
     message: "reinstating tenant '{tenant}' failed: {why}",
     hint: 'The tenant still has its data. Fix the cause, then run obstandby reinstate {tenant} again.',
+  },
+  OBS_REPLICA_NOT_REPAIRED: {
+    message: "the damaged replica of tenant '{tenant}' was not repaired: {why}",
+    hint: 'Its files were kept, and the server tries again. For the manual steps, run obstandby status {tenant}.',
   },
   OBS_DRILL_NOT_STANDBY: {
     message: "tenant '{tenant}' is not a standby",

@@ -5,7 +5,7 @@ import type { ObError } from '../../base/errors.ts';
 import type { RoleRow } from '../../role/row.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { leadRetryHopelessMs } from '../limits.ts';
-import { damageStep } from '../storage/page-damage.ts';
+import { damageStep, isLostFile, lostFileStep } from '../storage/page-damage.ts';
 
 export interface ClosedTenant {
   readonly record: StoredTenant;
@@ -40,8 +40,9 @@ export const failureInfo = (tenant: string, failure: ObError): NonNullable<Tenan
 export function adviceOn(tenant: string, failure: ObError): string {
   if (failure.code === 'OBS_TENANT_PAGE_DAMAGED') return damageStep(tenant, failure, 'closed');
   const again = `run on its server: obstandby tenant open ${tenant}`;
+  const replace = isLostFile(failure) ? ` ${lostFileStep(tenant)}.` : '';
   if (retryMsOf(failure) === null)
-    return `${failure.hint} Its files are unchanged. After repairing them, ${again}`;
+    return `${failure.hint}${replace} Its files are unchanged. After repairing them, ${again}`;
   // The catalogue's hint assumes that a disk error ended the process, which it does not here.
   const cure = failure.kind === 'disk' ? 'Check the disk and its free space.' : failure.hint;
   return `${cure} The tenant then opens automatically within a minute. To open it immediately, ${again}`;

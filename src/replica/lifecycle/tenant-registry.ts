@@ -251,6 +251,15 @@ export class TenantRegistry {
     if (replica?.failed !== undefined) await this.#alone(replica.file, () => this.#open(replica.file));
   }
 
+  /** Keeps a replica closed while `change` works on its files, and then opens it, whatever the outcome. */
+  reopenAfter(file: ReplicaFile, change: () => Promise<void>): Promise<void> {
+    return this.#alone(file, async () => {
+      await this.#write(file);
+      await this.#close(file.tenant.id);
+      await change().finally(() => this.#open(file));
+    });
+  }
+
   /**
    * Creates and opens a replica, after removing any older one of that tenant. If it fails to open, it is
    * removed and the error is thrown, because an existing replica counts as created.

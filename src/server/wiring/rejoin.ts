@@ -1,5 +1,9 @@
-/** Wires the root service's orders to `reinstate`, and its results and those of drills to the event log. */
+/** Wires `reinstate` and the repair of a site's only replica, and records their results and those of drills. */
 import { z } from 'zod';
+import type { TenantId } from '../../base/scalars.ts';
+import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import type { ColdView } from '../../replica/cold/view.ts';
+import { Repairer } from '../../replica/repair/repairer.ts';
 import type { EventLog } from '../../ops/events/event-log.ts';
 import type { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { TenantHost } from '../../replica/host.ts';
@@ -16,14 +20,16 @@ interface Components {
   readonly local: TenantHandlers;
   readonly events: EventLog;
   readonly box: SecretBox;
+  readonly control: { readonly node: ClusterNode };
+  readonly cold: { readonly view: ColdView };
 }
 
 const sealedSource = z.object({ source: z.string() });
 
 export function composeRejoin(
-  { host, registry, local: { drills, whileAwake }, events, box }: Components,
+  { host, registry, local: { drills, whileAwake }, events, box, control, cold }: Components,
   calls: NodeCalls,
-): { removeLeftovers(): Promise<unknown>; close(): Promise<unknown> } {
+): { removeLeftovers(): Promise<unknown>; start(): void; close(): Promise<unknown> } {
   const reinstater = new Reinstater(host, registry);
   const sourceOf = (sealed: string): string =>
     parseBody(sealedSource, decryptJson(box, 'root order', sealed)).source;
@@ -49,9 +55,34 @@ export function composeRejoin(
       tenant,
       detail: { firstWriteMs, atRiskBytes: atRisk?.bytes ?? null, atRiskMs: atRisk?.ms ?? null },
     });
-  const scratches = [reinstater.scratch, drills.scratch];
+  const repairer = new Repairer({
+    host,
+    registry,
+    soleReplicas: () => soleReplicas(control.node, host),
+    coldEnd: async id => {
+      await cold.view.refresh();
+      const entry = cold.view.entries.get(id);
+      return entry === undefined || entry.isPending === true ? null : entry.end;
+    },
+    onRepaired: (tenant, detail) =>
+      events.record({ module: 'SERVER', event: 'REPLICA_REPAIRED', tenant, detail }),
+  });
+  const scratches = [reinstater.scratch, drills.scratch, repairer.scratch];
   return {
     removeLeftovers: () => Promise.all(scratches.map(scratch => scratch.removeLeftovers())),
-    close: () => Promise.all(scratches.map(scratch => scratch.close())),
+    start: () => repairer.start(),
+    close: () => Promise.all([reinstater.scratch, drills.scratch, repairer].map(each => each.close())),
   };
+}
+
+async function soleReplicas(node: ClusterNode, { self }: TenantHost): Promise<Map<TenantId, number> | null> {
+  const topology = await node.freshTopology();
+  if (topology === null || node.problem !== null) return null;
+  return new Map(
+    topology.tenants.flatMap(({ tenantId, status, previousLocality, replicas: [only, other] }) =>
+      status === 'NORMAL' && previousLocality === null && only?.node === self && other === undefined
+        ? [[tenantId, only.replicaId]]
+        : [],
+    ),
+  );
 }

@@ -334,6 +334,7 @@ export class TenantComponents {
     await this.registry.openAll();
     this.#opened.resolve();
     this.control.start();
+    this.#rejoin.start();
     const coldRead = this.cold.start().catch(this.host.onFatal);
     if (cluster === null) await Promise.all([coldRead, this.#rootLeads()]);
   }

@@ -9,6 +9,7 @@ import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
 import { OptionalArchive } from '../../../src/replica/leader/optional-archive.ts';
+import { RepairCase } from '../../../src/replica/repair/repair-core.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';
 import { ColdTable } from '../../../src/sys/cold-table.ts';
 import type { Mutant } from '../mutation.ts';
@@ -249,6 +250,25 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^Z11/,
     seed: 17,
+    seedsMax,
+  },
+  {
+    mistake: 'a primary that has lost its log takes that of its standby',
+    patches: [
+      wrap(
+        RepairCase.prototype,
+        it => it.obstacle,
+        () => null,
+      ),
+      wrap(
+        RepairCase.prototype,
+        it => it.judge,
+        (real, copy, log) =>
+          log === null ? { kind: 'database-and-log', accessMode: 'APPEND' } : real(copy, log),
+      ),
+    ],
+    caughtBy: /^D9/,
+    seed: 18,
     seedsMax,
   },
 ];

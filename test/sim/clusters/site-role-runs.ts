@@ -10,6 +10,7 @@ import { watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { type TenantPaths, tenantPaths } from '../../../src/replica/storage/tenant-paths.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';
+import { damagedPrimaries } from './damage-runs.ts';
 import { Violation } from './history.ts';
 import type { Site } from './server.ts';
 import { SiteRoles, unlessRefused } from './site-roles.ts';
@@ -460,16 +461,19 @@ const scripts = [
   passedSite,
   silentArchive,
   damagedTakers,
+  damagedPrimaries,
 ];
 
 /** The first seeds run each script once on single servers. Later ones give every second run a cluster. */
 export function runSiteRoles(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
   const random = new SimRandom(seed);
   const script = scripts[(seed - 1) % scripts.length] ?? untouched;
-  const size = (): number => (seed > scripts.length && random.chance(0.3) ? 3 : 1);
+  const size = (): number =>
+    seed > scripts.length && script !== damagedPrimaries && random.chance(0.3) ? 3 : 1;
   // Without an archive, nothing but the two sites keeps a second primary out.
   const mayLackArchive = [handovers, earlyReturn, interruptedOrder].includes(script) && seed > scripts.length;
-  const hasArchive = script !== staleOrder && !(mayLackArchive && random.chance(0.5));
+  const hasArchive =
+    script !== staleOrder && script !== damagedPrimaries && !(mayLackArchive && random.chance(0.5));
   const options = {
     hasArchive,
     tenants: 4,

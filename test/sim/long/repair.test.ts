@@ -1,0 +1,79 @@
+/** A site's only replica has a changed page, no database, no log, no directory or a changed log (D9). */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { damageAll, mustBeWhole, mustServeAll, pathsAt } from '../clusters/damage-runs.ts';
+import type { Server } from '../clusters/server.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+
+test('tenants that were handed over cold are repaired from the giver', { tags: 'shard1' }, () =>
+  new SiteRoles({ tenants: 5, cools: true, hasArchive: false }, async world => {
+    const { a, b } = world;
+    await world.untilCold();
+    await world.changeRoles(b, { kind: 'switchover' });
+    await damageAll(world, b);
+    for (const name of world.names) await mustBeWhole(world, b, a, name);
+    const damaged = join((await pathsAt(world, b, 't0')).directory, 'damaged');
+    expect(readdirSync(damaged).flatMap(each => readdirSync(join(damaged, each, 'db')))).toContain(
+      'tenant.db',
+    );
+    await world.untilCold();
+  }).run(),
+);
+
+test('standbys are repaired from their primaries, and can take over', { tags: 'shard2' }, () =>
+  new SiteRoles({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
+    const { a, b } = world;
+    await world.untilCold();
+    await damageAll(world, b);
+    for (const name of world.names) await mustBeWhole(world, a, b, name);
+    await world.changeRoles(b, { kind: 'switchover' });
+    for (const name of world.names) await mustBeWhole(world, b, a, name);
+  }).run(),
+);
+
+/** The first server to reach each step of a swap is killed there. */
+class CrashingSites extends SiteRoles {
+  readonly crashes = new Set<string>();
+
+  protected override reached(server: Server, step: string): void {
+    if (!step.startsWith('repair:') || this.crashes.has(step)) return;
+    this.crashes.add(step);
+    server.kill();
+    void this.scheduler.sleep(1_000).then(() => server.start());
+  }
+}
+
+test('cold primaries are repaired from the archive, wherever the swap is interrupted', {
+  tags: 'shard3',
+}, async () => {
+  const sites = new CrashingSites({ tenants: 5, cools: true }, async world => {
+    const { a, b } = world;
+    await world.untilCold();
+    for (const name of world.names) await world.mustWrite(a, name);
+    await world.scheduler.sleep(1_000);
+    await world.untilCold();
+    await damageAll(world, a);
+    await world.scheduler.sleep(3_000);
+    world.kill(b);
+    await world.eventually('the swaps have been interrupted', async () => {
+      for (const name of world.names) await world.missing(a, name);
+      return sites.crashes.size === 4;
+    });
+    await world.start(b);
+    for (const name of world.names) await mustBeWhole(world, a, b, name);
+  });
+  await sites.run();
+});
+
+test('standbys are repaired from the archive while their primary is down', { tags: 'shard4' }, () =>
+  new SiteRoles({ tenants: 5, cools: true }, async world => {
+    const { a, b } = world;
+    await world.untilCold();
+    await damageAll(world, b, () => world.kill(a));
+    for (const name of world.names)
+      await world.eventually(`${name} is repaired`, async () => (await world.missing(b, name)).length === 0);
+    await world.changeRoles(b, { kind: 'failover' });
+    for (const name of world.names) await mustServeAll(world, b, name);
+  }).run(),
+);
