@@ -75,8 +75,10 @@ test('the architecture page has a row for each layer', () => {
   );
 });
 
-test('the architecture page lists each invariant that src cites or a simulator checks', () => {
-  const index = readSource('docs/internals/architecture.md').split('\n## Invariants\n')[1] ?? '';
+test('the protocol pages list each invariant that src cites or a simulator checks', () => {
+  const index = filesBelow('docs/internals', '.md')
+    .map(page => readSource(page).split('\n## Invariants\n')[1] ?? '')
+    .join('\n');
   const listed = new Set(captures(index, /^\| ([A-Z]\d+) \|/gm));
   const cited = filesBelow('src').flatMap(path =>
     captures(readSource(path), /\b([ACDEGHKLMNPQW][1-9]\d?)\b/g),

@@ -21,10 +21,10 @@ interface S3Credentials {
 }
 
 /**
- * `read`: only that it is there is tried; works with read-only credentials. `write`: all that an archiver or
- * a claim needs, at a place that was written to before: what is empty now is not that place, but what a mount
- * leaves when it goes away. `begin`: the same at a place that is new to the tenant, where what is missing may
- * be made.
+ * `read` checks only that the location exists, and works with read-only credentials.
+ * `write` tests all that an archiver or a claim needs, at a location that was written to before. An empty one
+ * is refused, because it may be the mount point of a missing mount.
+ * `begin` tests the same at a location that is new to the tenant, and may create what is missing.
  */
 export type StoreAccess = 'read' | 'write' | 'begin';
 

@@ -1,6 +1,6 @@
 /**
  * The messages of automatic failover. Each of two sites renews its lease with two grantors: the observer and
- * the other site. Unknown fields are ignored. docs/internals/architecture.md has the safety argument.
+ * the other site. Unknown fields are ignored. docs/internals/automatic-failover.md has the safety argument.
  */
 import { z } from 'zod';
 import type { MonoMs, WallMicros } from '../../base/scalars.ts';

@@ -4,8 +4,8 @@
  * finds whatever this one did.
  *
  * A lease is the promise to acknowledge nothing that its holder lacks. Must never release an unconfirmed
- * reply while a lease may be outstanding (P1), or in maximum protection (P2). docs/internals/architecture.md
- * has the argument.
+ * reply while a lease may be outstanding (P1), or in maximum protection (P2).
+ * docs/internals/automatic-failover.md has the argument.
  *
  * With automatic failover it also makes a promise that does not expire. Must never drop that before its
  * waiver is stored (X2).
