@@ -23,8 +23,10 @@ const unreachable = (): Error =>
 /** Throws if the command line does not accept the words. */
 export async function runCommand(serving: Serving, words: readonly string[]): Promise<CommandResult> {
   const { clusterName, siteId, siteNames } = serving.parts.host;
+  const server = { sqlAddress: '127.0.0.1:2881', pid: 4711 };
   Object.assign(ApiClient.prototype, {
-    about: () => Promise.resolve({ state: 'SERVING', clusterName, siteId, siteNames: siteNames.all() }),
+    about: () =>
+      Promise.resolve({ state: 'SERVING', clusterName, siteId, siteNames: siteNames.all(), ...server }),
     call: (name: OperationName, input: unknown, progress?: Progress) => call(serving, name, input, progress),
     ...fileTransfers(serving),
   });

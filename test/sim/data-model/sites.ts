@@ -149,7 +149,7 @@ export abstract class DataSites extends ColdSites {
 }
 
 /** Adds the parts of a server that the other simulations do without: SQL sessions and API tokens. */
-async function serveClients({ config }: Server, { parts, sql: directory }: Serving): Promise<void> {
+export async function serveClients({ config }: Server, { parts, sql: directory }: Serving): Promise<void> {
   const { clock, random, logger, onFatal } = parts.host;
   const version = '0.0.0';
   const row = { ip: '', sqlPort: 0, rpcPort: 0, zone: config.zone, version, startTime: 0 };

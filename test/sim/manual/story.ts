@@ -1,0 +1,189 @@
+/**
+ * The story whose commands and output the manual shows. The site rome has three servers and an archive, and
+ * oslo is its standby site. Both have the settings of `init` and `join`, except that tenants cool sooner.
+ */
+import { join } from 'node:path';
+import { must } from '../../../src/base/assert.ts';
+import { portsFrom } from '../../../src/cli/commands/init.ts';
+import { firstConfigText } from '../../../src/server/config/first-config.ts';
+import { parseConfig } from '../../../src/server/config/server-config.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { runCommand } from '../clusters/cli.ts';
+import { createTable } from '../clusters/clients.ts';
+import { ColdSites, servingAt } from '../clusters/cold-sites.ts';
+import { SimObserver } from '../clusters/observer.ts';
+import type { Site } from '../clusters/server.ts';
+import { serveClients } from '../data-model/sites.ts';
+
+export interface Example {
+  readonly command: string;
+  readonly output: string;
+}
+
+/** Longer than the pauses of the story, so that tenants become cold only where it waits for that. */
+const coolAfterMs = 30_000;
+
+export class Story extends ColdSites {
+  readonly examples = new Map<string, Example>();
+  readonly #rome = this.a;
+  readonly #oslo = this.b;
+
+  constructor() {
+    super([3, 1], new SimRandom(1));
+    this.scheduler.waitsForFiles = true;
+    this.#configure(this.#rome, 'rome', this.archive.location);
+    this.#configure(this.#oslo, 'oslo', null);
+  }
+
+  protected override async play(): Promise<Record<string, number>> {
+    await this.#setUp();
+    await this.#ordinaryDay();
+    await this.#backups();
+    await this.#switchovers();
+    await this.#disaster();
+    await this.#coldTenants();
+    await this.#automaticFailover();
+    return {};
+  }
+
+  async #setUp(): Promise<void> {
+    await this.startServers();
+    await this.#serveClients(this.#rome);
+    await this.#serveClients(this.#oslo);
+    const credential = await this.call(this.#rome, 'standby-credential', { site: 'oslo' });
+    await this.call(this.#oslo, 'standby-follow', credential);
+    for (const name of ['acme', 'orders']) {
+      await this.call(this.#rome, 'tenant-create', { name, rootPassword: 'secret' });
+      must(await this.write(this.#rome, name, 10_000, createTable), 'the first commit');
+      this.names.push(name);
+    }
+    await this.scheduler.sleep(10_000);
+    await this.#writeAll(this.#rome);
+  }
+
+  async #ordinaryDay(): Promise<void> {
+    await this.#show('status', this.#rome, 'status');
+    await this.#show('tenant-status', this.#oslo, 'status orders');
+    await this.#show('cluster-status', this.#rome, 'cluster status');
+    await this.#show('verify', this.#rome, 'verify orders');
+  }
+
+  async #backups(): Promise<void> {
+    const rome = this.#rome;
+    await this.#show('primary-status', rome, 'status orders');
+    await this.#show('archive-status', rome, 'archive status orders');
+    await this.#show('backup', rome, 'backup orders');
+    await this.scheduler.sleep(5_000);
+    const time = new Date(Math.floor(this.#wallMs / 1_000) * 1_000).toISOString().replace('.000', '');
+    await this.#writeAll(rome);
+    await this.#show('archive-list', rome, 'archive list orders');
+    await this.#show('archive-verify', rome, 'archive verify orders');
+    const from = `${this.archive.location}?tenant=orders`;
+    await this.#show('restore', rome, `restore orders_copy --from '${from}' --until-time ${time}`);
+    await this.call(rome, 'tenant-drop', { name: 'orders_copy', force: true });
+    await this.#show('rewind', rome, `tenant rewind orders --until-time ${time}`);
+    await this.#show('jobs', rome, 'jobs list orders');
+    await this.#show('drop', rome, 'tenant drop acme --yes');
+    await this.scheduler.sleep(5_000);
+    await this.#show('undrop', rome, 'tenant undrop acme');
+    await this.scheduler.sleep(15_000);
+  }
+
+  async #switchovers(): Promise<void> {
+    await this.#show('switchover', this.#oslo, 'switchover orders');
+    await this.scheduler.sleep(5_000);
+    await this.call(this.#rome, 'switchover', { name: 'orders' });
+    await this.#writeAll(this.#rome);
+    await this.#show('failover-refused', this.#oslo, 'failover orders', 3);
+  }
+
+  /** Rome loses its network, commits twice more and dies. */
+  async #disaster(): Promise<void> {
+    const [rome, oslo] = [this.#rome, this.#oslo];
+    this.network.partition(rome.hosts, oslo.hosts);
+    this.archive.cutOff = servingAt(rome).map(({ process }) => process);
+    for (const _ of [1, 2]) must(await this.write(rome, 'orders'), 'a commit');
+    for (const server of rome.servers) server.kill();
+    await this.scheduler.sleep(20_000);
+    await this.#show('site-down', oslo, 'status', 4);
+    await this.#show('failover-plan', oslo, 'failover --all --plan');
+    await this.#show('failover', oslo, 'failover orders');
+    await this.#show('failover-all', oslo, 'failover --all');
+    this.network.heal();
+    await this.start(rome);
+    await this.#serveClients(rome);
+    await this.scheduler.sleep(15_000);
+    await this.#show('reinstate', rome, 'reinstate orders');
+    await this.#show('certificate', oslo, 'failover orders --certificate');
+    await this.scheduler.sleep(10_000);
+    await this.#show('switchover-all', rome, 'switchover --all');
+  }
+
+  async #coldTenants(): Promise<void> {
+    await this.untilCold();
+    await this.#show('cold-tenant', this.#rome, 'status orders');
+  }
+
+  async #automaticFailover(): Promise<void> {
+    const rome = this.#rome;
+    await this.#writeAll(rome);
+    await this.#show('protection-policy', rome, 'protection --all maximum-availability');
+    await this.scheduler.sleep(15_000);
+    await this.#show('protection', rome, 'protection orders');
+    const observer = new SimObserver(this.scheduler);
+    await this.call(rome, 'auto-failover-enable', {
+      observer: 'obs1:2889',
+      secret: 'secret'.repeat(8),
+      others: 'leave',
+    });
+    await this.scheduler.sleep(15_000);
+    await this.#show('auto-failover', rome, 'auto-failover');
+    observer.cutOff.add('rome');
+    for (const server of rome.servers) server.kill();
+    await this.scheduler.sleep(36_000);
+    await this.#show('certified', this.#oslo, 'failover orders --certificate');
+  }
+
+  get #wallMs(): number {
+    return must(this.sites.flatMap(servingAt)[0], 'a server').process.clock.wall() / 1_000;
+  }
+
+  #configure(site: Site, clusterName: string, location: string | null): void {
+    for (const { config, name: host } of site.servers) {
+      const text = firstConfigText({
+        clusterName,
+        dataDirectory: config.dataDirectory,
+        sysPasswordFile: 'unused',
+        archive: location,
+        isFirstSite: location !== null,
+        keep: '14d',
+        libsql: false,
+        host,
+        ports: portsFrom('2881'),
+      });
+      const { archive, jobs, role, tenant } = parseConfig(text, this.directory);
+      Object.assign(config, { clusterName, archive, jobs, role, tenant: { ...tenant, coolAfterMs } });
+    }
+  }
+
+  async #serveClients({ servers }: Site): Promise<void> {
+    for (const server of servers) await serveClients(server, must(server.serving, 'a server'));
+  }
+
+  async #writeAll(site: Site): Promise<void> {
+    for (const name of this.names) must(await this.write(site, name), 'a commit');
+    await this.scheduler.sleep(4_000);
+  }
+
+  /** Runs a command, and keeps it under `name`. The temporary directories get the paths of an installation. */
+  async #show(name: string, site: Site, line: string, expectedExitCode = 0): Promise<void> {
+    const words = line.replaceAll("'", '').split(' ');
+    const { exitCode, output } = await runCommand(must(servingAt(site)[0], 'a server'), words);
+    if (exitCode !== expectedExitCode) throw new Error(`${line} exits with ${exitCode}: ${output}`);
+    const installed = (text: string): string =>
+      text
+        .replaceAll(join(this.directory, 'archive'), '/mnt/archive')
+        .replaceAll(new RegExp(`${this.directory}/[ab]\\d`, 'g'), '/var/lib/obstandby');
+    this.examples.set(name, { command: installed(`obstandby ${line}`), output: installed(output) });
+  }
+}
