@@ -113,8 +113,9 @@ export const archiveDestLengthMax = 4_096;
 export const archiveLagTargetMsMax = 7_200_000;
 /** How long a switchover waits for the sealed end to be archived. */
 export const archiveSealMs = 30_000;
-/** How long a statement waits for the leader replica to open, and the polling interval. */
+/** How long a statement waits for the leader replica to open. */
 export const admitWaitMs = 5_000;
+/** The interval of a wait for something that raises no event, such as a lease or the state of another site. */
 export const admitPollMs = 5;
 
 // --- sql dialect and views ---

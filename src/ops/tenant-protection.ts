@@ -4,6 +4,7 @@
  */
 import type { ProtectionInfo, ProtectionOrder } from '../api/site/protection-types.ts';
 import { ObError } from '../base/errors.ts';
+import { admitPollMs } from '../base/limits.ts';
 import type { TenantHost } from '../replica/host.ts';
 import type { TenantLeader } from '../replica/leader/tenant-leader.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
@@ -39,13 +40,17 @@ export async function setProtection(
   const { timeoutMs = before.timeoutMs, provisionalReads = before.provisionalReads } = order;
   const setting = { mode, maxLagMs, timeoutMs, standby, provisionalReads, origin: 'tenant' } as const;
   await role.command({ kind: 'protection', change: { kind: 'set', setting } });
-  await userTenant.until(protectionEffectMs, () => {
-    if (userTenant.leadership !== leader) return true;
-    if (!choosesStandby) return protection.level !== 'pre-maximum-performance';
-    const poll = protection.polls.find(each => isSameStandby(each.standby, standby));
-    const isLeased = !isSynchronous(mode) || protectionOf(role.view().row).lease !== null;
-    return protection.level === mode && isLeased && poll !== undefined && protection.isUpToDate(poll);
-  });
+  await userTenant.replica.waits.until(
+    protectionEffectMs,
+    () => {
+      if (userTenant.leadership !== leader) return true;
+      if (!choosesStandby) return protection.level !== 'pre-maximum-performance';
+      const poll = protection.polls.find(each => isSameStandby(each.standby, standby));
+      const isLeased = !isSynchronous(mode) || protectionOf(role.view().row).lease !== null;
+      return protection.level === mode && isLeased && poll !== undefined && protection.isUpToDate(poll);
+    },
+    admitPollMs,
+  );
   return leader.protectionInfo();
 }
 
@@ -104,10 +109,14 @@ async function chooseStandby(
   // A held poll may be seconds old. Once answered, its standby reports again.
   for (const { answer } of protection.polls) answer();
   let judged = judge();
-  await userTenant.until(protectionReportMs, () => {
-    judged = judge();
-    return judged.length > 0 && judged.every(({ isSettled }) => isSettled);
-  });
+  await userTenant.replica.waits.until(
+    protectionReportMs,
+    () => {
+      judged = judge();
+      return judged.length > 0 && judged.every(({ isSettled }) => isSettled);
+    },
+    admitPollMs,
+  );
   if (judged.length === 0) {
     const which = site === undefined ? 'no standby' : `no standby at site ${site}`;
     throw unfit(

@@ -7,7 +7,7 @@
  */
 import type { WakeStage } from '../api/operation-row.ts';
 import { ObError } from '../base/errors.ts';
-import { tenantOpenMs } from '../base/limits.ts';
+import { admitPollMs, tenantOpenMs } from '../base/limits.ts';
 import type { TenantId } from '../base/scalars.ts';
 import { standbyReturnMs } from '../cluster/limits.ts';
 import { protectionOf } from '../role/protection/record.ts';
@@ -48,25 +48,27 @@ export function wakeGate(host: TenantHost, registry: TenantRegistry): WhileAwake
 
 async function reach(host: TenantHost, tenant: UserTenant, stage: WakeStage): Promise<void> {
   const { replica, record } = tenant;
-  await tenant.whenElected();
+  const { waits } = replica;
+  await tenant.whenAwake();
   const { wasJustWoken } = tenant;
-  await tenant.until(
+  await waits.until(
     tenantOpenMs,
     () => tenant.leadership !== null || !replica.leads || replica.problem !== null,
   );
   if (stage === 'elected' || stage === 'leading' || !wasJustWoken) return;
 
   const leader = tenant.lead();
-  await tenant.until(tenantOpenMs, () => leader.isClosed || replica.problem !== null || hasTakenRole(leader));
+  await waits.until(tenantOpenMs, () => leader.isClosed || replica.problem !== null || hasTakenRole(leader));
   if (stage === 'serving') return;
 
-  await tenant.until(standbyReturnMs, () => leader.isClosed || !awaitsSource(leader));
+  // The connections between sites report no changes to the replica.
+  await waits.until(standbyReturnMs, () => leader.isClosed || !awaitsSource(leader), admitPollMs);
   if (stage === 'following' || !leader.serves) return;
 
   const standbys = await host.store.followers(record.id);
   const isConnected = ({ site }: { site: string }): boolean =>
     host.followers(record.incarnation).some(each => each.site === site && each.connected);
-  await tenant.until(standbyReturnMs, () => leader.isClosed || standbys.every(isConnected));
+  await waits.until(standbyReturnMs, () => leader.isClosed || standbys.every(isConnected), admitPollMs);
 }
 
 /** True also once it has a reason why it cannot, such as a restart check that gets no response. */

@@ -18,13 +18,15 @@ import type { Clock } from '../platform/clock.ts';
 import type { FollowerApply } from '../standby/follower-apply.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { Leadership } from './leader-term.ts';
-import { leaderPollRetryMs } from './limits.ts';
+import { leaderPollRetryMs, waitRecheckMs } from './limits.ts';
+import type { ReplicaWaits } from './replica-waits.ts';
 
 interface AdmittingReplica {
   readonly log: Pick<LogStream, 'state'>;
   /** Throws while the replica has no engine. */
   readonly engine: TenantEngine;
   readonly apply: FollowerApply;
+  readonly waits: ReplicaWaits;
   readonly leads: boolean;
   readonly leadership: Leadership | null;
   readonly problem: ObError | null;
@@ -55,6 +57,7 @@ export class Admission {
   /** Resolves when the statement may run. Rejects with the reason why not, after a bounded wait. */
   async wait(): Promise<void> {
     const { replica, clock, notLeader, notOpen } = this.#options;
+    const { waits } = replica;
     const began = clock.now();
     const asOf = clock.wall();
     let index: Lsn | null = null;
@@ -70,14 +73,16 @@ export class Admission {
         if (this.#admitsAtPrimary(state, now >= deadline)) return;
         if (now >= deadline)
           throw state.isActive ? (replica.problem ?? notOpen('being opened')) : notLeader();
-        await this.#pause(Math.max(admitPollMs, Math.floor((now - began) / 8)));
+        // The renewal of a lease that has run out raises no event.
+        const leaseRecheckMs = Math.max(admitPollMs, Math.floor((now - began) / 8));
+        await waits.next(Math.min(deadline - now, state.isActive ? waitRecheckMs : leaseRecheckMs));
       } else if (replica.leadership?.isTakingRole === true) {
         if (now >= deadline) throw notOpen('being opened');
-        await this.#pause(admitPollMs);
+        await waits.next(Math.min(deadline - now, waitRecheckMs));
       } else if (index === null) {
         this.#leaderlessSince ??= now;
         if (now >= Math.min(deadline, this.#leaderlessSince + admitWaitMs)) throw notLeader();
-        await this.#pause(leaderPollRetryMs);
+        await waits.next(leaderPollRetryMs);
       } else {
         this.#leaderlessSince = null;
         if (this.#admitsAtStandby(state, index, asOf)) return;
@@ -86,7 +91,9 @@ export class Admission {
         applied = replica.apply.applied.lsn;
         if (now >= deadline) throw replica.problem ?? notOpen('catching up');
         replica.apply.hurry();
-        await this.#pause(admitPollMs);
+        // Log that a delay or a group holds back is passed over without an event.
+        const isHeldBack = replica.apply.delayMs > 0 || replica.apply.limit.isSet;
+        await waits.next(isHeldBack ? admitPollMs : Math.min(deadline - now, waitRecheckMs));
       }
     }
   }
@@ -122,19 +129,5 @@ export class Admission {
     if (end.lsn < index || !replica.apply.shows(index, asOf)) return false;
     if (readIndex === null) this.#replayed = replica.engine;
     return true;
-  }
-
-  /** Ends early when more log has been applied. */
-  #pause(ms: number): Promise<void> {
-    const { replica, clock } = this.#options;
-    return new Promise(resolve => {
-      const wake = (): void => {
-        timer.cancel();
-        unsubscribe();
-        resolve();
-      };
-      const timer = clock.after(ms, wake);
-      const unsubscribe = replica.apply.onApplied(wake);
-    });
   }
 }

@@ -105,14 +105,16 @@ export const returnsAtOnceMax = 16;
 export const quickStartReplicasMax = 8;
 /** A server with more replicas than this opens them on demand, after it has started to listen. */
 export const eagerReplicasMax = 64;
-/** Replicas that a server opens at once: before it listens, for clients, and for other servers. */
-export const openingsAtOnce = { start: 8, client: 16, peer: 4 } as const;
-/**
- * A server opens no replica for a client while `max` are starting. Each counts for up to `msMax`, or until
- * the server has not been busy for `calmMs`.
- */
-export const startingReplicas = { max: 16, msMax: 60_000, calmMs: 3_000, pollMs: 100 } as const;
-/** An open that takes longer than this no longer counts towards those limits. */
+/** Replicas that a server opens at once: before it listens, and for other servers. */
+export const openingsAtOnce = { start: 8, peer: 4 } as const;
+/** A server begins no wake for a client while this many are running. */
+export const clientWakesMax = 16;
+/** The time limit of one stage of a wake, and of all stages after its queue. */
+export const wakeStageMs = 5_000;
+export const wakeMsMax = 60_000;
+/** A wait for a replica's state also tests its condition this often, because a lease ends without an event. */
+export const waitRecheckMs = 250;
+/** An open that takes longer than this no longer counts towards `openingsAtOnce`. */
 export const openTurnMsMax = 1_000;
 /** The pause after a background open: this multiple of its duration, and at least this long. */
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;

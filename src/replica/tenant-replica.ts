@@ -28,6 +28,7 @@ import type { ReplayTap } from './storage/replay-tap.ts';
 import { ReplicaEngine } from './storage/replica-engine.ts';
 import { ReplicaRecovery } from './storage/replica-recovery.ts';
 import { ReplicaScns } from './replica-scns.ts';
+import { ReplicaWaits } from './replica-waits.ts';
 import { ReadIndex } from './follower/read-index-request.ts';
 import { followSuccessors } from './planned-transfer.ts';
 import {
@@ -55,6 +56,7 @@ export class TenantReplica {
   readonly apply: FollowerApply;
   readonly tap: ReplayTap;
   readonly scns: ReplicaScns;
+  readonly waits: ReplicaWaits;
   /** Each leader term sets this before promoting the engine. It remains for commits that outlive the term. */
   replyHold: ReplyHold | null = null;
   readonly #options: ReplicaOptions;
@@ -81,6 +83,7 @@ export class TenantReplica {
     const { host, tenant } = options;
     this.#options = options;
     this.tenant = tenant;
+    this.waits = new ReplicaWaits(host.clock);
     this.#engine = new ReplicaEngine(this, options, {
       onDamage: error => this.#recovery.noteDamage(error),
       onFailed: error => {
@@ -89,6 +92,7 @@ export class TenantReplica {
       },
     });
     this.apply = this.#engine.apply;
+    this.apply.onApplied(() => this.waits.changed());
     this.tap = this.#engine.tap;
     this.#recovery = new ReplicaRecovery(this, this.#engine, options);
     const readIndex =
@@ -139,9 +143,9 @@ export class TenantReplica {
       });
       replica.#log = log;
       replica.#holdLog();
-      log.onCommitted(() => replica.#retryOpening());
+      log.onCommitted(() => replica.#logChanged());
       // A rebuilt replica of an idle tenant becomes whole without a further commit.
-      log.onStateChanged(() => replica.#retryOpening());
+      log.onStateChanged(() => replica.#logChanged());
       const { host, tenant } = options;
       if (host.cluster !== null) {
         const { links, polls } = host.cluster;
@@ -271,8 +275,9 @@ export class TenantReplica {
     };
   }
 
-  /** `LeaderPoll.touch`. */
+  /** Call after a change of the leadership or the role. Followers and local waiters then look again. */
   policyMayChange(): void {
+    this.waits.changed();
     this.#leaderPoll?.touch();
     this.#reviewTakeover();
   }
@@ -346,6 +351,7 @@ export class TenantReplica {
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.waits.close();
     this.#recovery.close();
     this.#holdLog();
     this.#leaderPoll?.close();
@@ -354,6 +360,7 @@ export class TenantReplica {
     await this.#led?.leadership.close();
     this.#led = null;
     await this.#engine.close();
+    this.waits.changed();
     await this.#log?.close();
   }
 
@@ -388,6 +395,7 @@ export class TenantReplica {
   }
 
   #onGuidance({ delayMs, applyBound, serves, owes = false, closed }: Guidance, asked: Moment): void {
+    this.waits.changed();
     this.scns.told(closed);
     if (serves) this.#noteServed(asked);
     // A leader has its own, newer settings.
@@ -419,11 +427,13 @@ export class TenantReplica {
     this.#hold = null;
   }
 
-  #retryOpening(): void {
+  #logChanged(): void {
+    this.waits.changed();
     if (!this.hasEngine && this.#recovery.rebuildNeed === null) this.#change();
   }
 
   #change(): void {
+    this.waits.changed();
     this.#isDirty = true;
     if (this.#isChanging || this.#closed) return;
     this.#isChanging = true;

@@ -3,15 +3,16 @@
  * This is the registry's entry, through which the rest of the server reaches the tenant's components.
  */
 import { ObError } from '../base/errors.ts';
-import { admitPollMs, admitWaitMs, tenantOpenMs } from '../base/limits.ts';
+import { tenantOpenMs } from '../base/limits.ts';
 import type { Asker } from '../logstream/election-turn.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
-import { sleep } from '../platform/clock.ts';
 import { isUnfinished } from '../role/row.ts';
 import type { StoredTenant } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
+import { askerOf } from './lifecycle/open-queue.ts';
+import { Wake } from './lifecycle/wake.ts';
 import { wakingMsMax } from './limits.ts';
 import { ForkState } from './rejoin/fork-state.ts';
 import type { ReplicaFile } from './storage/replica-file.ts';
@@ -25,9 +26,11 @@ export class UserTenant {
   staysWarm: string | null = null;
   readonly #host: TenantHost;
   readonly #forkState: ForkState;
-  /** The replica was dormant, and no request has come for it since. */
+  /** The replica was dormant, and no request has waited for it since. */
   #isNew = false;
-  #election = { since: Number.NEGATIVE_INFINITY, ended: Promise.resolve() };
+  #wake: Wake | null = null;
+  /** When a request last found it new or dormant. */
+  #wokenAt = Number.NEGATIVE_INFINITY;
   #coldUntil = Number.NEGATIVE_INFINITY;
   #cooledAt = Number.NEGATIVE_INFINITY;
   #closed = false;
@@ -102,10 +105,12 @@ export class UserTenant {
     if (leadership !== null) return leadership;
     const { name } = this.record;
     if (this.replica.leads)
-      throw this.replica.problem ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name });
+      throw (
+        this.replica.problem ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, this.#wakeFailure)
+      );
     const { leader, noRoom } = this.log.state();
     const error = leadsElsewhere(this.#host, name, leader);
-    const cause = this.replica.problem?.message ?? noRoom;
+    const cause = this.replica.problem?.message ?? noRoom ?? this.#wakeFailure?.message ?? null;
     if (leader !== null || cause === null) throw error;
     throw new ObError(error.code, { ...error.details, cause });
   }
@@ -120,9 +125,10 @@ export class UserTenant {
     return this.#host.clock.now() - this.#coldUntil <= wakingMsMax && this.replica.problem === null;
   }
 
-  /** The replica leads, but has not taken its role yet. */
-  get isTakingLead(): boolean {
-    return this.replica.leads && this.leadership?.isTakingRole !== false;
+  /** Why a wake that a recent request waited for has failed. */
+  get #wakeFailure(): ObError | undefined {
+    const outcome = this.#wake?.outcome;
+    return outcome instanceof ObError && this.wasJustWoken ? outcome : undefined;
   }
 
   /**
@@ -153,7 +159,7 @@ export class UserTenant {
 
   /** A request has recently found it dormant or cooling, so its standbys may not have reconnected. */
   get wasJustWoken(): boolean {
-    return this.#host.clock.now() - Math.max(this.#election.since, this.#cooledAt) <= tenantOpenMs;
+    return this.#host.clock.now() - Math.max(this.#wokenAt, this.#cooledAt) <= tenantOpenMs;
   }
 
   /**
@@ -168,46 +174,34 @@ export class UserTenant {
     this.replica.want(asker);
   }
 
-  /**
-   * Wants the tenant. If it was dormant, waits for a bounded time until it has a leader and has applied its
-   * log: a request would otherwise be refused, or be checked against the users of the last checkpoint.
-   * Requests share one wait, and do not wait out a longer outage.
-   */
-  whenElected(): Promise<void> {
-    const now = this.#host.clock.now();
-    const mayWait = (this.#isNew || this.log.isDormant) && now - this.#election.since > tenantOpenMs;
-    this.#isNew = false;
-    this.want();
-    if (mayWait) this.#election = { since: now, ended: this.#awaitElection() };
-    return this.#election.ended;
+  /** Takes over the wake for which the replica was opened. */
+  continueWake(wake: Wake): void {
+    this.#wake = wake;
+    this.want(askerOf(wake.demand));
+    wake.follow(this.replica);
   }
 
-  #awaitElection(): Promise<void> {
-    const { replica, log } = this;
-    let end: number | null = null;
-    return this.until(admitWaitMs, () => {
-      if (replica.problem !== null) return true;
-      const state = log.state();
-      end ??= state.leader === null || log.isDormant ? null : state.end.lsn;
-      if (end === null || !replica.hasEngine || this.isTakingLead) return false;
-      const { applied, delayMs, isLimited } = replica.apply;
-      if (applied.lsn >= end || isLimited || (delayMs > 0 && Number.isFinite(delayMs))) return true;
-      replica.apply.hurry();
-      return false;
-    });
+  /**
+   * Wants the tenant, and waits for the end of its wake: a request would otherwise be refused, or be checked
+   * against the users of the last checkpoint. Requests share one wake, and do not wait out a longer outage.
+   */
+  async whenAwake(): Promise<void> {
+    const now = this.#host.clock.now();
+    const needsWake = (this.#isNew || this.log.isDormant) && now - this.#wokenAt > tenantOpenMs;
+    this.#isNew = false;
+    if (needsWake) this.#wokenAt = now;
+    if (needsWake && this.#wake?.outcome !== null)
+      this.continueWake(new Wake(this.#host, this.record.name, 'client'));
+    else this.want();
+    if (needsWake) this.#wake?.renew();
+    this.#wake?.want('client');
+    await this.#wake?.ended;
   }
 
   /** Waits for a leader term that is starting here. If there is none, it throws the same errors as `lead`. */
   async whenLed(): Promise<TenantLeader> {
-    await this.until(tenantOpenMs, () => this.leadership !== null);
+    await this.replica.waits.until(tenantOpenMs, () => this.leadership !== null);
     return this.lead();
-  }
-
-  /** Waits until the condition holds, the tenant closes, or the time is up. */
-  async until(withinMs: number, isMet: () => boolean): Promise<void> {
-    const { clock } = this.#host;
-    const deadline = clock.now() + withinMs;
-    while (!this.#closed && !isMet() && clock.now() < deadline) await sleep(clock, admitPollMs);
   }
 
   get role(): TenantLeader['role'] {
@@ -261,6 +255,6 @@ export async function untilWritable({ clock }: TenantHost, userTenant: UserTenan
       const refused = leadership?.role.view().writesRefused ?? userTenant.replica.problem;
       throw refused ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: userTenant.record.name });
     }
-    await sleep(clock, admitPollMs);
+    await userTenant.replica.waits.next();
   }
 }

@@ -72,8 +72,10 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
   const away = awaySysAccess(parts);
   return {
     async wake(name, isOpenSession = false) {
-      if (name !== 'sys' && !isOpenSession) await host.load?.admit('logins');
-      await registry.whenElected(name);
+      // The queue of wakes paces the logins of dormant tenants, and refuses none.
+      const isQueued = registry.replica(name)?.dormant !== undefined;
+      if (name !== 'sys' && !isOpenSession && !isQueued) await host.load?.admit('logins');
+      await registry.whenAwake(name);
     },
     find(name) {
       if (name === 'sys') {

@@ -47,8 +47,8 @@ export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */
   find(tenantName: string): TenantAccess | undefined;
   /**
-   * Call before a login. Opens a dormant tenant and waits for its first election. Throws
-   * OBS_SERVER_OVERLOADED unless the session is already open.
+   * Call before a login. Opens a dormant tenant and waits for the end of its wake. Throws
+   * OBS_SERVER_OVERLOADED for a new session of a tenant that is already open.
    */
   wake?(tenantName: string, isOpenSession?: boolean): Promise<void>;
 }

@@ -75,6 +75,11 @@ export const serverErrors = {
     message: "tenant '{tenant}' is being created, opened or dropped",
     hint: 'Try again shortly. Run obstandby status to see whether the tenant is ready.',
   },
+  OBS_SERVER_WAKE_TIMEOUT: {
+    kind: 'unavailable',
+    message: "tenant '{tenant}' has not woken after {ms} ms: in stage {stage}, it waits for {awaited}",
+    hint: 'Try again. If this continues, run obstandby status to see which servers are down or overloaded.',
+  },
   OBS_SERVER_TENANT_NOT_OPENED: {
     kind: 'unavailable',
     message: "tenant '{tenant}' failed to open: {code}: {why}",

@@ -1,9 +1,8 @@
 /** Waits until a new copy has applied its log, so that reads return the data. */
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
-import { admitPollMs } from '../../base/limits.ts';
 import { type Lsn, lsn } from '../../base/scalars.ts';
-import { type Clock, sleep } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
 import { standbyPullMs } from '../limits.ts';
 import type { UserTenant } from '../user-tenant.ts';
 
@@ -47,7 +46,7 @@ export async function untilReadable(
         status: pulled?.status ?? 'no source',
       });
     }
-    await sleep(clock, admitPollMs);
+    await userTenant.replica.waits.next();
   }
   report('done');
 }

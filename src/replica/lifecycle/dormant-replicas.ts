@@ -10,16 +10,16 @@
  */
 import { join } from 'node:path';
 import { pipelined } from '../../archive/store/pipeline.ts';
-import { isObError, isSurvivable } from '../../base/errors.ts';
-import { admitWaitMs } from '../../base/limits.ts';
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { type NodeId, type TenantId, tenantId } from '../../base/scalars.ts';
 import { blockIdOfFileName } from '../../codec/block-header.ts';
 import { decodePalfMessage } from '../../codec/palf-message-codec.ts';
 import { sleep } from '../../platform/clock.ts';
 import type { TenantHost } from '../host.ts';
 import { type Dormancy, type HostedReplica, newDormancy } from './hosted-replica.ts';
-import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax, startingReplicas } from '../limits.ts';
-import { askerOf, type Demand, OpenQueue } from './open-queue.ts';
+import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from '../limits.ts';
+import { type Demand, OpenQueue } from './open-queue.ts';
+import { Wake } from './wake.ts';
 import type { ReplicaFile } from '../storage/replica-file.ts';
 import { type ReplicaBirth, userLogStream } from '../storage/replica-log.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
@@ -41,7 +41,11 @@ export class DormantReplicas {
   constructor(options: DormantOptions) {
     const { clock, onFatal } = options.host;
     this.#options = options;
-    this.#queue = new OpenQueue(clock, id => this.#open(id).catch(onFatal));
+    this.#queue = new OpenQueue({
+      clock,
+      open: id => this.#open(id).catch(onFatal),
+      wakeEnded: id => this.#dormancyOf(id)?.wake?.ended ?? Promise.resolve(),
+    });
   }
 
   /** Takes the replicas that a starting server has found, and begins to open those that were not cold. */
@@ -59,9 +63,11 @@ export class DormantReplicas {
   }
 
   /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
-  async want({ id, dormant }: HostedReplica, demand: Demand): Promise<void> {
+  async want({ id, file, kind, dormant }: HostedReplica, demand: Demand): Promise<void> {
     if (dormant === undefined) return;
-    if (dormant.demand !== 'client') dormant.demand = demand;
+    dormant.wake ??= new Wake(this.#options.host, file.tenant.name, demand);
+    dormant.wake.want(demand);
+    if (kind === 'opening') dormant.wake.beginOpening();
     this.#queue.want(id, demand);
     await dormant.opened.promise;
   }
@@ -71,6 +77,7 @@ export class DormantReplicas {
     this.#queue.close();
     for (const { dormant } of this.#options.replicas.values()) {
       dormant?.leaveNet();
+      dormant?.wake?.end(new ObError('OBS_SERVER_CLOSING'));
       dormant?.opened.resolve();
     }
   }
@@ -84,7 +91,7 @@ export class DormantReplicas {
     if (cluster !== null)
       dormancy.leaveNet = cluster.links.onMessages(key, (from, bytes) => this.#receive(id, from, bytes));
     this.#queue.add(id);
-    if (dormancy.demand !== null) this.#queue.want(id, dormancy.demand);
+    if (dormancy.wake !== null) this.#queue.want(id, dormancy.wake.demand);
   }
 
   #dormancyOf(id: TenantId): Dormancy | undefined {
@@ -109,37 +116,18 @@ export class DormantReplicas {
     if (replica?.dormant === undefined) return;
     const { dormant, file } = replica;
     const { messages, priority, closedSince, leaveNet } = dormant;
-    if (dormant.demand === 'client') this.#holdClients(replica);
+    dormant.wake?.beginOpening();
     try {
       await this.#options.open({ ...file, priority, late: { closedSince, messages, onListening: leaveNet } });
+      const { userTenant, failure } = replica;
+      if (userTenant === undefined || this.#isClosed)
+        dormant.wake?.end(failure ?? new ObError('OBS_SERVER_CLOSING'));
+      else if (dormant.wake !== null) userTenant.continueWake(dormant.wake);
     } finally {
       leaveNet();
       dormant.opened.resolve();
     }
-    if (this.#isClosed) return;
-    if (dormant.demand !== null) replica.userTenant?.want(askerOf(dormant.demand));
-    await replica.userTenant?.replica.engineAttempted();
-  }
-
-  /**
-   * A long election does not count, because the tenant may lack a majority. Nor does a long start on a server
-   * that has time to spare, because the tenant waits for something else.
-   */
-  #holdClients(replica: HostedReplica): void {
-    const { clock, load, onFatal } = this.#options.host;
-    let busyAt = clock.now();
-    let openedAt: number | undefined;
-    const isStarting = (): boolean => {
-      const tenant = replica.userTenant;
-      if (load?.isBusy === true) busyAt = clock.now();
-      if (this.#isClosed || clock.now() > busyAt + startingReplicas.calmMs) return false;
-      if (tenant === undefined) return openedAt === undefined && replica.dormant !== undefined;
-      openedAt ??= clock.now();
-      return (
-        tenant.isTakingLead || (tenant.log.state().leader === null && clock.now() < openedAt + admitWaitMs)
-      );
-    };
-    this.#queue.holdWhile(isStarting).catch(onFatal);
+    if (!this.#isClosed) await replica.userTenant?.replica.engineAttempted();
   }
 
   /**

@@ -8,7 +8,7 @@ import type { MonoMs, NodeId, TenantId } from '../../base/scalars.ts';
 import type { RoleSummary } from '../../sys/sys-store.ts';
 import type { ClosedTenant } from './closed-tenant.ts';
 import type { ColdSnapshot } from '../cold/report.ts';
-import type { Demand } from './open-queue.ts';
+import type { Wake } from './wake.ts';
 import type { ColdMark, ReplicaFile } from '../storage/replica-file.ts';
 import type { UserTenant } from '../user-tenant.ts';
 
@@ -20,8 +20,8 @@ export interface Dormancy {
   role: RoleSummary | null;
   /** The size of its database file, once that has been read. */
   databaseBytes?: number | undefined;
-  /** The highest demand for its leader. */
-  demand: Demand | null;
+  /** Null until its leader is wanted. The background and other members' messages open it without a wake. */
+  wake: Wake | null;
   /** It has granted no lease since this time (E4). */
   closedSince: MonoMs;
   /** The last pre-vote of each other member. */
@@ -132,7 +132,7 @@ export class HostedReplica {
 export const newDormancy = (priority: number, closedSince: MonoMs): Dormancy => ({
   priority,
   role: null,
-  demand: null,
+  wake: null,
   closedSince,
   messages: new Map(),
   opened: Promise.withResolvers(),

@@ -2,14 +2,17 @@
  * Decides the order and the pace in which a server opens its dormant replicas. Three lanes run side by side,
  * so that a client never waits behind other servers, nor those behind the background work.
  *
+ * A client's wake holds a slot until it ends. If a crowd of tenants started together, each would miss its
+ * deadlines and begin again. Other servers never wait for these slots, because their elections need this vote.
+ *
  * The background lane opens one replica at a time, and then pauses for longer than that took. An open takes
  * several turns of the event loop, flushes and worker requests, so the lane slows down by itself when any of
  * those is short.
  */
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
-import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
-import { backgroundOpenPause, openingsAtOnce, openTurnMsMax, startingReplicas } from '../limits.ts';
+import type { Clock, Timer } from '../../platform/clock.ts';
+import { backgroundOpenPause, clientWakesMax, openingsAtOnce, openTurnMsMax } from '../limits.ts';
 
 /**
  * - `client`: a client or an operator waits.
@@ -21,14 +24,16 @@ export type Demand = 'client' | 'peer' | 'owed';
 
 export const askerOf = (demand: Demand): Asker => (demand === 'client' ? 'client' : 'standby');
 
-interface Lane {
-  free: number;
-  readonly take: () => TenantId | undefined;
+export interface OpenQueueOptions {
+  readonly clock: Clock;
+  /** Must not reject. */
+  readonly open: (id: TenantId) => Promise<void>;
+  /** Called just before `open`, for a replica that a client waits for. */
+  readonly wakeEnded: (id: TenantId) => Promise<unknown>;
 }
 
 export class OpenQueue {
-  readonly #clock: Clock;
-  readonly #open: (id: TenantId) => Promise<void>;
+  readonly #options: OpenQueueOptions;
   /** The replicas whose open has not begun, and the demand for each. That of a peer is kept. */
   readonly #waiting = new Map<TenantId, Demand | null>();
   readonly #clients = new Set<TenantId>();
@@ -36,20 +41,13 @@ export class OpenQueue {
   /** May list replicas that no longer wait. So may `#background`. Both are taken from the end. */
   readonly #peers: TenantId[] = [];
   #background: TenantId[] = [];
-  readonly #lanes: readonly Lane[] = [
-    {
-      free: openingsAtOnce.client,
-      take: () => (this.#starting < startingReplicas.max ? first(this.#clients) : undefined),
-    },
-    { free: openingsAtOnce.peer, take: () => this.#pop(this.#peers) ?? first(this.#owed) },
-  ];
   #pause: Timer | null = null;
-  #starting = 0;
+  /** Wakes that a client waits for, whichever lane has opened them. */
+  #clientWakes = 0;
+  #peerOpens = 0;
 
-  /** `open` must not reject. */
-  constructor(clock: Clock, open: (id: TenantId) => Promise<void>) {
-    this.#clock = clock;
-    this.#open = open;
+  constructor(options: OpenQueueOptions) {
+    this.#options = options;
   }
 
   add(id: TenantId): void {
@@ -71,18 +69,6 @@ export class OpenQueue {
     this.#admit();
   }
 
-  /**
-   * Counts a replica against the client lane while `isStarting` holds. If a crowd of tenants started
-   * together, each would miss its deadlines and begin again.
-   */
-  async holdWhile(isStarting: () => boolean): Promise<void> {
-    const deadline = this.#clock.now() + startingReplicas.msMax;
-    this.#starting += 1;
-    while (isStarting() && this.#clock.now() < deadline) await sleep(this.#clock, startingReplicas.pollMs);
-    this.#starting -= 1;
-    this.#admit();
-  }
-
   /** Starts the background lane. Call once. */
   openInBackground(order: readonly TenantId[]): void {
     this.#background = order.toReversed();
@@ -98,20 +84,36 @@ export class OpenQueue {
   }
 
   #admit(): void {
-    for (const lane of this.#lanes)
-      while (lane.free > 0) {
-        const id = lane.take();
-        if (id === undefined) break;
-        lane.free -= 1;
-        this.#run(id, () => {
-          lane.free += 1;
-          this.#admit();
-        });
-      }
+    for (const id of this.#clients) {
+      if (this.#clientWakes >= clientWakesMax) break;
+      void this.#open(id);
+    }
+    while (this.#peerOpens < openingsAtOnce.peer) {
+      const id = this.#pop(this.#peers) ?? first(this.#owed);
+      if (id === undefined) break;
+      this.#peerOpens += 1;
+      this.#run(id, () => {
+        this.#peerOpens -= 1;
+        this.#admit();
+      });
+    }
+  }
+
+  #open(id: TenantId): Promise<void> {
+    this.#waiting.delete(id);
+    this.#owed.delete(id);
+    if (this.#clients.delete(id)) {
+      this.#clientWakes += 1;
+      void this.#options.wakeEnded(id).then(() => {
+        this.#clientWakes -= 1;
+        this.#admit();
+      });
+    }
+    return this.#options.open(id);
   }
 
   #nextInBackground(): void {
-    const isYielding = this.#lanes.some(({ free }) => free === 0);
+    const isYielding = this.#clientWakes >= clientWakesMax || this.#peerOpens >= openingsAtOnce.peer;
     if (isYielding) return this.#pauseBackground(openTurnMsMax / 10);
     const id = this.#pop(this.#background);
     if (id !== undefined) this.#run(id, tookMs => this.#pauseBackground(tookMs));
@@ -120,20 +122,18 @@ export class OpenQueue {
   #pauseBackground(tookMs: number): void {
     if (this.#waiting.size === 0) return;
     const { factor, msMin } = backgroundOpenPause;
-    this.#pause = this.#clock.after(Math.max(msMin, factor * tookMs), () => this.#nextInBackground());
+    this.#pause = this.#options.clock.after(Math.max(msMin, factor * tookMs), () => this.#nextInBackground());
   }
 
   /** A long replay gives up its turn, and goes on. */
   #run(id: TenantId, onTurnEnded: (tookMs: number) => void): void {
-    this.#waiting.delete(id);
-    this.#clients.delete(id);
-    this.#owed.delete(id);
-    const began = this.#clock.now();
+    const { clock } = this.#options;
+    const began = clock.now();
     const limit = Promise.withResolvers<void>();
-    const timer = this.#clock.after(openTurnMsMax, limit.resolve);
+    const timer = clock.after(openTurnMsMax, limit.resolve);
     void Promise.race([this.#open(id), limit.promise]).then(() => {
       timer.cancel();
-      onTurnEnded(this.#clock.now() - began);
+      onTurnEnded(clock.now() - began);
     });
   }
 

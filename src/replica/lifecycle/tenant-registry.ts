@@ -144,12 +144,12 @@ export class TenantRegistry {
     replica.userTenant?.want(askerOf(demand));
   }
 
-  /** Wants the tenant for a client, and waits for its first election (`UserTenant.whenElected`). */
-  async whenElected(name: string): Promise<void> {
-    const replica = this.replica(name);
+  /** Wants the tenant for a client, and waits for the end of its wake (`wake.ts`). */
+  async whenAwake(tenant: string | TenantId): Promise<void> {
+    const replica = this.replica(tenant);
     if (replica === undefined) return;
     await this.#dormant.want(replica, 'client');
-    await replica.userTenant?.whenElected();
+    await replica.userTenant?.whenAwake();
   }
 
   get replicas(): readonly HostedReplica[] {

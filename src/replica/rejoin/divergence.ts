@@ -2,7 +2,6 @@
 import type { ReinstatePlan } from '../../api/site/rejoin-types.ts';
 import { addressText } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { admitPollMs } from '../../base/limits.ts';
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
 import { sleep } from '../../platform/clock.ts';
 import { decodeControlReply, type SiteDescription } from '../../role/protocol/control-ops.ts';
@@ -102,7 +101,7 @@ async function standbyRow({ clock }: TenantHost, tenant: UserTenant): Promise<Ro
     } else if (isUnfinished(row) || row.sealed !== null) {
       throw refused(tenant, 'a role change is unfinished');
     } else if (row.fenced?.suffix !== null || isLate) return row;
-    await sleep(clock, admitPollMs);
+    await tenant.replica.waits.next();
   }
 }
 

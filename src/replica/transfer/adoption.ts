@@ -6,14 +6,14 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { freeBuffer } from '../../base/buffer-pool.ts';
 import { ObError } from '../../base/errors.ts';
-import { admitPollMs, tenantOpenMs } from '../../base/limits.ts';
+import { tenantOpenMs } from '../../base/limits.ts';
 import { encodeCheckpointFile } from '../../codec/checkpoint-record.ts';
 import { RedoEncoder } from '../../codec/redo.ts';
 import { wordBuffer } from '../../codec/word-buffer.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';
-import { sleep } from '../../platform/clock.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import type { TenantHost } from '../host.ts';
+import { ReplicaWaits } from '../replica-waits.ts';
 import { transferChunkBytes } from '../limits.ts';
 import { openUserLog } from '../storage/replica-log.ts';
 import type { CopyCourse } from '../creation/standby-creation.ts';
@@ -41,8 +41,9 @@ export async function createFromUpload(
   await disk.makeDirectory(paths.database);
   const log = await openUserLog(host, tenant);
   try {
-    const deadline = clock.now() + tenantOpenMs;
-    while (!log.holdsLease() && clock.now() < deadline) await sleep(clock, admitPollMs);
+    const waits = new ReplicaWaits(clock);
+    log.onStateChanged(() => waits.changed());
+    await waits.until(tenantOpenMs, () => log.holdsLease());
     await Promise.all([logPages(file, geometry, log, course), file.sync()]);
     const checkpoint = { ...geometry, position: log.state().end, incarnation: tenant.incarnation };
     await disk.replaceFile(`${paths.database}/checkpoint`, encodeCheckpointFile(checkpoint));

@@ -102,7 +102,7 @@ export abstract class ColdSites extends SimSites {
   ): Promise<LogPosition | null> {
     for (const deadline = this.scheduler.now + withinMs; this.scheduler.now < deadline; ) {
       for (const serving of servingAt(site)) {
-        const login = serving.parts.registry.whenElected(name);
+        const login = serving.parts.registry.whenAwake(name);
         await serving.process.serve(login, () => new Error('killed')).catch(() => {});
         if (!serving.process.isAlive || !(await unlessFailed(executeAt(serving, name, sql)))) continue;
         return must(serving.parts.registry.find(name), 'the tenant').log.state().end;

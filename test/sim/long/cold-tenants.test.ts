@@ -75,7 +75,7 @@ test('after a restart, status, metrics and routes are current, and wake nothing'
       ({ parts }) => servingRole(parts.registry, 't0', parts.cold.local) === 'primary',
     );
     expect(primaries).toHaveLength(1);
-    await primaries[0].parts.registry.whenElected('t0');
+    await primaries[0].parts.registry.whenAwake('t0');
     await executeAt(primaries[0], 't0', 'DELETE FROM list');
     expect((await sites.list(a)).find(({ name }) => name === 't0')?.placement?.leader).toBe(leader);
   }),

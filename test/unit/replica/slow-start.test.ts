@@ -15,14 +15,17 @@ import { silentLogger } from '../../../src/platform/logger.ts';
 import { flushArchives } from '../../../src/replica/lifecycle/final-flush.ts';
 import { LeaderTerm } from '../../../src/replica/leader-term.ts';
 import {
+  clientWakesMax,
   eagerReplicasMax,
   openingsAtOnce,
   openTurnMsMax,
-  startingReplicas,
+  wakeMsMax,
+  wakeStageMs,
 } from '../../../src/replica/limits.ts';
 import { OpenQueue } from '../../../src/replica/lifecycle/open-queue.ts';
 import { writeReplicaFile } from '../../../src/replica/storage/replica-file.ts';
 import { ReplicaSet } from '../../../src/replica/lifecycle/replica-set.ts';
+import { ReplicaWaits } from '../../../src/replica/replica-waits.ts';
 import { SysTenant } from '../../../src/replica/sys-tenant.ts';
 import { tenantPaths } from '../../../src/replica/storage/tenant-paths.ts';
 import { TenantRegistry } from '../../../src/replica/lifecycle/tenant-registry.ts';
@@ -35,6 +38,7 @@ import { until } from '../../support/wait.ts';
 
 const firstId = 1_002;
 const newest = 40;
+const endless = () => new Promise(() => {});
 
 /**
  * A restarted server with the replicas `t0` and up. It has opened `t40`, which was written last, and its
@@ -66,19 +70,34 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
   await Promise.all(Array.from({ length: count }, write));
   const births = new Map();
   const hurried = new Set();
-  vi.spyOn(UserTenant, 'open').mockImplementation(async (_, record, birth) => {
+  const wakes = new Map();
+  /** The state in which the next replicas open. By default they follow a leader and have applied its log. */
+  const next = { leader: 'b', leads: false };
+  vi.spyOn(UserTenant, 'open').mockImplementation(async ({ clock }, record, birth) => {
     births.set(record.name, birth);
-    const log = { onStateChanged: () => {}, onCommitted: () => {} };
-    const [want, nothing] = [() => hurried.add(record.name), async () => {}];
-    return {
-      log,
-      record,
-      leadership: null,
-      want,
-      whenElected: nothing,
-      close: nothing,
-      replica: { engineAttempted: nothing },
+    const { leader, leads } = next;
+    const log = {
+      onStateChanged: () => {},
+      onCommitted: () => {},
+      state: () => ({ leader, end: { lsn: 0 } }),
     };
+    const [want, nothing] = [() => hurried.add(record.name), async () => {}];
+    const replica = {
+      log,
+      leads,
+      hasEngine: true,
+      problem: null,
+      apply: { applied: { lsn: 0 } },
+      waits: new ReplicaWaits(clock),
+      notOpen: () => new ObError('OBS_TENANT_NOT_OPEN'),
+      engineAttempted: nothing,
+    };
+    const continueWake = wake => {
+      want();
+      wakes.set(record.name, wake);
+      wake.follow(replica);
+    };
+    return { log, record, leadership: null, want, continueWake, whenAwake: nothing, close: nothing, replica };
   });
   const handlers = new Map();
   const onMessages = ({ tenantId }, handler) => {
@@ -89,6 +108,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
     cluster: { links: { onMessages } },
     store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
     pool,
+    load: { isBusy: false, admit: async () => {} },
     clock: new ManualClock(),
     disk: nodeDisk,
     logger: silentLogger,
@@ -100,7 +120,8 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
   await registry.openAll();
   const opened = name => until(() => expect(registry.find(name)).toBeDefined());
   await opened(`t${newest}`);
-  return { host, registry, births, hurried, handlers, opened, replicas: new ReplicaSet({ host, registry }) };
+  const replicas = new ReplicaSet({ host, registry });
+  return { host, registry, births, hurried, wakes, next, handlers, opened, replicas };
 }
 
 test('a server with few replicas opens all before it listens, and attracts no leader meanwhile', async () => {
@@ -199,12 +220,12 @@ test('a dormant replica can be dropped, one that fails is listed, and a shutdown
   await registry.drop(firstId);
   expect(registry.replica(firstId)).toBeUndefined();
   vi.mocked(UserTenant.open).mockRejectedValueOnce(new ObError('OBS_LOG_CORRUPT'));
-  await registry.whenElected('t1');
+  await registry.whenAwake('t1');
   expect(registry.replica(firstId + 1)).toMatchObject({
     dormant: undefined,
     failure: { code: 'OBS_LOG_CORRUPT' },
   });
-  const waits = Array.from({ length: 30 }, (_, n) => registry.whenElected(`t${n + 2}`));
+  const waits = Array.from({ length: 30 }, (_, n) => registry.whenAwake(`t${n + 2}`));
   await registry.closeAll();
   await Promise.all(waits);
   expect(registry.userTenants).toEqual([]);
@@ -214,7 +235,7 @@ test('a dormant replica can be dropped, one that fails is listed, and a shutdown
 test('clients do not wait behind other servers, whose newest request goes first, and the background yields to both', async () => {
   const clock = new ManualClock();
   const begun = [];
-  const queue = new OpenQueue(clock, id => new Promise(() => begun.push(id)));
+  const queue = new OpenQueue({ clock, open: id => new Promise(() => begun.push(id)), wakeEnded: endless });
   const ids = Array.from({ length: 100 }, (_, n) => n);
   for (const id of ids) queue.add(id);
   for (const id of ids.slice(0, 20)) queue.want(id, 'owed');
@@ -227,46 +248,70 @@ test('clients do not wait behind other servers, whose newest request goes first,
   expect(begun).toEqual([30, 31, 4, 5]);
 });
 
-test('starting replicas hold clients back for a bounded time, but no election of another server', async () => {
-  const [clock, begun] = [new ManualClock(), []];
-  const queue = new OpenQueue(clock, async id => void begun.push(id));
-  for (let n = 0; n < startingReplicas.max; n += 1) void queue.holdWhile(() => true);
-  for (const id of [1, 2]) {
-    queue.add(id);
-    queue.want(id, 'client');
-  }
-  queue.want(2, 'peer');
-  await turn();
-  expect(begun).toEqual([2]);
-  clock.advance(startingReplicas.msMax);
-  await turn();
-  expect(begun).toEqual([2, 1]);
+/** Fills every slot with a wake that stays in the given state, and queues `t60` behind them. */
+async function stuck(state) {
+  const server = await restarted();
+  const { host, registry, next } = server;
+  Object.assign(next, state);
+  for (let n = 0; n < clientWakesMax; n += 1) await registry.whenAwake(`t${n}`);
+  registry.want('t60', 'client');
+  const pass = async ms => {
+    host.clock.advance(ms);
+    await turn();
+  };
+  return { ...server, pass };
+}
+
+test('wakes hold other clients back, but no election of another server', async () => {
+  const { registry, opened } = await stuck({ leader: null });
+  registry.want('t61', 'client');
+  registry.want('t61', 'peer');
+  await opened('t61');
+  expect(registry.replica('t60').dormant.wake).toMatchObject({ stage: 'queued', demand: 'client' });
 });
 
-test('tenants that cannot start hold other clients back only while the server is busy', async () => {
-  const { host, registry, hurried, opened } = await restarted();
-  host.load = { isBusy: true };
-  for (let n = 0; n < startingReplicas.max; n += 1) {
-    await registry.whenElected(`t${n}`);
-    registry.find(`t${n}`).isTakingLead = true;
-  }
-  registry.want('t60', 'client');
-  host.clock.advance(2 * startingReplicas.calmMs);
-  await turn();
-  expect(registry.replica('t60').kind).toBe('dormant');
-  host.load.isBusy = false;
-  host.clock.advance(2 * startingReplicas.calmMs);
+test('a tenant without a majority gives up its slot even on a busy server, and names the stage', async () => {
+  const { host, wakes, opened, pass } = await stuck({ leader: null });
+  host.load.isBusy = true;
+  await pass(wakeStageMs);
   await opened('t60');
-  expect(hurried).toContain('t60');
+  expect(await wakes.get('t0').ended).toMatchObject({
+    code: 'OBS_SERVER_WAKE_TIMEOUT',
+    message: expect.stringMatching(/in stage electing, it waits for a majority/),
+  });
+});
+
+test.for(['the server calms down', 'its time is up'])(
+  'a leader that takes its role on a busy server keeps its slot until %s',
+  async until => {
+    const { host, registry, wakes, opened, pass } = await stuck({ leader: 'a', leads: true });
+    host.load.isBusy = true;
+    await pass(3 * wakeStageMs);
+    expect(registry.replica('t60').kind).toBe('dormant');
+    host.load.isBusy = until === 'its time is up';
+    await pass(host.load.isBusy ? wakeMsMax : wakeStageMs);
+    await opened('t60');
+    expect(wakes.get('t0').outcome.details.stage).toBe('taking-role');
+  },
+);
+
+test('a change of the replica ends its wake while the clock stands still', async () => {
+  const { registry, wakes, opened } = await stuck({ leader: 'a', leads: true });
+  const { replica } = registry.find('t0');
+  replica.leadership = { isTakingRole: false };
+  replica.waits.changed();
+  expect(await wakes.get('t0').ended).toBe('leading');
+  await opened('t60');
 });
 
 test('the background pauses for longer when opens take longer', async () => {
   const clock = new ManualClock();
   const begunAt = [];
-  const queue = new OpenQueue(clock, async tookMs => {
+  const open = async tookMs => {
     begunAt.push(clock.now());
     await sleep(clock, tookMs);
-  });
+  };
+  const queue = new OpenQueue({ clock, open, wakeEnded: endless });
   for (const id of [10, 100, 1]) queue.add(id);
   queue.openInBackground([10, 100, 1]);
   while (begunAt.length < 3) {
@@ -300,18 +345,19 @@ test('a term of the sys tenant can end while its server is still opening replica
 test('a clean stop warns of the tenants whose archives it could not check', async () => {
   const { registry } = await restarted();
   const warn = vi.fn();
-  await registry.whenElected('t1');
-  await registry.whenElected('t2');
+  await registry.whenAwake('t1');
+  await registry.whenAwake('t2');
   registry.find('t2').log.isDormant = true;
   await flushArchives(registry, { warn });
   expect(warn.mock.calls).toEqual([[{ tenants: eagerReplicasMax - 1 }, expect.stringContaining('dormant')]]);
 });
 
-test('a saturated server sheds a new login, but not that of an open session', async () => {
+test('a saturated server sheds a new login, but not that of an open session or a dormant tenant', async () => {
   const { host, registry } = await restarted();
-  host.load = { admit: () => Promise.reject(new ObError('OBS_SERVER_OVERLOADED')) };
+  host.load.admit = () => Promise.reject(new ObError('OBS_SERVER_OVERLOADED'));
   const sql = sqlDirectory({ host, registry, control: { node: {} } });
+  await sql.wake('t1');
+  expect(registry.find('t1')).toBeDefined();
   await expect(sql.wake('t1')).rejects.toMatchObject({ code: 'OBS_SERVER_OVERLOADED' });
   await sql.wake('t1', true);
-  expect(registry.find('t1')).toBeDefined();
 });
