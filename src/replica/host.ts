@@ -75,6 +75,7 @@ export interface ClusterPorts {
   readonly services: StreamServices;
   readonly polls: PollScheduler;
   readonly closedEnds: { ask(leader: NodeId, tenant: TenantId): Promise<ClosedEnd | undefined> };
+  isConnected(node: NodeId): boolean;
   /** Returns null for an unknown node. */
   endpointsOf(node: NodeId): NodeEndpoints | null;
   /** Returns the nodes with a replica of that tenant, full replicas first. Empty for an unknown tenant. */

@@ -509,13 +509,16 @@ export class TenantNodes {
       ...this.#options.settings,
     };
     const links = this.mesh.linksOf(node.id);
+    const isConnected = (id: NodeId) =>
+      this.running.some(other => other.id === id) && !this.mesh.isCut(node.id, id);
     const cluster = {
       links,
       timing,
+      isConnected,
       services: streamServices({
         clock: nodeClock,
         net: links,
-        isConnected: id => this.running.some(other => other.id === id) && !this.mesh.isCut(node.id, id),
+        isConnected,
         boot: nodeRandom.uuid(),
         timing,
         logger: silentLogger,

@@ -16,8 +16,8 @@ import { backgroundOpenPause, clientWakesMax, openingsAtOnce, openTurnMsMax } fr
 
 /**
  * - `client`: a client or an operator waits.
- * - `peer`: an election, a commit or another site waits. The newest request goes first, because older ones
- *   have timed out.
+ * - `peer`: an election, a commit or another site waits. Turns alternate between the newest request, because
+ *   many older ones may have timed out, and the oldest, which a stream of new ones would otherwise starve.
  * - `owed`: nobody waits yet, but the replica has work to do.
  */
 export type Demand = 'client' | 'peer' | 'owed';
@@ -41,6 +41,9 @@ export class OpenQueue {
   /** May list replicas that no longer wait. So may `#background`. Both are taken from the end. */
   readonly #peers: TenantId[] = [];
   #background: TenantId[] = [];
+  /** The waiting replicas of `#peers`, in the order of their first requests. */
+  readonly #peersByAge = new Set<TenantId>();
+  #isOldestNext = false;
   #pause: Timer | null = null;
   /** Wakes that a client waits for, whichever lane has opened them. */
   #clientWakes = 0;
@@ -65,6 +68,7 @@ export class OpenQueue {
     else {
       if (before === 'peer') this.#peers.splice(this.#peers.lastIndexOf(id), 1);
       this.#peers.push(id);
+      this.#peersByAge.add(id);
     }
     this.#admit();
   }
@@ -81,6 +85,7 @@ export class OpenQueue {
     this.#waiting.clear();
     this.#clients.clear();
     this.#owed.clear();
+    this.#peersByAge.clear();
   }
 
   #admit(): void {
@@ -89,7 +94,7 @@ export class OpenQueue {
       void this.#open(id);
     }
     while (this.#peerOpens < openingsAtOnce.peer) {
-      const id = this.#pop(this.#peers) ?? first(this.#owed);
+      const id = this.#nextPeer() ?? first(this.#owed);
       if (id === undefined) break;
       this.#peerOpens += 1;
       this.#run(id, () => {
@@ -99,9 +104,16 @@ export class OpenQueue {
     }
   }
 
+  #nextPeer(): TenantId | undefined {
+    const id = this.#isOldestNext ? first(this.#peersByAge) : this.#pop(this.#peers);
+    if (id !== undefined) this.#isOldestNext = !this.#isOldestNext;
+    return id;
+  }
+
   #open(id: TenantId): Promise<void> {
     this.#waiting.delete(id);
     this.#owed.delete(id);
+    this.#peersByAge.delete(id);
     if (this.#clients.delete(id)) {
       this.#clientWakes += 1;
       void this.#options.wakeEnded(id).then(() => {

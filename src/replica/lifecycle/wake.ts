@@ -33,7 +33,7 @@ const awaited = {
 
 type Stage = keyof typeof awaited;
 type Outcome = 'leading' | 'following' | ObError;
-type WakeHost = Pick<ReplicaHost, 'clock' | 'load' | 'logger' | 'onFatal'>;
+type WakeHost = Pick<ReplicaHost, 'clock' | 'cluster' | 'load' | 'logger' | 'onFatal'>;
 
 export class Wake {
   readonly #host: WakeHost;
@@ -140,15 +140,23 @@ export class Wake {
   }
 
   /**
-   * A busy server gets longer for its own work: starting further wakes would only slow them all. An election
-   * does not, because the tenant may lack a majority. Nor does a replay, which may wait for a lost leader.
+   * Whether the stage may take long only because servers are busy. Starting further wakes would then slow
+   * them all. This is not so for an election without a majority, or a replay that waits for a lost leader.
    */
+  #isOnlySlow(): boolean {
+    const { cluster, load } = this.#host;
+    if (load?.isBusy !== true || this.#stage === 'replaying') return false;
+    if (this.#stage !== 'electing' || cluster === null) return true;
+    const others = this.#replica?.otherMembers ?? [];
+    return 2 * others.filter(node => cluster.isConnected(node)).length >= others.length;
+  }
+
   #checkTime(): void {
-    const { clock, load, logger } = this.#host;
+    const { clock, logger } = this.#host;
     const now = clock.now();
     const ms = now - (this.#leftQueueAt ?? now);
     const stage = this.#stage;
-    if (load?.isBusy === true && (stage === 'opening' || stage === 'taking-role')) this.renew();
+    if (this.#isOnlySlow()) this.renew();
     const leftMs = Math.min(this.#stageSince + wakeStageMs - now, wakeMsMax - ms);
     if (leftMs > 0) {
       this.#timer = clock.after(leftMs, () => this.#checkTime());

@@ -9,8 +9,8 @@ import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
-import { admitPollMs, admitWaitMs } from '../../base/limits.ts';
-import { sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
+import { admitWaitMs } from '../../base/limits.ts';
+import { type NodeId, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
@@ -26,7 +26,7 @@ import { roleEvents } from '../../ops/events/role-events.ts';
 import type { GroupRequest } from '../../ops/group/group-control.ts';
 import { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { Transfers } from '../../ops/transfer-routes.ts';
-import { sleep } from '../../platform/clock.ts';
+import { within } from '../../platform/clock.ts';
 import { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
 import { streamServices } from '../../logstream/stream-services.ts';
 import { nodeRandom } from '../../platform/random.ts';
@@ -124,6 +124,7 @@ export class TenantComponents {
   readonly #lease: SiteLease;
   readonly #ceiling: LeaseCeiling;
   readonly #rejoin: ReturnType<typeof composeRejoin>;
+  readonly #rootLed = Promise.withResolvers<void>();
   readonly #opened = Promise.withResolvers<void>();
   readonly #stops: (() => void)[] = [];
 
@@ -336,7 +337,9 @@ export class TenantComponents {
     this.control.start();
     this.#rejoin.start();
     const coldRead = this.cold.start().catch(this.host.onFatal);
-    if (cluster === null) await Promise.all([coldRead, this.#rootLeads()]);
+    // A starting standalone server waits for the root service, so that it reports no tenant as missing.
+    if (cluster === null)
+      await Promise.all([coldRead, within(this.host.clock, admitWaitMs, this.#rootLed.promise)]);
   }
 
   async #leadRoot(parts: Parameters<SysTenantOptions['work']>[0]): Promise<{ stop(): Promise<void> }> {
@@ -357,18 +360,12 @@ export class TenantComponents {
       stops.push(this.cold.lead(parts.store));
       const root = await this.control.onLead(parts);
       stops.push(() => root.stop());
+      this.#rootLed.resolve();
       return { stop };
     } catch (error) {
       await stop();
       throw error;
     }
-  }
-
-  /** Waits for the root service, so that a starting standalone server does not report a tenant as missing. */
-  async #rootLeads(): Promise<void> {
-    const { clock } = this.host;
-    const deadline = clock.now() + admitWaitMs;
-    while (!this.control.node.leadsRoot && clock.now() < deadline) await sleep(clock, admitPollMs);
   }
 
   /** Starts to record leader changes and to store events. Returns the function that stops both. */
@@ -481,13 +478,15 @@ export class TenantComponents {
     const { leaseMs, renewMs, canvassMs, quiescence } = this.#options.config.palf;
     const { clock, logger, random } = this.#options.host;
     const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs: quiescence === 'on' ? leaseMs : null };
+    const isConnected = (node: NodeId): boolean => links.connected(node);
     return {
       links,
       timing,
+      isConnected,
       services: streamServices({
         clock,
         net: links,
-        isConnected: node => links.connected(node),
+        isConnected,
         boot: random.uuid(),
         ceiling: this.#ceiling,
         timing,

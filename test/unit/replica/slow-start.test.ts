@@ -86,6 +86,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
       log,
       leads,
       hasEngine: true,
+      otherMembers: ['b', 'c'],
       problem: null,
       apply: { applied: { lsn: 0 } },
       waits: new ReplicaWaits(clock),
@@ -105,7 +106,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
     return () => handlers.delete(tenantId);
   };
   const host = {
-    cluster: { links: { onMessages } },
+    cluster: { links: { onMessages }, isConnected: () => false },
     store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
     pool,
     load: { isBusy: false, admit: async () => {} },
@@ -232,20 +233,20 @@ test('a dormant replica can be dropped, one that fails is listed, and a shutdown
   expect(handlers.size).toBe(0);
 });
 
-test('clients do not wait behind other servers, whose newest request goes first, and the background yields to both', async () => {
+test('clients do not wait behind other servers, whose newest and oldest requests take turns, and the background yields to both', async () => {
   const clock = new ManualClock();
   const begun = [];
   const queue = new OpenQueue({ clock, open: id => new Promise(() => begun.push(id)), wakeEnded: endless });
   const ids = Array.from({ length: 100 }, (_, n) => n);
   for (const id of ids) queue.add(id);
   for (const id of ids.slice(0, 20)) queue.want(id, 'owed');
-  for (const id of [30, 31, 30]) queue.want(id, 'peer');
+  for (const id of [30, 31, 32, 33, 34, 32]) queue.want(id, 'peer');
   queue.want(50, 'client');
   queue.openInBackground([99]);
   expect(begun.splice(0)).toEqual([...ids.slice(0, openingsAtOnce.peer), 50]);
   clock.advance(openTurnMsMax);
   await turn();
-  expect(begun).toEqual([30, 31, 4, 5]);
+  expect(begun).toEqual([32, 30, 34, 31]);
 });
 
 /** Fills every slot with a wake that stays in the given state, and queues `t60` behind them. */
@@ -279,6 +280,14 @@ test('a tenant without a majority gives up its slot even on a busy server, and n
     code: 'OBS_SERVER_WAKE_TIMEOUT',
     message: expect.stringMatching(/in stage electing, it waits for a majority/),
   });
+});
+
+test('an election that a majority can still hold keeps its slot on a busy server', async () => {
+  const { host, wakes, pass } = await stuck({ leader: null });
+  host.load.isBusy = true;
+  host.cluster.isConnected = node => node === 'b';
+  await pass(3 * wakeStageMs);
+  expect(wakes.get('t0')).toMatchObject({ stage: 'electing', outcome: null });
 });
 
 test.for(['the server calms down', 'its time is up'])(

@@ -1,0 +1,65 @@
+/** Many cold tenants that are asked for at once, on whole servers that are short of time. */
+import { expect, onTestFinished, test } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
+import { LoadShedder } from '../../../src/platform/load-shedder.ts';
+import { Wake } from '../../../src/replica/lifecycle/wake.ts';
+import { clientWakesMax } from '../../../src/replica/limits.ts';
+import { createTable } from '../clusters/clients.ts';
+import { type ColdSites, servingAt } from '../clusters/cold-sites.ts';
+import type { Serving } from '../clusters/server.ts';
+import { logInAndWrite, withSites } from '../clusters/wakes.ts';
+import { applyPatches, misreport } from '../patch.ts';
+
+/**
+ * Makes the server do one file or SQLite operation at a time. The backlog also delays the samples of its load
+ * shedder, as a busy event loop would.
+ */
+function slowDown({ scheduler }: ColdSites, { process, parts }: Serving, operationMs: number): LoadShedder {
+  let freeAt = 0;
+  const backlogMs = (): number => Math.max(0, freeAt - scheduler.now);
+  const io = process.io.bind(process);
+  process.io = async start => {
+    freeAt = scheduler.now + backlogMs() + operationMs;
+    await scheduler.sleep(backlogMs());
+    return io(start);
+  };
+  const { clock } = process;
+  const load = new LoadShedder({ ...clock, after: (ms, run) => clock.after(ms + backlogMs(), run) }, 2_000);
+  Object.assign(parts.host, { load });
+  return load;
+}
+
+test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' }, () =>
+  withSites(async sites => {
+    const { a, scheduler } = sites;
+    const servers = servingAt(a);
+    const names = Array.from({ length: 2 * clientWakesMax }, (_, index) => `t${index}`);
+    await forEach(names, 4, async name => {
+      await sites.call(a, 'tenant-create', { name, rootPassword: 'secret' });
+      must(await sites.write(a, name, 10_000, createTable), 'the first commit');
+    });
+    const areCold = (): boolean =>
+      servers.every(({ parts }) => parts.registry.replicas.every(({ kind }) => kind === 'cold'));
+    const crowd = async (): Promise<string[]> => {
+      expect(await scheduler.until(areCold, 120_000)).toBe(true);
+      const writes = names.map(name => logInAndWrite(sites, must(servers[0], 'a server'), name));
+      const results = await Promise.allSettled(writes);
+      return results.flatMap(result => (result.status === 'rejected' ? String(result.reason.code) : []));
+    };
+    const loads = servers.map(serving => slowDown(sites, serving, 10));
+    let wasSaturated = false;
+    void scheduler.until(() => (wasSaturated ||= loads[0]?.isSaturated === true), 180_000);
+    expect(await crowd()).toEqual([]);
+    expect(wasSaturated).toBe(true);
+
+    // A wake that ends when it begins holds neither its slot nor its clients.
+    const endsAtOnce = misreport(
+      Wake.prototype,
+      it => it.ended,
+      () => Promise.resolve('leading' as const),
+    );
+    onTestFinished(applyPatches([endsAtOnce]));
+    expect(await crowd()).toContain('OBS_TENANT_NOT_OPEN');
+  }),
+);
