@@ -53,14 +53,8 @@ export function selectTenants<Tenant extends { readonly name: string }>(
   return selected.sort((one, two) => (one.name < two.name ? -1 : 1));
 }
 
-export interface BatchOptions<Tenant> {
+interface BatchOptions {
   readonly parallel: number;
-  /** Tenants with higher values start first. */
-  readonly priority?: (tenant: Tenant) => number;
-  /** Asked once in a tenant's turn. If true, the tenant moves to the end of the queue. */
-  readonly postpones?: (tenant: Tenant) => boolean;
-  /** A tenant starts in its turn only once this has resolved. */
-  readonly whenReady?: (tenant: Tenant) => Promise<unknown> | undefined;
   /** Milliseconds on a monotonic clock. */
   readonly now: () => number;
   readonly onOutcome?: (outcome: TenantOutcome, ended: number, total: number) => void;
@@ -70,21 +64,15 @@ export interface BatchOptions<Tenant> {
 export async function runBatch<Tenant extends { readonly name: string }, Result extends ActionResult>(
   tenants: readonly Tenant[],
   action: (tenant: Tenant) => Promise<Result>,
-  { parallel, priority = () => 0, postpones, whenReady, now, onOutcome }: BatchOptions<Tenant>,
+  { parallel, now, onOutcome }: BatchOptions,
 ): Promise<(TenantOutcome & Partial<Result>)[]> {
   const outcomes: TenantOutcome[] = [];
-  const queue = [...tenants.entries()].sort(([, one], [, other]) => priority(other) - priority(one));
-  const waiting = queue.entries();
+  const waiting = tenants.entries();
   let ended = 0;
   const work = async (): Promise<void> => {
-    for (const [turn, [index, tenant]] of waiting) {
-      if (turn < tenants.length && postpones?.(tenant) === true) {
-        queue.push([index, tenant]);
-        continue;
-      }
+    for (const [index, tenant] of waiting) {
       const started = now();
-      if (whenReady !== undefined) await whenReady(tenant);
-      const result = await action(tenant).catch(failure);
+      const result = await action(tenant).catch(failedResult);
       const outcome = { ...result, tenant: tenant.name, ms: Math.round(now() - started) };
       outcomes[index] = outcome;
       ended += 1;
@@ -97,7 +85,8 @@ export async function runBatch<Tenant extends { readonly name: string }, Result 
   return outcomes as (TenantOutcome & Partial<Result>)[];
 }
 
-function failure(error: unknown): ActionResult & { readonly error: ErrorJson } {
+/** Rethrows an uncatalogued error. */
+export function failedResult(error: unknown): ActionResult & { readonly error: ErrorJson } {
   if (!isObError(error)) throw error;
   return { state: 'failed', detail: `${error.code}: ${error.message}`, error: error.toJSON() };
 }

@@ -18,11 +18,12 @@ export const retryMsMax = 30_000;
 export const retryMsPerUnfenced = 0.5;
 /** How often a site checks whether it can give its assurance. */
 export const assuranceReviewMs = 5_000;
-/** Automatic promotions wait this long after a manual failover, to avoid colliding with `failover --all`. */
+/**
+ * Automatic promotions wait this long after a manual failover, because the operator may be promoting further
+ * tenants. Commands for single tenants run at their leaders, so the root service sees no end of such a series.
+ */
 export const manualQuietMs = 3_000;
 export const promotionsParallel = 32;
-/** How long a page of cold tenants waits for the running promotions of other tenants. */
-export const coldPageDelayMsMax = 3_000;
 export const reinstatementsParallel = 3;
 /** How long the role rows are reused for `status` and for planning: a minimum, and an amount per tenant. */
 export const rowsValidMs = 1_000;

@@ -1,8 +1,8 @@
 /** Handles tenants after a revocation: promotes them here, and reinstates them at the replaced site. */
-import type { GroupOutcome } from '../../api/site/group-types.ts';
+import { wakeTenant } from '../../api/status/awake-status.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { must } from '../../base/assert.ts';
-import { reviveError } from '../../base/errors.ts';
+import type { WallMicros } from '../../base/scalars.ts';
 import {
   type AutomaticOrder,
   blocksReturn,
@@ -13,9 +13,15 @@ import {
 import { isMember } from '../../role/group/membership.ts';
 import type { SiteCore } from '../../role/observer/site-core.ts';
 import { holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
-import { ColdOrders } from './cold-orders.ts';
+import type { GroupChange } from '../group/group-change.ts';
+import type { ColdStandby } from '../site/cold-standby.ts';
+import { type Authority, type Result, SiteChange } from '../site/site-change.ts';
+import { type Page, planSiteChange } from '../site/site-plan.ts';
 import { promotionsParallel, reinstatementsParallel } from './limits.ts';
 import type { FailoverPorts } from './ports.ts';
+
+const done: Result = { state: 'done', detail: '' };
+const guards = { maxLagMs: null, force: false, overrides: ['primary', 'archive'] } as const;
 
 export const termsOf = ({ state, peer }: SiteCore): FailoverTerms => ({
   enrolment: state.enrolment,
@@ -26,25 +32,82 @@ function forEach(
   { clock }: FailoverPorts,
   rows: readonly RoleRow[],
   parallel: number,
-  action: (row: RoleRow, isDemanded: boolean) => Promise<unknown>,
-  queue: FailoverPorts['promotions'] = { run: runBatch },
+  action: (name: string) => Promise<unknown>,
 ): Promise<TenantOutcome[]> {
-  return queue.run(
-    rows.map(row => ({ name: row.tenant, row })),
-    ({ row }, isDemanded = false) =>
-      action(row, isDemanded).then(() => ({ state: 'done' as const, detail: '' })),
+  return runBatch(
+    rows.map(({ tenant }) => ({ name: tenant })),
+    ({ name }) => action(name).then(() => done),
     { parallel, now: () => clock.now() },
   );
 }
 
-/** The tenants in use do not wait for thousands of idle ones, whose logs stand still. */
-async function byLastWrite(
-  { operations }: FailoverPorts,
-  rows: readonly RoleRow[],
-): Promise<readonly RoleRow[]> {
-  if (rows.length <= promotionsParallel) return rows;
-  const ends = new Map((await operations.tenants()).map(({ name, log }) => [name, log.endScn]));
-  return rows.toSorted((one, other) => (ends.get(other.tenant) ?? 0) - (ends.get(one.tenant) ?? 0));
+/** The authority of a revocation over a site's failover. Its guards are the lease and the promises. */
+class AutomaticFailover implements Authority {
+  readonly parallel = promotionsParallel;
+  /** The tenants whose failover has begun, and those for which one may start. */
+  readonly due: ReadonlyMap<string, RoleRow>;
+  readonly #ports: FailoverPorts;
+  readonly #core: SiteCore;
+  readonly #members: ReadonlyMap<string | undefined, readonly RoleRow[]>;
+  readonly #terms: Omit<AutomaticOrder, 'waiver'>;
+  /** The time as of which the cold standbys are judged (Z6). */
+  readonly #time: WallMicros;
+
+  constructor(ports: FailoverPorts, core: SiteCore, rows: readonly RoleRow[]) {
+    this.#ports = ports;
+    this.#core = core;
+    this.#members = Map.groupBy(rows.filter(isMember), ({ group }) => group?.name);
+    this.#terms = { ...termsOf(core), generation: core.state.generation };
+    this.#time = ports.clock.wall();
+    const { promote } = planFailover(rows, this.#terms, incarnation => core.waivers.of(incarnation));
+    const starting = this.#isConfirmed() ? promote.map(({ row }) => row) : [];
+    this.due = new Map([...rows.filter(isMidFailover), ...starting].map(row => [row.tenant, row]));
+  }
+
+  /** The cold standbys whose rows are still the ones that were found eligible. */
+  async coldStandbys(): Promise<ColdStandby[]> {
+    const starting = new Set([...this.due.values()].flatMap(row => (isMidFailover(row) ? [] : row.tenant)));
+    const standbys = (await this.#ports.coldRoles?.()?.standbys(starting)) ?? [];
+    return standbys.filter(({ row }) => row.revision === this.due.get(row.tenant)?.revision);
+  }
+
+  async changeTenant(name: string, group: GroupChange | null): Promise<Result> {
+    const { operations } = this.#ports;
+    const row = must(this.due.get(name), 'a tenant that is due');
+    if (group !== null) await this.#changeMember(name, group);
+    else if (row.operation?.kind === 'undo-activate') await operations.resume(name);
+    else await operations.activateStandby(name, { ...guards, verify: false, automatic: this.#orderFor(row) });
+    return done;
+  }
+
+  async changePage({ standbys, isLast }: Page): Promise<ReadonlyMap<string, Result>> {
+    const rows = await this.#ports.coldRoles?.()?.tryFailOver(
+      standbys,
+      row => ({ time: this.#time, overrides: guards.overrides, automatic: this.#orderFor(row) }),
+      async () => this.#isConfirmed(),
+      isLast,
+    );
+    return new Map(rows?.map(({ tenant }) => [tenant, done]));
+  }
+
+  #changeMember(name: string, group: GroupChange): Promise<unknown> {
+    const members = this.#members.get(group.name) ?? [];
+    // Members that have started would block the other site's lease, so they abort if the rest may not follow.
+    const mayFinish = members.every(
+      row => holdsWrites(row) || (this.due.has(row.tenant) && row.operation?.kind !== 'undo-activate'),
+    );
+    const automatic = Object.fromEntries(members.map(row => [row.incarnation, this.#orderFor(row)]));
+    return group.change(name, mayFinish ? 'failover' : 'rollback', { ...guards, automatic });
+  }
+
+  #isConfirmed(): boolean {
+    const { enrolment, generation } = this.#terms;
+    return this.#core.confirms({ enrolment: enrolment.id, generation });
+  }
+
+  #orderFor({ incarnation }: RoleRow): AutomaticOrder {
+    return { ...this.#terms, waiver: this.#core.waivers.of(incarnation) };
+  }
 }
 
 /** Finishes the automatic failovers that have begun, and starts the others while the revocation allows it. */
@@ -52,72 +115,20 @@ export async function promoteTenants(
   ports: FailoverPorts,
   core: SiteCore,
 ): Promise<readonly TenantOutcome[]> {
-  const { store, operations } = ports;
-  const rows = await store.rows();
-  const { enrolment, generation } = core.state;
-  const terms = termsOf(core);
-  const { promote } = planFailover(rows, terms, incarnation => core.waivers.of(incarnation));
-  const mayStart = core.confirms({ enrolment: enrolment.id, generation });
-  const starting = mayStart ? promote.map(({ row }) => row) : [];
-  const due = [...rows.filter(isMidFailover), ...starting];
-  const guards = { maxLagMs: null, force: false, overrides: ['primary', 'archive'] } as const;
-  const orderFor = ({ incarnation }: RoleRow): AutomaticOrder => ({
-    ...terms,
-    generation,
-    waiver: core.waivers.of(incarnation),
-  });
-  const groups = new Map<string, Promise<GroupOutcome>>();
-  const promoteGroup = (name: string): Promise<GroupOutcome> => {
-    const members = rows.filter(row => row.group?.name === name && isMember(row));
-    // Members that have started would block the other site's lease, so they abort if the rest may not follow.
-    const mayFinish = members.every(
-      row => holdsWrites(row) || (due.includes(row) && row.operation?.kind !== 'undo-activate'),
-    );
-    const automatic = Object.fromEntries(members.map(row => [row.incarnation, orderFor(row)]));
-    return ports.changeGroup({
-      ...guards,
-      name,
-      kind: mayFinish ? 'failover' : 'rollback',
-      planOnly: false,
-      automatic,
-    });
-  };
-  const cold = ports.coldRoles?.() ?? null;
-  const revisions = new Map(starting.map(({ tenant, revision }) => [tenant, revision]));
-  const standbys = (cold === null ? [] : await cold.standbys(new Set(revisions.keys()))).filter(
-    ({ row }) => row.revision === revisions.get(row.tenant),
-  );
-  const coldNames = new Set(standbys.map(({ row }) => row.tenant));
-  const warm = due.filter(({ tenant }) => !coldNames.has(tenant));
-  const idle = standbys.map(({ row }) => row);
+  const failover = new AutomaticFailover(ports, core, await ports.store.rows());
+  const cold = await failover.coldStandbys();
+  const warmCount = failover.due.size - cold.length;
   // Where most tenants are cold, the others are those in use, and a listing would only delay them.
-  const first = idle.length > warm.length ? warm : await byLastWrite(ports, warm);
-  const time = ports.clock.wall();
-  const orders = new ColdOrders(ports.clock, standbys, (page, isLast) =>
-    must(cold, 'cold roles').tryFailOver(
-      page,
-      row => ({ time, overrides: guards.overrides, automatic: orderFor(row) }),
-      async () => core.confirms({ enrolment: enrolment.id, generation }),
-      isLast,
-    ),
-  );
-  const promoteOne = async (row: RoleRow): Promise<void> => {
-    const { tenant, operation, group } = row;
-    if (group !== undefined) {
-      const outcome = groups.get(group.name) ?? promoteGroup(group.name);
-      groups.set(group.name, outcome);
-      const error = (await outcome).members.find(member => member.tenant === tenant)?.error;
-      if (error !== undefined) throw reviveError(error);
-    } else if (operation?.kind === 'undo-activate') await operations.resume(tenant);
-    else await operations.activateStandby(tenant, { ...guards, verify: false, automatic: orderFor(row) });
-  };
-  return forEach(
-    ports,
-    [...first, ...idle],
-    promotionsParallel,
-    (row, isDemanded) => orders.promote(row.tenant, isDemanded, () => promoteOne(row)),
-    ports.promotions,
-  );
+  const needsOrder = warmCount > promotionsParallel && warmCount >= cold.length;
+  const listed = needsOrder ? await ports.operations.tenants() : [];
+  const lastWrites = new Map(listed.map(({ name, log }) => [name, log.endScn]));
+  const candidates = [...failover.due].map(([name, { group }]) => ({
+    name,
+    group: group?.name ?? null,
+    lastWrite: lastWrites.get(name) ?? 0,
+  }));
+  const outcomes = await new SiteChange(ports, failover).run(planSiteChange(candidates, cold, 'revocation'));
+  return candidates.flatMap(({ name }) => outcomes.get(name) ?? []);
 }
 
 /** The promoted tenants that the other site may still consider its own. They are woken to notify it. */
@@ -130,7 +141,7 @@ export async function unfencedTenants(ports: FailoverPorts, peer: string, user: 
   const left = blocking.filter(({ incarnation }) => there.has(incarnation));
   // The root service delivers the orders of cold tenants itself.
   const notifying = left.filter(({ order }) => order === undefined);
-  await forEach(ports, notifying, promotionsParallel, ({ tenant }) => operations.lossCertificate(tenant));
+  await forEach(ports, notifying, promotionsParallel, name => wakeTenant(operations, name));
   return left.map(({ tenant }) => tenant);
 }
 
@@ -140,8 +151,8 @@ export async function reinstateTenants(
   peer: string,
 ): Promise<readonly TenantOutcome[]> {
   const fenced = (await ports.store.rows()).filter(row => row.fenced?.by.site === peer && !isDropped(row));
-  return forEach(ports, fenced, reinstatementsParallel, ({ tenant }) =>
-    ports.operations.reinstate(tenant, { source: '', planOnly: false }, () => {}),
+  return forEach(ports, fenced, reinstatementsParallel, name =>
+    ports.operations.reinstate(name, { source: '', planOnly: false }, () => {}),
   );
 }
 

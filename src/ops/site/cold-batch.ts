@@ -1,40 +1,28 @@
 /**
- * The outcomes of a site's role change for its cold standbys. For a failover, one standby of each primary
- * site and archive is woken and promoted with every guard. Its probes, and the lease that it revokes, stand
- * for the others.
+ * An operator's role change of a site, for its cold standbys. For a failover, one standby of each page is
+ * woken and promoted with every guard. Its probes, and the lease that it revokes, stand for the others.
  */
-import type { RoleChangeOutcome, SiteRoleChange } from '../../api/site/site-types.ts';
-import type { ActionResult } from '../../api/tenant-batch.ts';
+import type { SiteRoleChange } from '../../api/site/site-types.ts';
+import { failedResult } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import { coldLagMs } from '../../role/failover/failover-loss.ts';
 import { skips } from '../../role/failover/overrides.ts';
 import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
-import type { ColdRoles } from './cold-roles.ts';
+import type { ColdRoles, SiteVerdict } from './cold-roles.ts';
 import { type ColdStandby, idsOf } from './cold-standby.ts';
+import type { Result, Turns } from './site-change.ts';
 
 /** A command, and the time as of which its failovers are judged. */
 export type Order = SiteRoleChange & { readonly decidedAt: WallMicros };
-export type Result = ActionResult & Pick<RoleChangeOutcome, 'certificate'>;
-
-/** The role change of the standbys that share a primary site and an archive. */
-interface ColdChange {
-  /** Never rejects. */
-  readonly ended: Promise<unknown>;
-  /** Null if the tenant must be woken after all. That includes a failover's tenant before `ended`. */
-  readonly resultOf: (name: string) => Promise<Result | null>;
-}
-
-/** By tenant name. */
-export type ColdChanges = ReadonlyMap<string, ColdChange>;
 
 export interface ColdBatchOptions {
   readonly cold: ColdRoles;
+  /** A switchover or a failover. */
   readonly order: Order;
-  readonly now: WallMicros;
   /** Wakes a standby, and probes its source now. */
   readonly isSourceSilent: (name: string) => Promise<boolean>;
   readonly promote: (name: string) => Promise<Result>;
@@ -47,130 +35,122 @@ const siteRefusals: ReadonlySet<string> = new Set([
   'OBS_FAILOVER_NO_LEASE',
 ]);
 
-/** Starts the role change of the cold standbys among `tenants`. */
-export async function changeColdRoles(
-  options: ColdBatchOptions,
-  tenants: readonly TenantInfo[],
-): Promise<ColdChanges> {
-  const { cold, order, now } = options;
-  if (order.kind === 'failover' && !order.planOnly && skips(order, 'archive'))
-    await cold.skipArchive(tenants.flatMap(({ role, tenantId }) => (role === 'PRIMARY' ? tenantId : [])));
-  const lags = new Map(
-    tenants.map(({ name, standby }) => [
-      name,
-      coldLagMs(standby?.lag.datumTime ?? null, order.decidedAt, now),
-    ]),
-  );
-  const limitMs = order.kind === 'failover' && !order.force ? order.maxLagMs : null;
-  const names = tenants.flatMap(({ name }) =>
-    limitMs === null || (lags.get(name) ?? Number.POSITIVE_INFINITY) <= limitMs ? name : [],
-  );
-  const standbys = await cold.standbys(new Set(names));
-  const changes = new Map<string, ColdChange>();
-  for (const alike of Map.groupBy(
-    standbys,
-    ({ record }) => `${record.peer} ${record.archived?.location}`,
-  ).values()) {
-    const change = order.kind === 'failover' ? failOver(options, alike, lags) : switchOver(options, alike);
-    for (const { row } of alike) changes.set(row.tenant, change);
+export class ColdBatch {
+  readonly #options: ColdBatchOptions;
+  /** Each standby's lag as of the command (Z6). */
+  readonly #lags = new Map<string, number | null>();
+
+  constructor(options: ColdBatchOptions) {
+    this.#options = options;
   }
-  return changes;
-}
 
-/** A failure is thrown to each tenant in its turn. */
-function byName(changing: Promise<readonly RoleRow[]>): Promise<ReadonlyMap<string, RoleRow>> {
-  return changing.then(all => new Map(all.map(row => [row.tenant, row])));
-}
+  /** The standbys among these cold tenants whose roles the command can change without a leader. */
+  async standbys(tenants: readonly TenantInfo[], now: WallMicros): Promise<ColdStandby[]> {
+    const { cold, order } = this.#options;
+    const isFailover = order.kind === 'failover';
+    if (isFailover && !order.planOnly && skips(order, 'archive'))
+      await cold.skipArchive(tenants.flatMap(({ role, tenantId }) => (role === 'PRIMARY' ? tenantId : [])));
+    for (const { name, standby } of tenants)
+      this.#lags.set(name, coldLagMs(standby?.lag.datumTime ?? null, order.decidedAt, now));
+    const limitMs = isFailover && !order.force ? order.maxLagMs : null;
+    const names = tenants.flatMap(({ name }) =>
+      limitMs === null || (this.#lags.get(name) ?? Number.POSITIVE_INFINITY) <= limitMs ? name : [],
+    );
+    return cold.standbys(new Set(names));
+  }
 
-function switchOver({ cold, order }: ColdBatchOptions, standbys: readonly ColdStandby[]): ColdChange {
-  const { site } = must(standbys[0], 'a standby').request.from;
-  const rows = byName(cold.switchOver(site, standbys, order.planOnly));
-  let rearming: Promise<boolean> | undefined;
-  const resultOf: ColdChange['resultOf'] = async name => {
-    const row = (await rows).get(name);
-    if (row === undefined) return null;
-    if (order.planOnly) return { state: 'planned', detail: 'idle, with equal logs at both sites' };
-    const detail = `primary here, epoch ${row.epoch}`;
-    if (wantsStandby(protectionOf(row)) && !(await (rearming ??= cold.rearm(site))))
-      return {
-        state: 'incomplete',
-        detail: `${detail}; its standby has not confirmed the protection mode: obstandby status ${name}`,
-      };
-    return { state: 'done', detail };
-  };
-  return { ended: Promise.allSettled([rows]), resultOf };
-}
+  /** The standbys share a primary site and an archive. Those without a result must be woken after all. */
+  async change(standbys: readonly ColdStandby[], turns: Turns): Promise<ReadonlyMap<string, Result>> {
+    const isFailover = this.#options.order.kind === 'failover';
+    return new Map(await (isFailover ? this.#failOver(standbys, turns) : this.#switchOver(standbys)));
+  }
 
-function failOver(
-  { cold, order, isSourceSilent, promote }: ColdBatchOptions,
-  standbys: readonly ColdStandby[],
-  lags: ReadonlyMap<string, number | null>,
-): ColdChange {
-  const byLastWrite = standbys.toSorted((one, other) => other.record.end.scn - one.record.end.scn);
-  const others = byLastWrite.slice(1);
-  const demanded = new Set<string>();
-  let check: { readonly name: string; readonly result: Promise<Result> } | null = null;
-  let refusal: ObError | null = null;
-  const isLost = async (): Promise<boolean> => {
-    // The probes of a demanded tenant may have begun before the orders were stored (Z3).
-    const first = byLastWrite.find(({ row }) => !demanded.has(row.tenant));
-    if (first === undefined) return false;
-    const name = first.row.tenant;
+  async #switchOver(standbys: readonly ColdStandby[]): Promise<[string, Result][]> {
+    const { cold, order } = this.#options;
+    const { site } = must(standbys[0], 'a standby').request.from;
+    const rows = await cold.switchOver(site, standbys, order.planOnly);
+    if (order.planOnly)
+      return rows.map(({ tenant }) => [
+        tenant,
+        { state: 'planned', detail: 'idle, with equal logs at both sites' },
+      ]);
+    const isProtected = (row: RoleRow): boolean => wantsStandby(protectionOf(row));
+    const isArmed = !rows.some(isProtected) || (await cold.rearm(site));
+    return rows.map(row => {
+      const detail = `primary here, epoch ${row.epoch}`;
+      if (isArmed || !isProtected(row)) return [row.tenant, { state: 'done', detail }];
+      const problem = `its standby has not confirmed the protection mode: obstandby status ${row.tenant}`;
+      return [row.tenant, { state: 'incomplete', detail: `${detail}; ${problem}` }];
+    });
+  }
+
+  async #failOver(standbys: readonly ColdStandby[], turns: Turns): Promise<[string, Result][]> {
+    const { cold, order } = this.#options;
+    // The first one is woken for the check, unless a client has asked for it by then.
+    const others = standbys.slice(1);
+    // Unlike `--force`, the overrides never beat a claim that another site makes later.
+    const overrides = order.force ? (['primary', 'archive', 'unapplied'] as const) : order.overrides;
+    const terms = { time: order.decidedAt, overrides };
+    const check = (): Promise<SiteVerdict> => this.#checkSite(standbys, turns);
+    const { rows, verdict } = order.planOnly
+      ? { rows: others.map(each => cold.withOrder(each, terms)), verdict: await check() }
+      : await cold.failOver(others, () => terms, check);
+    if (verdict instanceof ObError)
+      return others.map(({ row: { tenant } }) => [
+        tenant,
+        failedResult(new ObError(verdict.code, { ...verdict.details, tenant, nextStep: undefined })),
+      ]);
+    if (!verdict || rows.length === 0) return [];
+    if (order.planOnly)
+      return rows.map(row => [row.tenant, { state: 'planned', detail: this.#lossText(row) }]);
+    return this.#deferred(others, rows);
+  }
+
+  /** Promotes one of the standbys, and returns what that shows about its primary's site. */
+  async #checkSite(standbys: readonly ColdStandby[], turns: Turns): Promise<SiteVerdict> {
+    const { order, isSourceSilent, promote } = this.#options;
+    // The probes of a tenant that has started may have begun before the orders were stored (Z3).
+    const witness = standbys.find(({ row }) => !turns.hasStarted(row.tenant));
+    if (witness === undefined) return false;
+    const name = witness.row.tenant;
     // A site that responds may have lost only this tenant.
     const silence = skips(order, 'primary') ? Promise.resolve(true) : isSourceSilent(name);
-    check = { name, result: unlessFailed(silence).then(() => promote(name)) };
+    const promotion = silence.then(() => promote(name));
+    turns.adopt(name, promotion);
     try {
-      const { state, certificate } = await check.result;
-      return (
-        (await silence) &&
-        (state === 'planned' || (state === 'done' && certificate?.newEpoch === first.request.epoch))
-      );
+      const { state, certificate } = await promotion;
+      const isPromoted = state === 'done' && certificate?.newEpoch === witness.request.epoch;
+      return (await silence) && (isPromoted || state === 'planned');
     } catch (error) {
       if (!isObError(error)) throw error;
-      if (siteRefusals.has(error.code)) refusal = error;
-      return false;
+      return siteRefusals.has(error.code) && error;
     }
-  };
-  // Unlike `--force`, the overrides never beat a claim that another site makes later.
-  const overrides = order.force ? (['primary', 'archive', 'unapplied'] as const) : order.overrides;
-  const terms = { time: order.decidedAt, overrides };
-  const planned = order.planOnly && others.map(each => cold.withOrder(each, terms));
-  const unreadArchives = new Set<string>();
-  const defer = async (): Promise<RoleRow[]> => {
-    const decided = await cold.failOver(others, () => terms, isLost);
-    if (decided.length === 0) return [];
-    const { level, unread } = await cold.review(idsOf(others));
-    // These wake in the background. Waiting for them would cost a timeout each, and gain no log.
-    for (const { row } of unread) unreadArchives.add(row.tenant);
-    const names = new Set(level.map(({ row }) => row.tenant));
-    return decided.filter(({ tenant }) => names.has(tenant) || unreadArchives.has(tenant));
-  };
-  const rows = byName(planned ? isLost().then(is => (is ? planned : [])) : defer());
-  let hasEnded = false;
-  const resultOf: ColdChange['resultOf'] = async name => {
-    if (name === check?.name) return check.result;
-    if (!hasEnded) {
-      // Its leader withdraws an undecided order, and carries out a decided one.
-      demanded.add(name);
-      return null;
-    }
-    const row = (await rows).get(name);
-    if (refusal !== null)
-      throw new ObError(refusal.code, { ...refusal.details, tenant: name, nextStep: undefined });
-    if (row === undefined) return null;
-    const loss = lossText(row, lags.get(name) ?? null);
-    if (order.planOnly) return { state: 'planned', detail: loss };
-    return {
-      state: 'done',
-      detail: `primary here, epoch ${row.epoch}; ${loss}${unreadArchives.has(name) ? '; its archive was not read' : ''}`,
-      certificate: row.certificate,
-    };
-  };
-  return { ended: Promise.allSettled([rows]).then(() => (hasEnded = true)), resultOf };
-}
+  }
 
-function lossText({ order, certificate }: RoleRow, lagMs: number | null): string {
-  if ((order ?? certificate)?.protection?.verdict === 'certified') return 'no acknowledged commit is missing';
-  if (lagMs === null) return "the primary's log end is unknown";
-  return `at most ${lagMs} ms of the primary's log is missing`;
+  /** The results of those decided orders that need not be carried out before the command ends (Z9). */
+  async #deferred(
+    standbys: readonly ColdStandby[],
+    decided: readonly RoleRow[],
+  ): Promise<[string, Result][]> {
+    const { level, unread } = await this.#options.cold.review(idsOf(standbys));
+    // The unread ones wake in the background. Waiting for them would cost a timeout each, and gain no log.
+    const remarks = new Map([
+      ...level.map(({ row }) => [row.tenant, ''] as const),
+      ...unread.map(({ row }) => [row.tenant, '; its archive was not read'] as const),
+    ]);
+    return decided
+      .filter(({ tenant }) => remarks.has(tenant))
+      .map(row => {
+        const detail = `primary here, epoch ${row.epoch}; ${this.#lossText(row)}${remarks.get(row.tenant)}`;
+        return [row.tenant, { state: 'done', detail, certificate: row.certificate }];
+      });
+  }
+
+  #lossText({ tenant, order, certificate }: RoleRow): string {
+    const lagMs = this.#lags.get(tenant) ?? null;
+    if ((order ?? certificate)?.protection?.verdict === 'certified')
+      return 'no acknowledged commit is missing';
+    if (lagMs === null) return "the primary's log end is unknown";
+    return `at most ${lagMs} ms of the primary's log is missing`;
+  }
 }

@@ -9,6 +9,7 @@
 import { z } from 'zod';
 import type { FailoverNotice } from '../../archive/watermark/format.ts';
 import { parseAddress } from '../../base/address.ts';
+import type { ObError } from '../../base/errors.ts';
 import { type RoleEpoch, roleEpoch, type TenantId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -88,6 +89,9 @@ export interface ColdRolesOptions {
 
 type Terms = Pick<FailoverOrder, 'time' | 'overrides' | 'automatic'>;
 
+/** Whether the primaries' site is lost. An error is a refusal that holds for all their standbys. */
+export type SiteVerdict = boolean | ObError;
+
 export class ColdRoles {
   readonly #options: ColdRolesOptions;
   readonly #settling: Periodic;
@@ -148,35 +152,36 @@ export class ColdRoles {
   }
 
   /**
-   * Stores an order for each standby, and decides them if `isLost` then finds their primaries lost. Returns
+   * Stores an order for each standby, and decides them if `check` then finds their primaries lost. Returns
    * the rows of the decided ones, as promoted. A tenant that wakes meanwhile is left out. Only the last call
    * of a failover waits for the other servers, because a hung one would delay every call.
    */
   failOver(
     standbys: readonly ColdStandby[],
     termsOf: (row: RoleRow) => Terms,
-    isLost: () => Promise<boolean>,
+    check: () => Promise<SiteVerdict>,
     isLast: boolean = true,
-  ): Promise<RoleRow[]> {
+  ): Promise<{ readonly rows: RoleRow[]; readonly verdict: SiteVerdict }> {
     return this.#during(idsOf(standbys), isLast, async () => {
       await this.#rewrite(standbys, (row, standby) =>
         row.revision === standby.row.revision && row.handover === undefined
           ? this.withOrder(standby, termsOf(row))
           : null,
       );
-      const isDecided = await isLost();
+      const verdict = await check();
+      const isDecided = verdict === true;
       const rows = await this.#rewrite(standbys, (row, { request }) =>
         row.order?.id === request.id
           ? { ...row, order: isDecided ? { ...row.order, isDecided } : undefined }
           : null,
       );
-      return isDecided ? rows.map(asPromoted) : [];
+      return { rows: isDecided ? rows.map(asPromoted) : [], verdict };
     });
   }
 
   /** As `failOver`, for a caller that promotes the tenants one by one if this fails. It then returns none. */
   async tryFailOver(...request: Parameters<ColdRoles['failOver']>): Promise<RoleRow[]> {
-    return (await this.#failures.attempt('store failover orders', this.failOver(...request))) ?? [];
+    return (await this.#failures.attempt('store failover orders', this.failOver(...request)))?.rows ?? [];
   }
 
   /** The standby's row with an undecided order, judged as of its command (Z6). It stores nothing. */

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { pinSchema } from '../../api/proxy/proxy-access.ts';
+import { wakeTenant } from '../../api/status/awake-status.ts';
 import { obstacleKinds, obstacleOf, type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
 import type {
   FollowRequest,
@@ -60,7 +61,7 @@ export interface SitePorts extends InvitationPorts {
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
   /** Throws unless an archive can be started there. */
   readonly checkArchive: (location: string) => Promise<void>;
-  readonly isSourceSilent: (tenant: TenantInfo) => Promise<boolean>;
+  readonly sourceOf: RoleBatchOptions['sourceOf'];
   readonly changeGroup: RoleBatchOptions['changeGroup'];
   readonly promotions: RoleBatchOptions['promotions'];
   readonly coldRoles: NonNullable<RoleBatchOptions['coldRoles']>;
@@ -138,8 +139,8 @@ export class SiteControl extends Invitations implements SiteOperations {
   constructor(options: SiteControlOptions) {
     super(options);
     this.#options = options;
-    const { isSourceSilent, changeGroup, promotions, coldRoles } = options.ports;
-    this.#batch = new RoleBatch({ ...options, isSourceSilent, changeGroup, promotions, coldRoles });
+    const { sourceOf, changeGroup, promotions, coldRoles } = options.ports;
+    this.#batch = new RoleBatch({ ...options, sourceOf, changeGroup, promotions, coldRoles });
     this.#policies = new PolicyKeeper(options);
     this.#reconciler = new Reconciler({
       ...options,
@@ -334,7 +335,7 @@ export class SiteControl extends Invitations implements SiteOperations {
     let primaries = await list();
     await runBatch(
       primaries.filter(({ dormant }) => dormant !== undefined),
-      ({ name }) => operations.lossCertificate(name).then(() => ({ state: 'done' as const, detail: '' })),
+      ({ name }) => wakeTenant(operations, name).then(() => ({ state: 'done' as const, detail: '' })),
       { parallel: batchParallelDefault, now: () => clock.now(), onOutcome: () => {} },
     );
     const deadline = clock.now() + standbyReturnMs;

@@ -5,10 +5,12 @@ import { sameFailureLoggedMs } from '../limits.ts';
 
 export class FailureLog {
   readonly #host: Pick<TenantHost, 'clock' | 'logger'>;
+  readonly #subject: string;
   readonly #loggedAt = new Map<string, number>();
 
-  constructor(host: Pick<TenantHost, 'clock' | 'logger'>) {
+  constructor(host: Pick<TenantHost, 'clock' | 'logger'>, subject: string = 'cold tenants') {
     this.#host = host;
+    this.#subject = subject;
   }
 
   /** `what` completes "failed to", and names no tenant. */
@@ -17,7 +19,7 @@ export class FailureLog {
     const cause = `${what} ${error.code}`;
     if (clock.now() - (this.#loggedAt.get(cause) ?? Number.NEGATIVE_INFINITY) < sameFailureLoggedMs) return;
     this.#loggedAt.set(cause, clock.now());
-    logger.warn({ ...error.toJSON() }, `cold tenants: failed to ${what}`);
+    logger.warn({ ...error.toJSON() }, `${this.#subject}: failed to ${what}`);
   }
 
   /** Notes a survivable failure, and turns it into undefined. */

@@ -11,7 +11,7 @@ import type { SiteAccess } from '../../api/proxy/proxy-access.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
 import { listAll } from '../../archive/store/listing.ts';
-import { netAddress, splitAddresses } from '../../base/address.ts';
+import { addressText, netAddress, splitAddresses } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
@@ -435,7 +435,7 @@ export class SiteComponents {
       openArchive: (location, access) => openHostStore(host, location, access),
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
-      isSourceSilent: tenant => isSourceSilent(host, tenant),
+      sourceOf: tenant => sourceOf(host, tenant),
       disconnect: user => {
         client.prune();
         return this.tellServers(send => send('site.disconnect', { user }));
@@ -458,21 +458,24 @@ async function listArchive(host: TenantHost, location: string): Promise<RemoteTe
 }
 
 /**
- * This login has no address or epoch, so it does not affect roles or fencing. Any response shows that the
- * site is alive.
+ * The probe's login has no address or epoch, so it does not affect roles or fencing. Any response shows that
+ * the site is alive.
  */
-async function isSourceSilent(
+async function sourceOf(
   host: TenantHost,
   { tenantId, name, incarnation }: TenantInfo,
-): Promise<boolean> {
-  try {
-    const route = (await host.store.startState(tenantId)).restoreSource?.service ?? null;
-    if (route === null) return false;
-    const link = new PeerLink({ host, localTenant: name, incarnation }).unlisted();
-    (await link.connect(route, roleEpoch(0), host.settings.probeMs)).close();
-    return false;
-  } catch (error) {
-    if (!isSurvivable(error)) throw error;
-    return isSilence(error);
-  }
+): ReturnType<SitePorts['sourceOf']> {
+  const route = (await host.store.startState(tenantId)).restoreSource?.service ?? null;
+  if (route === null) return null;
+  const isSilent = async (): Promise<boolean> => {
+    try {
+      const link = new PeerLink({ host, localTenant: name, incarnation }).unlisted();
+      (await link.connect(route, roleEpoch(0), host.settings.probeMs)).close();
+      return false;
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      return isSilence(error);
+    }
+  };
+  return { addresses: route.addresses.map(addressText).join(';'), isSilent };
 }

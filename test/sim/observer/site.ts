@@ -3,7 +3,6 @@
  * `FailoverControl` over a model of its store. A deposed leader goes on for a while before it notices.
  */
 import type { ServerOperations } from '../../../src/api/operations.ts';
-import { runBatch } from '../../../src/api/tenant-batch.ts';
 import { must } from '../../../src/base/assert.ts';
 import { FailoverControl } from '../../../src/ops/failover/failover-control.ts';
 import type { FailoverStore, StoredFailover } from '../../../src/ops/failover/failover-store.ts';
@@ -131,7 +130,7 @@ export class Site {
       site: { id: this.name, name: this.name },
       store: this.#storeOf(root),
       operations: this.#operationsOf(process),
-      promotions: { run: runBatch },
+      promotions: { run: (_failover, work) => work() },
       leads: () => this.root === root,
       pairings: () => [{ site: peer.name, from: peer.name, secret }] as never,
       connectObserver: () => ({

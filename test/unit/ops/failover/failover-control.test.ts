@@ -3,7 +3,6 @@
  */
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { runBatch } from '../../../../src/api/tenant-batch.ts';
 import { scnUnlimited } from '../../../../src/base/scalars.ts';
 import { FailoverControl } from '../../../../src/ops/failover/failover-control.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
@@ -47,7 +46,7 @@ async function oslo({ state = {}, settings = {}, answers = {}, rows = [] }) {
       recentRows: vi.fn(async () => rows),
     },
     operations: { activateStandby: vi.fn(async () => {}), reinstate: vi.fn(async () => {}) },
-    promotions: { run: runBatch },
+    promotions: { run: (_failover, work) => work() },
     leads: () => true,
     canAssure: async () => false,
     connectObserver: () => ({ renew: answerOf('observer'), close: () => {} }),

@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest';
 import { siteInputs } from '../../../../src/api/site/site-types.ts';
-import { runBatch } from '../../../../src/api/tenant-batch.ts';
 import { ObError } from '../../../../src/base/errors.ts';
 import { RoleBatch } from '../../../../src/ops/site/role-batch.ts';
 import { SharedProbe } from '../../../../src/replica/leader/shared-probe.ts';
@@ -34,7 +33,14 @@ function site(names, isSilent = false) {
   };
   const isSourceSilent = vi.fn(async () => isSilent);
   const clock = { now: () => 0, wall: () => 7 };
-  const batch = new RoleBatch({ store, operations, isSourceSilent, promotions: { run: runBatch }, clock });
+  const sourceOf = async () => ({ addresses: 'a:1', isSilent: isSourceSilent });
+  const batch = new RoleBatch({
+    store,
+    operations,
+    sourceOf,
+    promotions: { run: (_failover, work) => work() },
+    clock,
+  });
   const run = async (kind, more = {}) =>
     (await batch.run(siteInputs.roleChange.parse({ kind, ...more }), () => {})).map(({ state }) => state);
   return { tenants, operations, errors, promote, store, isSourceSilent, clock, run, batch };

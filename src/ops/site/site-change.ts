@@ -1,0 +1,154 @@
+/**
+ * Runs the units of a site's role change (`site-plan.ts`), manual or automatic. It decides when a tenant has
+ * its turn. The authority decides whether and how its role changes.
+ *
+ * Must never start a tenant's change twice in one plan, or start one that the plan does not include.
+ */
+import type { RoleChangeOutcome } from '../../api/site/site-types.ts';
+import { failedResult } from '../../api/tenant-batch.ts';
+import { TaskLimiter } from '../../base/task-limiter.ts';
+import { type Clock, within } from '../../platform/clock.ts';
+import { type ChangeGroup, GroupChange } from '../group/group-change.ts';
+import { coldPageDelayMsMax } from './limits.ts';
+import type { PromotionQueue, RunningFailover } from './promotion-queue.ts';
+import { namesOf, type Page, type Unit } from './site-plan.ts';
+
+export type Result = Omit<RoleChangeOutcome, 'tenant' | 'ms'>;
+
+/** Lets a page wake one of its own tenants. */
+export interface Turns {
+  hasStarted(name: string): boolean;
+  /** Makes `change` the role change of a tenant that has not started. */
+  adopt(name: string, change: Promise<Result>): void;
+}
+
+export interface Authority {
+  /** How many tenants and groups change at a time. Those that clients ask for do not count. */
+  readonly parallel: number;
+  /** The members of a group are called together. Null leaves the tenant to a later plan. */
+  changeTenant(name: string, group: GroupChange | null): Promise<Result | null>;
+  /** Returns results by tenant. The other tenants then change alone. If it throws, they all fail. */
+  changePage(page: Page, turns: Turns): Promise<ReadonlyMap<string, Result>>;
+}
+
+export interface SiteChangeOptions {
+  readonly clock: Clock;
+  readonly changeGroup: ChangeGroup;
+  /** Null unless the change is a failover, in which clients may ask for a tenant ahead of its turn. */
+  readonly promotions: Pick<PromotionQueue, 'run'> | null;
+  readonly onOutcome?: (outcome: RoleChangeOutcome, ended: number) => void;
+}
+
+export class SiteChange implements Turns, RunningFailover {
+  readonly #options: SiteChangeOptions;
+  readonly #authority: Authority;
+  readonly #slots: TaskLimiter;
+  readonly #pageTurns = new TaskLimiter(1);
+  /** The unit of each tenant whose change has not ended. */
+  readonly #pending = new Map<string, Unit>();
+  /** The changes that have started outside a page, by tenant. */
+  readonly #started = new Map<string, Promise<void>>();
+  readonly #outcomes = new Map<string, RoleChangeOutcome>();
+  /** The page that has its turn. It ends sooner than one of its tenants could change alone. */
+  #currentPage: Page | null = null;
+
+  constructor(options: SiteChangeOptions, authority: Authority) {
+    this.#options = options;
+    this.#authority = authority;
+    this.#slots = new TaskLimiter(authority.parallel);
+  }
+
+  /**
+   * Returns the outcomes of this plan and the earlier ones, by tenant. An uncatalogued error is rethrown
+   * after the other units have ended.
+   */
+  async run(plan: readonly Unit[]): Promise<ReadonlyMap<string, RoleChangeOutcome>> {
+    const { promotions } = this.#options;
+    this.#started.clear();
+    for (const unit of plan) for (const name of namesOf(unit)) this.#pending.set(name, unit);
+    const work = (): Promise<void> =>
+      allEnded(plan.map(unit => (unit.kind === 'page' ? this.#runPage(unit) : this.#inTurn(unit))));
+    await (promotions === null || plan.length === 0 ? work() : promotions.run(this, work));
+    return this.#outcomes;
+  }
+
+  isPending(name: string): boolean {
+    return this.#pending.has(name);
+  }
+
+  hasStarted(name: string): boolean {
+    return this.#started.has(name) || !this.#pending.has(name);
+  }
+
+  startEarly(name: string): Promise<void> | null {
+    const unit = this.#pending.get(name);
+    if (unit === undefined || unit === this.#currentPage || this.#started.has(name)) return null;
+    return this.#start(unit.kind === 'page' ? { kind: 'tenant', name } : unit);
+  }
+
+  adopt(name: string, change: Promise<Result | null>): void {
+    const startedAt = this.#options.clock.now();
+    const ended = change.catch(failedResult).then(result => this.#end(name, result, startedAt));
+    this.#started.set(name, ended);
+    // `run` throws an uncatalogued error in the tenant's turn, which may come much later.
+    void Promise.allSettled([ended]);
+  }
+
+  #inTurn(unit: Exclude<Unit, Page>): Promise<void> {
+    return this.#slots.run(() => this.#start(unit));
+  }
+
+  /** Only waits for a unit that has started ahead of its turn. */
+  #start(unit: Exclude<Unit, Page>): Promise<void> {
+    const group = unit.kind === 'group' ? new GroupChange(this.#options.changeGroup, unit.name) : null;
+    const names = namesOf(unit);
+    for (const name of names)
+      if (!this.hasStarted(name)) this.adopt(name, this.#authority.changeTenant(name, group));
+    return allEnded(names.flatMap(name => this.#started.get(name) ?? []));
+  }
+
+  async #runPage(page: Page): Promise<void> {
+    await (page.starts === 'at-once'
+      ? this.#changePage(page)
+      : this.#pageTurns.run(() => this.#takeTurn(page)));
+    const left = namesOf(page).filter(name => this.isPending(name) || this.#started.has(name));
+    await allEnded(left.map(name => this.#inTurn({ kind: 'tenant', name })));
+  }
+
+  async #takeTurn(page: Page): Promise<void> {
+    // The slots are granted in order, so every earlier unit has started when this one is.
+    await this.#slots.run(async () => {});
+    if (page.starts === 'after-pause')
+      await within(this.#options.clock, coldPageDelayMsMax, Promise.allSettled(this.#started.values()));
+    this.#currentPage = page;
+    try {
+      await this.#changePage(page);
+    } finally {
+      this.#currentPage = null;
+    }
+  }
+
+  async #changePage(page: Page): Promise<void> {
+    const startedAt = this.#options.clock.now();
+    const standbys = page.standbys.filter(({ row }) => !this.hasStarted(row.tenant));
+    const results = await this.#authority.changePage({ ...page, standbys }, this).catch((error: unknown) => {
+      const failure = failedResult(error);
+      return new Map(standbys.map(({ row }) => [row.tenant, failure]));
+    });
+    for (const [name, result] of results) if (!this.hasStarted(name)) this.#end(name, result, startedAt);
+  }
+
+  #end(tenant: string, result: Result | null, startedAt: number): void {
+    const { clock, onOutcome } = this.#options;
+    this.#pending.delete(tenant);
+    if (result === null) return;
+    const outcome = { ...result, tenant, ms: Math.round(clock.now() - startedAt) };
+    this.#outcomes.set(tenant, outcome);
+    onOutcome?.(outcome, this.#outcomes.size);
+  }
+}
+
+async function allEnded(work: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(work);
+  await Promise.all(work);
+}

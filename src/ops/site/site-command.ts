@@ -1,0 +1,289 @@
+/**
+ * The authority of one operator's command over a site's role change: what the command means for each tenant.
+ *
+ * Must never resume the command for a tenant whose epoch has changed since: that would be an unrequested role
+ * change.
+ */
+import type { ServerOperations } from '../../api/operations.ts';
+import { awakeStatus } from '../../api/status/awake-status.ts';
+import { whyNotFollowing } from '../../api/tenant-batch.ts';
+import type { SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
+import { must } from '../../base/assert.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import type { WallMicros } from '../../base/scalars.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { type GroupChange, memberOperations, type RoleOperations } from '../group/group-change.ts';
+import { ColdBatch, type Order } from './cold-batch.ts';
+import type { ColdRoles } from './cold-roles.ts';
+import type { ColdStandby } from './cold-standby.ts';
+import { overridesValidMs, probeValidMs } from './limits.ts';
+import type { Authority, Result, Turns } from './site-change.ts';
+import type { Page } from './site-plan.ts';
+import type { BatchJournal } from './site-store.ts';
+
+/** The site from which a standby pulls its log over the network. */
+export interface StandbySource {
+  readonly addresses: string;
+  /** Whether nothing responds at the addresses. */
+  readonly isSilent: () => Promise<boolean>;
+}
+
+export interface SiteCommandOptions {
+  readonly operations: ServerOperations;
+  readonly sourceOf: (tenant: TenantInfo) => Promise<StandbySource | null>;
+  /** Null unless tenants become cold at this site. */
+  readonly coldRoles?: () => ColdRoles | null;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export type JournalEntry = BatchJournal['tenants'][number];
+
+const skipped = (detail: string): Result => ({ state: 'skipped', detail });
+
+export class SiteCommand implements Authority {
+  readonly parallel: number;
+  readonly #options: SiteCommandOptions;
+  readonly #request: Order;
+  readonly #journal: BatchJournal | null;
+  readonly #entries: ReadonlyMap<string, JournalEntry>;
+  /** The selected tenants, as they were listed. */
+  readonly #tenants: ReadonlyMap<string, TenantInfo>;
+  readonly #failures: FailureLog;
+  /** Null unless the command is or resumes a switchover or a failover, and tenants become cold. */
+  readonly #cold: ColdBatch | null;
+  /** The cold tenants whose orders an interrupted failover has decided, and that must still wake. */
+  readonly #ordered: ReadonlySet<TenantInfo>;
+  /** The standbys that share a second handover if they have cooled by their turn in a switchover. */
+  readonly #mayCool: Set<string>;
+  /** The probes, keyed by the source's addresses. */
+  readonly #probes = new Map<
+    string,
+    { readonly startedAt: number; readonly silent: Promise<SilentSite | null> }
+  >();
+
+  constructor(
+    options: SiteCommandOptions,
+    request: Order,
+    journal: BatchJournal | null,
+    tenants: readonly TenantInfo[],
+  ) {
+    const { kind, planOnly } = request;
+    const cold = options.coldRoles?.() ?? null;
+    this.parallel = request.parallel;
+    this.#options = options;
+    this.#request = request;
+    this.#journal = journal;
+    this.#entries = new Map(journal?.tenants.map(entry => [entry.name, entry]));
+    this.#tenants = new Map(tenants.map(info => [info.name, info]));
+    this.#failures = new FailureLog(options, 'role change');
+    this.#cold = cold && this.#newColdBatch(cold);
+    const continues = !planOnly && (kind === 'failover' || kind === 'resume');
+    this.#ordered = new Set(
+      tenants.filter(
+        info =>
+          continues && info.cold === true && info.role === 'PRIMARY' && cold?.owesPromotion(info.tenantId),
+      ),
+    );
+    const standbys = kind === 'switchover' ? tenants.filter(({ role }) => role === 'STANDBY') : [];
+    this.#mayCool = new Set(standbys.map(({ name }) => name));
+  }
+
+  /** The standbys among these cold tenants whose roles the command can change without a leader. */
+  async coldStandbys(tenants: readonly TenantInfo[]): Promise<ColdStandby[]> {
+    const isCovered = (info: TenantInfo): boolean =>
+      this.#request.kind !== 'resume' || this.#entryOf(info)?.epoch === info.roleEpoch;
+    const standbys =
+      (await this.#cold?.standbys(tenants.filter(isCovered), this.#options.clock.wall())) ?? [];
+    for (const { row } of standbys) this.#mayCool.delete(row.tenant);
+    return standbys;
+  }
+
+  /** As `coldStandbys`, for the tenants that `changeTenant` has left. If it fails, they are all woken. */
+  async cooledStandbys(tenants: readonly TenantInfo[]): Promise<ColdStandby[]> {
+    return (await this.#failures.attempt('read cold records', this.coldStandbys(tenants))) ?? [];
+  }
+
+  changePage({ standbys }: Page, turns: Turns): Promise<ReadonlyMap<string, Result>> {
+    return must(this.#cold, 'a command with cold standbys').change(standbys, turns);
+  }
+
+  async changeTenant(name: string, group: GroupChange | null): Promise<Result | null> {
+    const { operations, coldRoles } = this.#options;
+    const info = must(this.#tenants.get(name), 'a selected tenant');
+    const roles = group === null ? operations : memberOperations(operations, group);
+    if (this.#ordered.has(info)) return activate(info, this.#request, null, roles);
+    if (this.#mayCool.delete(name) && coldRoles?.()?.isCold(info.tenantId) === true) return null;
+    return this.#change(info, roles);
+  }
+
+  #newColdBatch(cold: ColdRoles): ColdBatch | null {
+    const { operations } = this.#options;
+    const [request, journal] = [this.#request, this.#journal];
+    const resumes = request.kind === 'resume' && !request.planOnly && journal !== null;
+    const order = resumes ? resumed(journal, request.decidedAt) : request;
+    if (order.kind !== 'switchover' && order.kind !== 'failover') return null;
+    const probe = async (name: string): Promise<boolean> =>
+      (await this.#silentSource(await awakeStatus(operations, name), 0)) !== null;
+    return new ColdBatch({
+      cold,
+      order,
+      isSourceSilent: async name => (await this.#failures.attempt('probe the primary', probe(name))) === true,
+      promote: async name => this.#promote(await awakeStatus(operations, name), order, operations),
+    });
+  }
+
+  #entryOf({ name, incarnation }: TenantInfo): JournalEntry | undefined {
+    const entry = this.#entries.get(name);
+    return entry?.incarnation === incarnation ? entry : undefined;
+  }
+
+  async #change(listed: TenantInfo, roles: RoleOperations): Promise<Result> {
+    const [request, journal, entry] = [this.#request, this.#journal, this.#entryOf(listed)];
+    const { kind, planOnly } = request;
+    const { operations } = this.#options;
+    const isPromotion = kind === 'switchover' || kind === 'failover';
+    // The plan of a resume or a rollback needs no leader.
+    const mustWake = listed.roleEpoch === 0 && (isPromotion || !planOnly);
+    const info = mustWake ? await awakeStatus(operations, listed.name) : listed;
+    if (isPromotion) return this.#promote(info, request, roles);
+    const owed =
+      journal !== null && entry !== undefined && info.roleEpoch <= entry.epoch
+        ? resumed(journal, request.decidedAt)
+        : null;
+    if (planOnly) {
+      if (info.switchoverStatus !== 'NORMAL')
+        return { state: 'planned', detail: `${kind} from ${info.switchoverStatus}` };
+      if (owed === null) return skipped('no role change is known to be unfinished');
+      return { state: 'planned', detail: `${kind === 'resume' ? 'start' : 'cancel'} the ${owed.kind}` };
+    }
+    if (kind === 'rollback') return rollBack(info, owed !== null, roles);
+    const steps = isColdAtRest(info) ? [] : await roles.resume(info.name);
+    if (steps.length > 0) return resultFor(info, steps, 'role change completed');
+    // The tenant may have had no leader when the site was listed.
+    const now = owed === null ? info : await awakeStatus(operations, info.name);
+    if (owed !== null && entry?.epoch !== 0 && now.roleEpoch === entry?.epoch)
+      return this.#promote(now, owed, roles);
+    // Without the epoch that the operator saw, it is unknown whether the command still applies.
+    if (
+      journal !== null &&
+      (entry?.epoch === 0 || entry?.wasDormant === true) &&
+      whyNotPromoted(now) === null
+    ) {
+      const detail = `it had no leader when the command began; run obstandby ${journal.request.kind} ${info.name}`;
+      return { state: 'incomplete', detail };
+    }
+    const isOvertaken = entry !== undefined && now.role === 'STANDBY';
+    return skipped(
+      isOvertaken ? 'still a standby: its primary has reopened or changed since' : 'nothing to do',
+    );
+  }
+
+  async #promote(info: TenantInfo, request: Order, roles: RoleOperations): Promise<Result> {
+    const { kind, planOnly } = request;
+    const why = whyNotPromoted(info);
+    if (why !== null) return skipped(why);
+    const silent = await this.#silentSource(info);
+    if (kind === 'switchover') {
+      // A slow link fails the probe although it carries the log.
+      const isFollowing = info.standby?.transport === 'network' && info.standby.syncStatus === 'NORMAL';
+      if (silent !== null && !isFollowing && info.switchoverStatus === 'NORMAL')
+        throw new ObError('OBS_SITE_SOURCE_SILENT', { address: silent.addresses });
+      const { steps, newEpoch } = await roles.switchover(info.name, { planOnly });
+      return planOnly ? planOf(steps) : resultFor(info, steps, `primary here, epoch ${newEpoch}`);
+    }
+    return activate(info, request, silent, roles);
+  }
+
+  /** Tenants with the same source share a probe, so a dead site costs one timeout, not several per tenant. */
+  async #silentSource(info: TenantInfo, validMs: number = probeValidMs): Promise<SilentSite | null> {
+    const { sourceOf, clock } = this.#options;
+    if ((info.standby?.source ?? null) === null) return null;
+    // Without a shared probe, the tenant's leader makes its own.
+    const source = (await this.#failures.attempt("read a standby's source", sourceOf(info))) ?? null;
+    if (source === null) return null;
+    const { addresses } = source;
+    let probe = this.#probes.get(addresses);
+    if (probe === undefined || clock.now() - probe.startedAt >= validMs) {
+      const since = clock.wall();
+      const silent = source.isSilent().then(isSilent => (isSilent ? { addresses, since } : null));
+      probe = { startedAt: clock.now(), silent };
+      this.#probes.set(addresses, probe);
+    }
+    return probe.silent;
+  }
+}
+
+/** An override reflects what the operator knew then. The primary may return, so it is always probed. */
+function resumed(journal: BatchJournal, now: WallMicros): Order {
+  const request = { ...journal.request, decidedAt: journal.startTime };
+  const ageMs = Math.abs(now - journal.startTime) / 1_000;
+  if (ageMs > overridesValidMs) return { ...request, force: false, overrides: [], decidedAt: now };
+  if (request.force) return { ...request, force: false, overrides: ['archive', 'unapplied'], maxLagMs: null };
+  return { ...request, overrides: request.overrides.filter(guard => guard !== 'primary') };
+}
+
+async function activate(
+  info: TenantInfo,
+  request: Order,
+  silent: SilentSite | null,
+  roles: RoleOperations,
+): Promise<Result> {
+  const { planOnly, maxLagMs, force, overrides, decidedAt } = request;
+  const options = { maxLagMs, force, overrides, decidedAt, verify: planOnly, ...(silent && { silent }) };
+  const { steps, certificate, unfencedArchive, damage } = await roles.activateStandby(info.name, options);
+  if (planOnly) return planOf(steps);
+  const done = `primary here, epoch ${certificate?.newEpoch}; ${planOf(steps).detail}`;
+  if (damage !== undefined) return { ...damaged(info, done), certificate };
+  if (unfencedArchive === undefined) return { ...resultOf(steps, done), certificate };
+  return {
+    state: 'incomplete',
+    detail: `${done}; archive ${unfencedArchive.archive} is not fenced`,
+    certificate,
+  };
+}
+
+async function rollBack(info: TenantInfo, wasOwed: boolean, roles: RoleOperations): Promise<Result> {
+  try {
+    if (!isColdAtRest(info)) return resultOf(await roles.rollback(info.name), 'rolled back');
+  } catch (error) {
+    if (!isObError(error, 'OBS_ROLE_NOTHING_TO_DO')) throw error;
+  }
+  if (wasOwed) return { state: 'done', detail: 'cancelled before it started' };
+  return skipped(info.role === 'PRIMARY' ? 'primary here; nothing to undo' : 'nothing to undo');
+}
+
+/** Null if a site switchover or failover applies to the tenant. Epoch 0 means that its role is unknown. */
+export function whyNotPromoted(tenant: TenantInfo): string | null {
+  const { role, roleEpoch, switchoverStatus } = tenant;
+  if (roleEpoch === 0 || switchoverStatus !== 'NORMAL') return null;
+  if (role === 'PRIMARY') return 'already primary here';
+  return whyNotFollowing(tenant);
+}
+
+const isColdAtRest = ({ cold, switchoverStatus }: TenantInfo): boolean =>
+  cold === true && switchoverStatus === 'NORMAL';
+
+const planOf = (steps: readonly StepReport[]): Result => ({
+  state: 'planned',
+  detail: steps.find(({ state }) => state === 'done')?.detail ?? '',
+});
+
+/** A tenant with a damaged page refuses statements, whatever its role. */
+const damaged = ({ name }: TenantInfo, done: string): Result => ({
+  state: 'incomplete',
+  detail: `${done}; its database is damaged: obstandby status ${name}`,
+});
+
+function resultFor(info: TenantInfo, steps: readonly StepReport[], done: string): Result {
+  const result = resultOf(steps, done);
+  return info.damage === undefined ? result : damaged(info, result.detail);
+}
+
+function resultOf(steps: readonly StepReport[], done: string): Result {
+  const last = steps.at(-1);
+  if (last?.state !== 'failed') return { state: 'done', detail: done };
+  return { state: 'incomplete', detail: `${done}; step ${last.step} failed: ${last.detail}` };
+}

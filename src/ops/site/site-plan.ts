@@ -1,0 +1,88 @@
+/** Divides a role change of many tenants into units, in the order in which they start. Pure. */
+import { type ColdStandby, pagesOf } from './cold-standby.ts';
+
+/** A tenant whose role is to change. */
+export interface Candidate {
+  readonly name: string;
+  /** Null if it changes alone. */
+  readonly group: string | null;
+  /** The SCN at which its log ends, or 0 if that is unknown. */
+  readonly lastWrite: number;
+}
+
+/** Cold standbys whose roles change together, without a leader. */
+export interface Page {
+  readonly kind: 'page';
+  /** The one with the latest write comes first. */
+  readonly standbys: readonly ColdStandby[];
+  /**
+   * - `at-once`: it spends its time waiting for the other site, so it runs beside all other units.
+   * - `in-turn`: it starts after the earlier units have started, and after the earlier pages have ended.
+   * - `after-pause`: it also lets the running changes end first, because it would delay their `sys` commits.
+   */
+  readonly starts: 'at-once' | 'in-turn' | 'after-pause';
+  /** No further page waits for this one. */
+  readonly isLast: boolean;
+}
+
+export type Unit =
+  | { readonly kind: 'tenant'; readonly name: string }
+  | { readonly kind: 'group'; readonly name: string; readonly members: readonly string[] }
+  | Page;
+
+/** An operator's command, or the revocation of the other site's lease. */
+export type AuthorityKind = 'command' | 'revocation';
+
+export function namesOf(unit: Unit): readonly string[] {
+  if (unit.kind === 'page') return unit.standbys.map(({ row }) => row.tenant);
+  return unit.kind === 'group' ? unit.members : [unit.name];
+}
+
+/**
+ * Puts every candidate into exactly one unit. `cold` has the standbys that may change without a leader. The
+ * tenants with the latest writes come first, so that those in use do not wait for thousands of idle ones.
+ */
+export function planSiteChange(
+  candidates: readonly Candidate[],
+  cold: readonly ColdStandby[],
+  authority: AuthorityKind,
+): Unit[] {
+  const alone = new Set(candidates.flatMap(({ name, group }) => (group === null ? name : [])));
+  const standbys = cold
+    .filter(({ row }) => alone.has(row.tenant))
+    .sort((one, other) => other.record.end.scn - one.record.end.scn);
+  const paged = new Set(standbys.map(({ row }) => row.tenant));
+  const warm = warmUnits(candidates.filter(({ name }) => !paged.has(name)));
+  return authority === 'command' ? [...pagesBySource(standbys), ...warm] : [...warm, ...shortPages(standbys)];
+}
+
+/** A group takes the place of its member with the latest write. */
+function warmUnits(candidates: readonly Candidate[]): Unit[] {
+  const sorted = candidates.toSorted((one, other) => other.lastWrite - one.lastWrite);
+  return [...Map.groupBy(sorted, each => each.group ?? each)].map(([key, members]) =>
+    typeof key === 'string'
+      ? { kind: 'group', name: key, members: members.map(({ name }) => name) }
+      : { kind: 'tenant', name: key.name },
+  );
+}
+
+/** A command probes a primary site and lists an archive once, so the standbys that share both form one page. */
+function pagesBySource(standbys: readonly ColdStandby[]): Page[] {
+  const bySource = Map.groupBy(standbys, ({ record }) => `${record.peer} ${record.archived?.location}`);
+  return [...bySource.values()].map(alike => ({
+    kind: 'page',
+    standbys: alike,
+    starts: 'at-once',
+    isLast: true,
+  }));
+}
+
+/** A revocation is checked again for each transaction, and tenants that clients wait for go between those. */
+function shortPages(standbys: readonly ColdStandby[]): Page[] {
+  return pagesOf(standbys).map((page, index, { length }) => ({
+    kind: 'page',
+    standbys: page,
+    starts: length === 1 ? 'in-turn' : 'after-pause',
+    isLast: index === length - 1,
+  }));
+}

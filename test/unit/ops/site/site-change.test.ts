@@ -1,0 +1,131 @@
+/** The planner and the executor of a site's role change, under an authority that the test plays. */
+import { setImmediate as turn } from 'node:timers/promises';
+import { expect, test, vi } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
+import { coldPageDelayMsMax } from '../../../../src/ops/site/limits.ts';
+import { SiteChange } from '../../../../src/ops/site/site-change.ts';
+import { namesOf, planSiteChange } from '../../../../src/ops/site/site-plan.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+const done = { state: 'done', detail: '' };
+const candidate = (name, lastWrite = 0, group = null) => ({ name, lastWrite, group });
+const standby = (tenant, scn = 0, peer = 'a') => ({ row: { tenant }, record: { peer, end: { scn } } });
+const coldNames = count => Array.from({ length: count }, (_, index) => `t${index}`);
+
+/** Starts a change. A tenant or a page (by its size) in `held` does not end until the test releases it. */
+function start({ warm = [], cold = [], kind = 'revocation', parallel = 2, held = [], ...authority }) {
+  const [clock, steps] = [new ManualClock(), []];
+  const gates = new Map(held.map(step => [step, Promise.withResolvers()]));
+  const take = async step => {
+    steps.push(step);
+    await gates.get(step)?.promise;
+  };
+  const changeGroup = vi.fn(async () => ({ members: [] }));
+  const change = new SiteChange(
+    { clock, changeGroup, promotions: null },
+    {
+      parallel,
+      async changeTenant(name, group) {
+        await take(name);
+        await group?.change(name, 'failover');
+        return done;
+      },
+      async changePage({ standbys, isLast }) {
+        await take(standbys.length);
+        if (isLast) steps.push('publish');
+        // t1 has woken by the time of its order.
+        return new Map(standbys.flatMap(({ row }) => (row.tenant === 't1' ? [] : [[row.tenant, done]])));
+      },
+      ...authority,
+    },
+  );
+  const standbys = cold.map(name => standby(name));
+  const outcomes = change.run(
+    planSiteChange([...warm, ...cold.map(name => candidate(name))], standbys, kind),
+  );
+  return { change, clock, steps, outcomes, changeGroup, release: step => gates.get(step).resolve() };
+}
+
+test.for([
+  ['command', [['y', 'x'], ['z'], ['b'], ['m2', 'm1'], ['a']]],
+  ['revocation', [['b'], ['m2', 'm1'], ['a'], ['y', 'z', 'x']]],
+])('the plan of a %s has each tenant once, with the latest writes first', ([kind, expected]) => {
+  const warm = [candidate('a', 2), candidate('b', 9), candidate('m1', 1, 'b'), candidate('m2', 5, 'b')];
+  const cold = [standby('x', 1), standby('y', 3), standby('z', 2, 'c'), standby('m1'), standby('unselected')];
+  const plan = planSiteChange([...warm, ...['x', 'y', 'z'].map(name => candidate(name))], cold, kind);
+  expect(plan.map(namesOf)).toEqual(expected);
+});
+
+test('a tenant is promoted once: with its page, or alone if it is demanded earlier or has woken', async () => {
+  const { change, steps, outcomes, release } = start({ cold: coldNames(1_000), held: [500] });
+  await turn();
+  expect(change.startEarly('t2')).toBeNull();
+  await change.startEarly('t999');
+  expect([change.startEarly('t999'), change.startEarly('unplanned')]).toEqual([null, null]);
+  release(500);
+  expect((await outcomes).size).toBe(1_000);
+  expect(steps.filter(step => step !== 't1')).toEqual([500, 't999', 499, 'publish']);
+  expect(steps.filter(step => step === 't1')).toHaveLength(1);
+});
+
+test('a page waits for a tenant in use, but not for ever', async () => {
+  const { change, clock, steps } = start({
+    warm: [candidate('w')],
+    cold: coldNames(1_000),
+    held: ['w', 499],
+  });
+  await turn();
+  await change.startEarly('t2');
+  expect(steps).toEqual(['w', 't2']);
+  clock.advance(coldPageDelayMsMax);
+  await turn();
+  expect(steps).toEqual(['w', 't2', 499]);
+});
+
+test("a command's page delays neither the warm tenants nor one of its own that a client asks for", async () => {
+  const terms = { warm: [candidate('w')], cold: coldNames(600), kind: 'command', parallel: 1, held: [600] };
+  const { change, steps, outcomes, release } = start(terms);
+  await change.startEarly('t7');
+  await turn();
+  expect(steps).toEqual([600, 'w', 't7']);
+  release(600);
+  expect((await outcomes).size).toBe(601);
+  expect(steps.slice(3)).toEqual(['publish', 't1']);
+});
+
+test('a group changes once, in one turn, and a demand for a member starts all of it', async () => {
+  const warm = [candidate('w', 9), candidate('m1', 0, 'g'), candidate('m2', 0, 'g'), candidate('last')];
+  const { change, steps, outcomes, changeGroup, release } = start({ warm, parallel: 1, held: ['w'] });
+  await change.startEarly('m2');
+  expect(steps).toEqual(['w', 'm1', 'm2']);
+  release('w');
+  await outcomes;
+  expect(steps).toEqual(['w', 'm1', 'm2', 'last']);
+  expect(changeGroup).toHaveBeenCalledOnce();
+});
+
+test('the failure of a page is that of its tenants, except one that it has woken', async () => {
+  const changePage = async (_page, turns) => {
+    turns.adopt('t0', Promise.resolve(done));
+    throw new ObError('OBS_LOG_LEASE_LOST', { stream: 1 });
+  };
+  const outcomes = await start({ cold: coldNames(2), changePage }).outcomes;
+  expect(Object.fromEntries(outcomes)).toMatchObject({
+    t0: done,
+    t1: { state: 'failed', error: { code: 'OBS_LOG_LEASE_LOST' } },
+  });
+});
+
+test('a tenant that the authority leaves has its outcome from the next plan', async () => {
+  const changeTenant = vi.fn(async () => done).mockResolvedValueOnce(null);
+  const { change, outcomes } = start({ warm: [candidate('a'), candidate('b')], changeTenant });
+  expect([...(await outcomes).keys()]).toEqual(['b']);
+  expect([...(await change.run([{ kind: 'tenant', name: 'a' }])).keys()]).toEqual(['b', 'a']);
+});
+
+test('an uncatalogued error is thrown after the other tenants have had their turn', async () => {
+  const changeTenant = vi.fn(async () => done).mockRejectedValueOnce(new Error('a bug'));
+  const { outcomes } = start({ warm: [candidate('a'), candidate('b')], parallel: 1, changeTenant });
+  await expect(outcomes).rejects.toThrow('a bug');
+  expect(changeTenant).toHaveBeenCalledTimes(2);
+});
