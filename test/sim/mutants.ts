@@ -16,6 +16,7 @@ import { manualMutants, observerMutants, rearmingMutants } from './observer/muta
 import { overloadMutants } from './overload/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import { absentMutants } from './role/absent-mutants.ts';
+import { mistakenMutants } from './role/mistaken-mutants.ts';
 import { stallMutants } from './role/stall-mutants.ts';
 import type { SwarmName } from './simulators.ts';
 import { logMutants } from './sites/mutants.ts';
@@ -34,6 +35,7 @@ export const allMutants = [
   ...inSwarm('quiet', quietMutants),
   ...inSwarm('stalls', stallMutants),
   ...inSwarm('absent', absentMutants),
+  ...inSwarm('mistaken', mistakenMutants),
   ...inSwarm('observer', observerMutants),
   ...inSwarm('manual', manualMutants),
   ...inSwarm('rearming', rearmingMutants),

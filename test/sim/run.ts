@@ -22,6 +22,7 @@
  * `survivor` is the last server of a cluster (`clusters/survivor.ts`).
  * `stalls` is a switchover that must end without another command (`role/stalls.ts`).
  * `absent` is a role change that a standby or a member of a group missed (`role/absent.ts`).
+ * `mistaken` is messages that seem to come from another site, or to name a rival (`role/mistaken.ts`).
  * `observer` is automatic failover between two sites (`observer/world.ts`), and `manual` an operator's
  * failovers beside it.
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).

@@ -16,6 +16,7 @@ export const seedCounts = {
   failovers: { quick: 30, long: 300 },
   stalls: { quick: 100, long: 0 },
   absent: { quick: 30, long: 0 },
+  mistaken: { quick: 30, long: 0 },
   overrides: { quick: 100, long: 1_000 },
   protection: { quick: 30, long: 300 },
   observer: { quick: 200, long: 2_000 },
@@ -26,7 +27,7 @@ export const seedCounts = {
   clusters: { quick: 2, long: 33 },
   cold: { quick: 0, long: 2 },
   survivor: { quick: 0, long: 4 },
-  'site-roles': { quick: 0, long: 18 },
+  'site-roles': { quick: 0, long: 20 },
   planned: { quick: 0, long: 3 },
 } as const;
 

@@ -44,6 +44,7 @@ export const simulators = {
   failovers: roleChanges(true),
   stalls: async (seed, { trace } = {}) => (await import('./role/stalls.ts')).runStalls(seed, trace),
   absent: async seed => (await import('./role/absent.ts')).runAbsent(seed),
+  mistaken: async seed => (await import('./role/mistaken.ts')).runMistaken(seed),
   overrides: async (seed, { trace } = {}) =>
     (await import('./role/override-run.ts')).runOverrides({ seed, trace }),
   protection: async (seed, { trace } = {}) =>

@@ -2,14 +2,12 @@
  * The root service's work for cold tenants: a heartbeat for each paired site, a watermark for each location,
  * and their audits.
  */
-import { publicLocation } from '../../archive/store/location.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import {
   auditAfterMs,
@@ -21,16 +19,15 @@ import {
 } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import { destinationsOf } from '../../replica/sites/host-store.ts';
-import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
+import type { ColdEntry } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { PairedSiteClient, SiteRoute } from '../site/paired-site-client.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Beat } from './beat.ts';
 import { coldVoters, speakerOf } from './placement.ts';
-import { ColdWatermark, type ColdWatermarkOptions } from './watermark.ts';
+import { ColdWatermarks, type ColdWatermarksOptions } from './watermarks.ts';
 
-export interface ColdKeeperOptions extends Pick<ColdWatermarkOptions, 'heedFailover'> {
+export interface ColdKeeperOptions extends Pick<ColdWatermarksOptions, 'heedFailover'> {
   readonly host: TenantHost;
   readonly table: ColdTable;
   readonly view: ColdView;
@@ -56,23 +53,23 @@ export class ColdKeeper {
   readonly #options: ColdKeeperOptions;
   /** By the pairing's credential. */
   readonly #links = new Map<string, Link>();
-  readonly #watermarks = new Map<string, ColdWatermark>();
+  readonly #watermarks: ColdWatermarks;
   readonly #failures: FailureLog;
   readonly #ticks: Periodic;
-  #locations = { cursor: 0, keys: new Set<string | null>() };
   #reviewed = { at: Number.NEGATIVE_INFINITY, servers: '' };
 
   constructor(options: ColdKeeperOptions) {
     const { clock, onFatal } = options.host;
     this.#options = options;
     this.#failures = new FailureLog(options.host);
+    this.#watermarks = new ColdWatermarks({ ...options, isPaired: () => options.pairings().length > 0 });
     this.#ticks = new Periodic(clock, coldPollMs, () => this.#tick(), onFatal).start({ runNow: true });
   }
 
   stop(): void {
     this.#ticks.stop();
     this.#links.clear();
-    for (const watermark of this.#watermarks.values()) void watermark.close();
+    this.#watermarks.stop();
   }
 
   /** Asks a site that responds to beats. Throws OBS_PEER_UNREACHABLE, and what that site throws. */
@@ -98,7 +95,7 @@ export class ColdKeeper {
   async #tick(): Promise<void> {
     this.#startBeats();
     if (this.#options.view.head === null) return;
-    this.#stepWatermarks();
+    this.#watermarks.step();
     await this.#failures.attempt('review their records', this.#review());
   }
 
@@ -143,37 +140,6 @@ export class ColdKeeper {
       link.reached = null;
       const isRefused = /^OBS_(PEER_BAD_REQUEST|SITE_)/.test(error.code);
       link.dueAt = clock.now() + (isRefused ? beatRefusedMs : coldPollMs);
-    }
-  }
-
-  #stepWatermarks(): void {
-    const { host, table, view, heedFailover } = this.#options;
-    if (view.cursor !== this.#locations.cursor)
-      this.#locations = {
-        cursor: view.cursor,
-        keys: new Set([...view.entries.values()].map(watermarkKeyOf)),
-      };
-    for (const key of this.#locations.keys) {
-      if (key === null || this.#watermarks.has(key)) continue;
-      const open = async ({ id, archive }: ColdEntry) => {
-        const location = (await host.store.startState(id)).archiveDest?.location;
-        const isSame =
-          location && archiveKeyOf(archive === null ? publicLocation(location) : location) === key;
-        return isSame ? destinationsOf(host).acquire(location, 'write') : null;
-      };
-      const writer = coldWriterOf(host.siteId, key);
-      this.#watermarks.set(
-        key,
-        new ColdWatermark({ clock: host.clock, table, view, key, writer, open, heedFailover }),
-      );
-    }
-    for (const [key, watermark] of this.#watermarks) {
-      if (this.#locations.keys.has(key) || !watermark.isEmpty) watermark.step().catch(host.onFatal);
-      else {
-        void watermark.close();
-        this.#watermarks.delete(key);
-        delete table.archives[key];
-      }
     }
   }
 

@@ -29,7 +29,7 @@ import {
 } from '../../archive/watermark/format.ts';
 import { readWatermark } from '../../archive/watermark/quiet-markers.ts';
 import { isSurvivable } from '../../base/errors.ts';
-import { type Scn, scn } from '../../base/scalars.ts';
+import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { closedTicketMs, watermarkLostMs } from '../../replica/cold/limits.ts';
@@ -46,15 +46,24 @@ export interface ColdWatermarkOptions {
   /** The `watermarkKeyOf` its records. */
   readonly key: string;
   readonly writer: string;
+  /** A tenant that archives there. It may be warm. */
+  readonly tenant: TenantId;
   /** Null if that tenant has another location by now, or none yet. */
-  readonly open: (member: ColdEntry) => Promise<Destination | null>;
+  readonly open: (tenant: TenantId) => Promise<Destination | null>;
   /** Stops the primaries that a notice names. True once none of them is left. */
   readonly heedFailover: (notice: FailoverNotice) => Promise<boolean>;
 }
 
+/**
+ * How often the notices are still read after the last cold tenant has left. Only successful rounds count,
+ * because an outage of the archive also keeps the woken tenants from marking their wakes there.
+ */
+const lateRounds = closedTicketMs / watermarkRoundMs;
+
 export class ColdWatermark {
   readonly #options: ColdWatermarkOptions;
   readonly #layout: WriterLayout;
+  #tenant: TenantId;
   #destination: Destination | null = null;
   #published: Watermark | null = null;
   /** The store had an earlier watermark of this site. */
@@ -65,6 +74,8 @@ export class ColdWatermark {
   #rounds = 0;
   #roundAt = 0;
   #stepAt = 0;
+  #lateRoundsLeft = lateRounds;
+  #listenAt = 0;
   /** Since when requests have been failing or running. */
   #troubledSince: number | null = null;
   #trouble = '';
@@ -73,11 +84,13 @@ export class ColdWatermark {
   constructor(options: ColdWatermarkOptions) {
     this.#options = options;
     this.#layout = new WriterLayout(options.writer);
+    this.#tenant = options.tenant;
   }
 
-  /** No request is running, and no ticket is listed. A tenant that has just woken may still get a notice. */
-  get isEmpty(): boolean {
-    return this.#open.length + (this.#published?.closed.length ?? 0) === 0 && this.#work === null;
+  /** No request is running, no ticket is listed, and no woken tenant can still get a notice. */
+  get isEnded(): boolean {
+    const tickets = this.#open.length + (this.#published?.closed.length ?? 0);
+    return tickets === 0 && this.#lateRoundsLeft <= 0 && this.#work === null;
   }
 
   /** Does what is due, unless the last call is still at work. */
@@ -125,21 +138,35 @@ export class ColdWatermark {
   async #renew(now: number): Promise<void> {
     const { table, view, key, open } = this.#options;
     const members = this.#members();
-    if (members[0] !== undefined) this.#destination ??= await open(members[0]);
-    if (this.#destination === null) return;
+    if (members[0] !== undefined) [this.#tenant, this.#lateRoundsLeft] = [members[0].id, lateRounds];
+    this.#destination ??= await open(this.#tenant);
+    if (this.#destination === null) {
+      if (members.length === 0) this.#lateRoundsLeft = 0;
+      return;
+    }
     const { store } = this.#destination;
+    if (members.length === 0 && this.#published === null) return this.#listen(store, now);
     const isCrowded = members.length >= crowdedTenants;
     const rounds = isCrowded ? crowdedRenewRounds : 1;
     if (now >= this.#roundAt) {
       const closedScn = view.head?.scn ?? this.#scn;
       await this.#checkStored(store);
       await this.#heedNotices(store);
+      this.#lateRoundsLeft -= 1;
       if (this.#isContinued) await table.noteChecked(key);
       if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
     }
     await this.#publish(store, watermarkRoundMs * rounds);
     if (now >= this.#roundAt) this.#roundAt = now + watermarkRoundMs;
     this.#stepAt = now + (isCrowded ? crowdedPublishGapMs : publishGapMs);
+  }
+
+  /** This leadership has vouched for no tenant here, so it leaves the stored watermark as it is. */
+  async #listen(store: ObjectStore, now: number): Promise<void> {
+    if (now < this.#listenAt) return;
+    await this.#heedNotices(store);
+    this.#lateRoundsLeft -= 1;
+    this.#listenAt = now + watermarkRoundMs;
   }
 
   /** If the archive was emptied or put back, its tenants wake, and their archivers repair it. */

@@ -3,12 +3,15 @@
  */
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
+import { ObError } from '../../../src/base/errors.ts';
 import { Vouching } from '../../../src/ops/cold/vouching.ts';
+import { ColdWatermarks } from '../../../src/ops/cold/watermarks.ts';
 import { ColdArchives } from '../../../src/ops/site/cold-archives.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
 import { OptionalArchive } from '../../../src/replica/leader/optional-archive.ts';
+import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { RepairCase } from '../../../src/replica/repair/repair-core.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';
 import { ColdTable } from '../../../src/sys/cold-table.ts';
@@ -269,6 +272,36 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^D9/,
     seed: 18,
+    seedsMax,
+  },
+  {
+    mistake: 'a new root service reads notices only for the tenants that are still cold',
+    patches: [
+      wrap(
+        ColdWatermarks.prototype,
+        it => it.watchWarm,
+        async () => {},
+      ),
+    ],
+    caughtBy: /^Z10/,
+    seed: 19,
+    seedsMax,
+  },
+  {
+    mistake: 'a login that reaches its own site counts as a response of the other',
+    patches: [
+      wrap(
+        PeerLink.prototype,
+        it => it.connect,
+        (real, route, ...rest) =>
+          real(route, ...rest).catch((error: ObError) => {
+            if (error.details['isOwnSite'] !== true) throw error;
+            throw new ObError('OBS_PEER_NOT_READY', { tenant: route.tenant, why: 'it is waking' });
+          }),
+      ),
+    ],
+    caughtBy: /^W18/,
+    seed: 20,
     seedsMax,
   },
 ];

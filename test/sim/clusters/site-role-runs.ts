@@ -443,6 +443,40 @@ const damagedTakers: Script = async world => {
   }
 };
 
+/**
+ * As `passedSite`, but all the old site's tenants wake, and its root service moves before it can read the
+ * archive again.
+ */
+const passedCluster: Script = async world => {
+  const { a, b, scheduler, archive, network } = world;
+  await world.untilCold();
+  network.partition(a.hosts, b.hosts);
+  archive.cutOff = a.servers.map(({ serving }) => serving?.process);
+  await mustChange(world, b, { kind: 'failover', overrides: ['primary'] });
+  for (const name of world.names)
+    await world.eventually(`${name} wakes`, async () => (await world.missing(a, name)).length === 0);
+  await scheduler.sleep(3_000);
+  a.servers.find(({ serving }) => serving?.parts.cold.roles !== null)?.kill();
+  await scheduler.sleep(15_000);
+  archive.cutOff = [];
+  await scheduler.sleep(60_000 + 2 * watermarkRoundMs);
+  for (const name of world.names)
+    check(!(await world.write(a, name)), `Z10: the old site still writes ${name} under a new root service`);
+};
+
+/** The standby's site restarts at the address of its dead partner, as a container may. */
+const ownAddress: Script = async world => {
+  const { a, b, scheduler, network } = world;
+  await world.untilCold();
+  for (const site of world.sites) world.kill(site);
+  for (const host of a.hosts) network.misdirected.set(host, b.hosts[0]);
+  await world.start(b);
+  await scheduler.sleep(12_000);
+  const outcomes = await world.changeRoles(b, { kind: 'failover' });
+  check(succeeded(outcomes), 'W18: a site has taken its own response for that of its partner');
+  await mustServeAll(world, b, 'Z2');
+};
+
 const scripts = [
   untouched,
   handovers,
@@ -462,9 +496,11 @@ const scripts = [
   silentArchive,
   damagedTakers,
   damagedPrimaries,
+  passedCluster,
+  ownAddress,
 ];
 
-/** The first seeds run each script once on single servers. Later ones give every second run a cluster. */
+/** The first seeds run each script once on the fewest servers. Later ones give every second run a cluster. */
 export function runSiteRoles(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
   const random = new SimRandom(seed);
   const script = scripts[(seed - 1) % scripts.length] ?? untouched;
@@ -477,7 +513,7 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
   const options = {
     hasArchive,
     tenants: 4,
-    sizes: [size(), size()] as const,
+    sizes: [script === passedCluster ? 3 : size(), size()] as const,
     cools: script !== longQueue,
     seed,
     trace,

@@ -1,0 +1,97 @@
+/**
+ * Keeps one watermark for each archive location in which this site has, or has lately had, cold primaries.
+ *
+ * Must never stop reading a location's notices as soon as its last cold tenant wakes. The paired site takes
+ * that tenant for cold until the archive shows otherwise, and may announce a failover meanwhile (Z10).
+ */
+import { publicLocation } from '../../archive/store/location.ts';
+import { sysTenantId, type TenantId } from '../../base/scalars.ts';
+import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
+import type { TenantHost } from '../../replica/host.ts';
+import { destinationsOf } from '../../replica/sites/host-store.ts';
+import { watermarkKeyOf } from '../../sys/cold-record.ts';
+import { ColdWatermark, type ColdWatermarkOptions } from './watermark.ts';
+
+export interface ColdWatermarksOptions extends Pick<ColdWatermarkOptions, 'table' | 'view' | 'heedFailover'> {
+  readonly host: TenantHost;
+  readonly isPaired: () => boolean;
+}
+
+/** The first is the key of a tenant that has cooled here as a primary, the second of one taken over cold. */
+const keysOf = (location: string): string[] => [location, publicLocation(location)].map(archiveKeyOf);
+
+export class ColdWatermarks {
+  readonly #options: ColdWatermarksOptions;
+  /** By `watermarkKeyOf`. */
+  readonly #watermarks = new Map<string, ColdWatermark>();
+  readonly #failures: FailureLog;
+  /** The keys that have cold tenants, as of the view's cursor. */
+  #inUse = { cursor: 0, tenants: new Map<string | null, TenantId>() };
+  /** Whether this leadership has yet to look at the warm primaries. */
+  #owesWarm: boolean | undefined;
+
+  constructor(options: ColdWatermarksOptions) {
+    this.#options = options;
+    this.#failures = new FailureLog(options.host);
+  }
+
+  stop(): void {
+    for (const watermark of this.#watermarks.values()) void watermark.close();
+  }
+
+  /** Call only while the view is current. */
+  step(): void {
+    const { host, table, view, isPaired } = this.#options;
+    if (view.cursor !== this.#inUse.cursor) {
+      const tenants = new Map([...view.entries.values()].map(each => [watermarkKeyOf(each), each.id]));
+      this.#inUse = { cursor: view.cursor, tenants };
+    }
+    for (const [key, id] of this.#inUse.tenants) if (key !== null) this.#watch(key, id);
+    // The cursor is 0 at a site that has never had a cold tenant.
+    this.#owesWarm ??= view.cursor > 0 && isPaired();
+    if (this.#owesWarm) this.#tryWatchWarm().catch(host.onFatal);
+    for (const [key, watermark] of this.#watermarks) {
+      if (this.#inUse.tenants.has(key) || !watermark.isEnded) watermark.step().catch(host.onFatal);
+      else {
+        void watermark.close();
+        this.#watermarks.delete(key);
+        delete table.archives[key];
+      }
+    }
+  }
+
+  /** Any warm primary may have woken just before this leadership began, and a wake leaves no location. */
+  async watchWarm(): Promise<void> {
+    const { host, view } = this.#options;
+    for (let after: TenantId | undefined = sysTenantId; after !== undefined; ) {
+      const page = await host.store.roleSummaries(after);
+      for (const { id, role, switchoverStatus } of page) {
+        if (view.entries.has(id) || (role === 'STANDBY' && switchoverStatus === 'NORMAL')) continue;
+        const { archiveDest } = await host.store.startState(id);
+        if (archiveDest?.enabled === true)
+          for (const key of keysOf(archiveDest.location)) this.#watch(key, id);
+      }
+      after = page.at(-1)?.id;
+    }
+  }
+
+  async #tryWatchWarm(): Promise<void> {
+    this.#owesWarm = false;
+    const watching = this.watchWarm().then(() => true);
+    this.#owesWarm = (await this.#failures.attempt('find the archives of warm primaries', watching)) !== true;
+  }
+
+  #watch(key: string, tenant: TenantId): void {
+    if (this.#watermarks.has(key)) return;
+    const { host } = this.#options;
+    const open: ColdWatermarkOptions['open'] = async id => {
+      const location = (await host.store.startState(id)).archiveDest?.location;
+      const isSame = location !== undefined && keysOf(location).includes(key);
+      return isSame ? destinationsOf(host).acquire(location, 'write') : null;
+    };
+    const writer = coldWriterOf(host.siteId, key);
+    const options = { ...this.#options, clock: host.clock, key, writer, tenant, open };
+    this.#watermarks.set(key, new ColdWatermark(options));
+  }
+}

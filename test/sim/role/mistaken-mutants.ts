@@ -1,0 +1,48 @@
+/** Mistakes in judging whom a message speaks for. */
+import { RoleCore } from '../../../src/role/core.ts';
+import type { Mutant } from '../mutation.ts';
+import { pretend, wrap } from '../patch.ts';
+
+/** The site to which each control request of a core was addressed, by effect. */
+const addressees = new WeakMap<RoleCore, Map<number, string>>();
+
+export const mistakenMutants: readonly Mutant[] = [
+  {
+    mistake: 'a response counts for the site that was asked',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        function (real, input, now) {
+          const asked = addressees.get(this) ?? new Map<number, string>();
+          addressees.set(this, asked);
+          if (input.kind === 'done' && input.outcome.kind === 'ok' && input.outcome.value?.kind === 'vouched')
+            input.outcome.value.description.site = asked.get(input.effectId);
+          const outputs = real(input, now);
+          for (const { kind, effectId, effect } of outputs)
+            if (kind === 'effect' && effect.port === 'peers')
+              asked.set(effectId, String(effect.parameters[0]).split(':')[0]);
+          return outputs;
+        },
+      ),
+    ],
+    caughtBy: /^W18: /,
+    seed: 1,
+  },
+  {
+    mistake: 'a reported epoch is judged without the order that it echoes',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        function (real, input, now) {
+          const { row } = this.view();
+          if (input.kind !== 'epoch-seen' || row.order === undefined) return real(input, now);
+          return pretend(row, { order: undefined }, () => real(input, now));
+        },
+      ),
+    ],
+    caughtBy: /^Z12: /,
+    seed: 1,
+  },
+];

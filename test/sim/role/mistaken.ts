@@ -1,0 +1,73 @@
+/**
+ * Messages that a site could take for something else: the response of a site that has another's address
+ * (W18), and the echo of its own failover (Z12).
+ */
+import { must } from '../../../src/base/assert.ts';
+import { given, ordered, requestOf } from '../../../src/role/deferred.ts';
+import type { Counts } from '../simulators.ts';
+import { InvariantBroken } from './invariants/all.ts';
+import { integers } from './random-run.ts';
+import { command, primaries, restart } from './scenario.ts';
+import { World } from './world.ts';
+
+export const runMistaken = (seed: number): Counts => ({
+  ...misdirect(integers(seed)),
+  ...echo(integers(seed)),
+});
+
+/** One standby is promoted and goes down. The other has its address when the old primary returns. */
+function misdirect(random: () => number): Counts {
+  const world = new World({ sites: 3, transport: 'network', random });
+  const [promoted, other] = random() < 0.5 ? ['B', 'C'] : ['C', 'B'];
+  for (const name of ['A', other]) world.crash(name);
+  command(world, promoted, 'activate');
+  world.crash(promoted);
+  world.misdirected.set(world.site(promoted).address, world.site(other).address);
+  world.start(other);
+  world.start('A');
+  for (let events = 0; events < 100; events += 1) {
+    world.wake();
+    world.event();
+    if (world.site('A').writable) throw new InvariantBroken(`W18: ${other} has spoken for ${promoted}`);
+  }
+  world.misdirected.clear();
+  restart(world, promoted);
+  if (primaries(world).join() !== promoted)
+    throw new InvariantBroken(`W18: writable are [${primaries(world).join()}]`);
+  return { 'waited for the right site': 1 };
+}
+
+/**
+ * B has given a cold tenant for A's decided order. Its logins report the order's epoch while A carries that
+ * out. B wins a tie between equal epochs.
+ */
+function echo(random: () => number): Counts {
+  const world = new World({ sites: 2, transport: 'network', random });
+  const [a, b] = world.sites;
+  command(world, 'B', 'switchover');
+  world.writeBudget = 0;
+  world.settle();
+  for (const { name } of world.sites) world.crash(name);
+  const terms = { id: world.newOperationId(), time: world.now, cut: a.end, run: 1 };
+  const request = must(requestOf(a.row, 'B', terms), 'the request of a plain standby');
+  const { epoch, oldEpoch, cut } = request;
+  const undecided = ordered(a.row, { ...request, overrides: [] }, null);
+  a.row = { ...undecided, order: { ...undecided.order, isDecided: true } };
+  a.settings.coldRun = request.run;
+  const giver = must(given(b.row, oldEpoch, { epoch, site: 'A', cut }, a.address), 'a given tenant');
+  Object.assign(b, { row: { ...giver, unfollowed: undefined }, mode: 'RAW_WRITE', restoreSource: a.address });
+  for (const { name } of world.sites) world.start(name);
+  let echoes = 0;
+  for (let events = 0; events < 2_000 && a.row.epoch < epoch; events += 1) {
+    // Each echo adds effects, which must leave the promotion its share of the events.
+    if (a.pending.length < 4 && random() < 0.5) {
+      world.epochSeen(a, { epoch, site: 'B', address: b.address, certainty: 'opened', openings: [] });
+      echoes += 1;
+    }
+    world.event();
+  }
+  restart(world);
+  if (primaries(world).join() !== 'A')
+    throw new InvariantBroken(`Z12: after ${echoes} echoes, writable are [${primaries(world).join()}]`);
+  return { echoes };
+}
