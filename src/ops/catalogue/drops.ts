@@ -4,7 +4,7 @@ import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { Progress } from '../../api/tenant-types.ts';
 import type { TenantRecord } from '../../archive/catalogue/records.ts';
 import { claimOf } from '../../archive/erase.ts';
-import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { type Copy, type Drop, dropTimeOf, type Entry, isRetained, lostRecord, tenantOf } from './entries.ts';
@@ -29,7 +29,7 @@ export async function prepareDrop(
   copy: Copy,
   { force, withStandbys = false }: DropOptions,
 ): Promise<Drop> {
-  const { operations, askLeader, site, logger } = ports;
+  const { operations, askLeader, site, logger, failures } = ports;
   const { name: tenant, dest } = copy;
   // The site may not have got round to the archive of a new tenant, or may be starting it right now.
   const isOwed = dest === null || (!dest.enabled && site().archiving.includes(copy.incarnation));
@@ -37,7 +37,8 @@ export async function prepareDrop(
   let isArchived = false;
   try {
     if (owed !== null) await operations.setLogArchiveDest(tenant, `LOCATION=${owed}`);
-    if (owed !== null) await unlessFailed(operations.archivelog(tenant));
+    if (owed !== null)
+      await failures.attempt('start the archive before a drop', operations.archivelog(tenant));
     if (owed !== null || dest?.enabled === true) {
       if (withStandbys)
         await operations.backup(tenant, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});

@@ -10,7 +10,7 @@ import { writeRecords } from '../../archive/catalogue/objects.ts';
 import { keyOf, supersedes } from '../../archive/catalogue/records.ts';
 import { claimOf, eraseObjects, incarnationsOf } from '../../archive/erase.ts';
 import { publicLocation } from '../../archive/store/location.ts';
-import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { isSiteUser } from '../site/credential.ts';
 import { type ArchiveExchange, placeOf } from './archive-exchange.ts';
 import { failureOf } from './attempts.ts';
@@ -133,9 +133,11 @@ export class Erasure {
 
   /** A name's incarnations. One that an earlier release dropped, or a recovery set aside, has no record. */
   async #find(name: string): Promise<Map<string, { epoch: number; archives: string[] }>> {
-    const { store, withArchive, siteId, clock, root, askServer } = this.#ports;
+    const { store, withArchive, siteId, clock, root, askServer, failures } = this.#ports;
     const query = { incarnation: '', names: [name], spared: [], planOnly: true };
-    const asked = root().rootState.servers.map(({ nodeId }) => unlessFailed(askServer(nodeId, query)));
+    const asked = root().rootState.servers.map(({ nodeId }) =>
+      failures.attempt('ask a server for the replicas that it has set aside', askServer(nodeId, query)),
+    );
     const unlisted = (await Promise.all(asked)).flatMap(report => report?.unlisted ?? []);
     const keys = [
       ...unlisted.filter(key => tenantOf(store.entry(key)) === undefined),

@@ -1,8 +1,9 @@
 /** What the catalogue asks of a tenant's leader, and of every server. */
 import { join } from 'node:path';
-import { ObError, unlessFailed } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { within } from '../../platform/clock.ts';
+import type { FailureLog } from '../../replica/cold/failure-log.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { eraseReplicaAt, unlistedReplicas } from '../../replica/storage/replica-file.ts';
@@ -12,11 +13,12 @@ import type { FilesOrder, FilesReport, LeaderOrder } from './ports.ts';
 
 export async function serveLeaderOrder(
   host: TenantHost,
+  failures: FailureLog,
   tenant: UserTenant,
   order: LeaderOrder,
 ): Promise<boolean> {
   const { role } = tenant.lead();
-  if (order.kind === 'close') return archiveLastCommits(host, tenant);
+  if (order.kind === 'close') return archiveLastCommits(host, failures, tenant);
   if (order.kind === 'fence') {
     role.epochSeen({
       epoch: roleEpoch(order.epoch),
@@ -41,7 +43,11 @@ export async function serveLeaderOrder(
 }
 
 /** Writes resume if this fails, or if the root service is lost before it drops the tenant. */
-async function archiveLastCommits({ clock }: TenantHost, tenant: UserTenant): Promise<boolean> {
+async function archiveLastCommits(
+  { clock }: TenantHost,
+  failures: FailureLog,
+  tenant: UserTenant,
+): Promise<boolean> {
   // A tenant that this order has woken starts its archiver when it has opened.
   await tenant.replica.admit();
   const leader = tenant.lead();
@@ -59,7 +65,8 @@ async function archiveLastCommits({ clock }: TenantHost, tenant: UserTenant): Pr
       throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: tenant.record.name });
     await archive.flushTo(log.state().end.lsn, dropFlushMs);
     // A tenant whose log is full can still be dropped.
-    if (local.writable) await unlessFailed(archivePresentTime(tenant));
+    if (local.writable)
+      await failures.attempt('archive the moment before a drop', archivePresentTime(tenant));
   } catch (error) {
     resume();
     throw error;

@@ -23,7 +23,6 @@ import { listedSources, type Observation, type RemoteTenant, sourceOf } from '..
 import type { Pairing } from '../site/site-store.ts';
 import { archiveDifferences } from './archive-differences.ts';
 import { ArchiveExchange, placeOf } from './archive-exchange.ts';
-import { failureOf } from './attempts.ts';
 import { Chores } from './chores.ts';
 import { configDifferences, settingDifferences } from './differences.ts';
 import { archiveSource, droppedAmong, prepareDrop, undrop } from './drops.ts';
@@ -180,24 +179,30 @@ export class SiteCatalogue {
 
   /** The drop of a primary ends the tenant everywhere. That of any other copy concerns this site alone. */
   async drop(tenant: StoredTenant, options: DropOptions): Promise<void> {
-    const { store, root } = this.#ports;
+    const { store, root, failures } = this.#ports;
     const { id, incarnation } = tenant;
     // A full disk stops the catalogue, and a drop is how an operator makes room.
-    await failureOf(store.update());
+    await this.#tryUpdate();
     const primary = store.copiesOf(incarnation).find(copy => copy.id === id && copy.isPrimary);
     // The archive of a recovered cluster may already have the drop.
     if (primary === undefined || isUnconfirmed(store.entry(incarnation)))
       return root().tenants.dropTenant(tenant);
     const drop = await prepareDrop(this.#ports, primary, options);
-    await failureOf(store.update());
+    await this.#tryUpdate();
     store.drops.set(incarnation, drop);
     try {
-      await failureOf(store.amend(incarnation, () => ({ dropping: drop })));
+      await failures.attempt(
+        'note a drop in progress',
+        store.amend(incarnation, () => ({ dropping: drop })),
+      );
       await root().tenants.dropTenant(tenant);
-      await failureOf(store.update());
+      await this.#tryUpdate();
     } finally {
       store.drops.delete(incarnation);
-      await failureOf(store.amend(incarnation, () => ({ dropping: undefined })));
+      await failures.attempt(
+        'note the end of a drop',
+        store.amend(incarnation, () => ({ dropping: undefined })),
+      );
     }
     await this.#publish(store.entry(incarnation)?.dest?.location);
   }
@@ -253,7 +258,8 @@ export class SiteCatalogue {
       .map(({ site }) => site)
       .filter(site => !observation.remote.has(site));
     // The archive of a site that has gone away may know more than the site has sent.
-    if (silent.some(site => !this.#silent.has(site))) failureOf(this.refresh()).catch(onFatal);
+    if (silent.some(site => !this.#silent.has(site)))
+      this.#ports.failures.attempt('refresh the catalogue', this.refresh()).catch(onFatal);
     this.#silent = new Set(silent);
     this.#remote = observation.remote;
     // A drop by an earlier release has no record, and shows only in the list of its site's tenants.
@@ -311,7 +317,7 @@ export class SiteCatalogue {
       if (missing.length === 0 || !isObError(error, 'OBS_SITE_NO_MATCH')) throw error;
       return [];
     });
-    await failureOf(store.update());
+    await this.#tryUpdate();
     const left = missing.filter(
       ({ record }) => !store.copiesOf(record.incarnation).some(({ isPrimary }) => isPrimary),
     );
@@ -414,10 +420,17 @@ export class SiteCatalogue {
     return notes;
   }
 
+  /** For work that can go on with the entries that it has. Returns whether they are current. */
+  async #tryUpdate(): Promise<boolean> {
+    const { store, failures } = this.#ports;
+    const updated = store.update().then(() => true);
+    return (await failures.attempt('update the catalogue', updated)) === true;
+  }
+
   async #tick(): Promise<void> {
     const { store, sysEnd, onFatal } = this.#ports;
     const end = sysEnd();
-    if ((end !== this.#sysEnd || store.isReconfigured) && (await failureOf(store.update())) !== null) return;
+    if ((end !== this.#sysEnd || store.isReconfigured) && !(await this.#tryUpdate())) return;
     this.#sysEnd = end;
     if (store.wasRecovered) this.#recovery.run().catch(onFatal);
     for (const work of [this.sites.send('due'), this.archives.send(), this.#chores.run()])

@@ -6,9 +6,10 @@
  */
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import type { TenantOutcome } from '../../api/tenant-batch.ts';
-import { isSurvivable, ObError, unlessFailed } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { momentOf } from '../../replica/moment.ts';
 import { siteLeaseRenewMs } from '../../replica/limits.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
@@ -53,6 +54,7 @@ export class EnrolledSite {
   readonly peer: PeerLink;
   readonly #ports: FailoverPorts;
   readonly #observer: ObserverLink;
+  readonly #failures: FailureLog;
   readonly #renewals: readonly Periodic[];
   readonly #work: Periodic;
   readonly #review: Periodic;
@@ -75,6 +77,7 @@ export class EnrolledSite {
   constructor(ports: FailoverPorts, { state, ...routes }: StoredFailover, waivers: readonly Waiver[]) {
     const { clock, onFatal } = ports;
     this.#ports = ports;
+    this.#failures = new FailureLog(ports, 'automatic failover');
     this.routes = routes;
     this.core = new SiteCore(ports.site.id, state, waivers, clock.now());
     this.peer = ports.connectPeer(routes.user);
@@ -247,7 +250,8 @@ export class EnrolledSite {
   }
 
   async #keepAssurance(): Promise<number | null> {
-    if (this.core.state.phase === 'on') await unlessFailed(this.#reviewAssurance());
+    if (this.core.state.phase === 'on')
+      await this.#failures.attempt('review the assurance', this.#reviewAssurance());
     return this.core.state.phase === 'off' ? null : assuranceReviewMs;
   }
 
@@ -264,7 +268,7 @@ export class EnrolledSite {
   }
 
   async #noteUnobserved({ code, message }: ObError): Promise<void> {
-    const plan = await unlessFailed(this.plan());
+    const plan = await this.#failures.attempt('assess the tenants', this.plan());
     if (plan !== undefined && plan.promote.length > 0)
       this.#note('refusal', 'REFUSED', { why: message }, code);
   }

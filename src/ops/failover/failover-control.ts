@@ -14,8 +14,9 @@ import {
   type Takeover,
 } from '../../api/site/auto-failover-types.ts';
 import { parseAddress } from '../../base/address.ts';
-import { isObError, ObError, unlessFailed } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
 import {
   type Enrolment,
@@ -77,6 +78,7 @@ function cannotDisable(site: EnrolledSite, note: string): ObError {
 
 export class FailoverControl implements AutoFailoverOperations {
   readonly #ports: FailoverPorts;
+  readonly #failures: FailureLog;
   readonly #commands = new SerialQueue();
   #site: EnrolledSite | null = null;
   /** The costly parts of the last `info`. */
@@ -85,6 +87,7 @@ export class FailoverControl implements AutoFailoverOperations {
 
   private constructor(ports: FailoverPorts) {
     this.#ports = ports;
+    this.#failures = new FailureLog(ports, 'automatic failover');
   }
 
   static async open(ports: FailoverPorts): Promise<FailoverControl> {
@@ -139,7 +142,10 @@ export class FailoverControl implements AutoFailoverOperations {
     const ask = async (): Promise<Takeover | null> =>
       parseBody(report, await site.peer.ask({ kind: 'report' }, reportCallMs)).takeover;
     const isSilent = site.view.heard.peer instanceof ObError;
-    const [plan, outgoing] = await Promise.all([site.plan(), isSilent ? undefined : unlessFailed(ask())]);
+    const [plan, outgoing] = await Promise.all([
+      site.plan(),
+      isSilent ? undefined : this.#failures.attempt("get the other site's report", ask()),
+    ]);
     this.#last = { site, plan, outgoing };
     return infoOf(site.view, plan, outgoing);
   }
@@ -154,7 +160,7 @@ export class FailoverControl implements AutoFailoverOperations {
     if (site === null) return undefined;
     if (clock.now() >= this.#refreshAt) {
       this.#refreshAt = clock.now() + reportValidMs;
-      unlessFailed(this.info()).catch(onFatal);
+      this.#failures.attempt('assess the tenants', this.info()).catch(onFatal);
     }
     const last = this.#last?.site === site ? this.#last : null;
     const outgoing = site.view.heard.peer instanceof ObError ? undefined : last?.outgoing;
@@ -246,7 +252,10 @@ export class FailoverControl implements AutoFailoverOperations {
       const isSilent = site.view.heard.peer instanceof ObError;
       const done = isSilent
         ? undefined
-        : await unlessFailed(site.peer.ask({ kind: 'disable' }, peerCommandMs));
+        : await this.#failures.attempt(
+            'disable it at the other site',
+            site.peer.ask({ kind: 'disable' }, peerCommandMs),
+          );
       return { ...outcome, isPeerDone: done !== undefined };
     });
   }

@@ -4,19 +4,17 @@
  *
  * Demand changes only when a promotion runs. It must never start one that no running failover includes.
  */
-import { isSurvivable } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
-import type { Clock } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { demandedParallel, demandPollMs } from './limits.ts';
 import type { DemandPoll } from './promotion-demand.ts';
 
-export interface PromotionQueueOptions {
+export interface PromotionQueueOptions extends ServicePorts {
   readonly servers: () => readonly NodeId[];
   /** Returns the tenants that the server's clients have asked for since the last poll, or still wait for. */
   readonly poll: (server: NodeId, poll: DemandPoll) => Promise<readonly string[]>;
-  readonly clock: Clock;
-  readonly onFatal: (error: unknown) => void;
 }
 
 export interface RunningFailover {
@@ -28,6 +26,7 @@ export interface RunningFailover {
 
 export class PromotionQueue {
   readonly #options: PromotionQueueOptions;
+  readonly #failures: FailureLog;
   readonly #polls: Periodic;
   /** A manual and an automatic failover may overlap. */
   readonly #failovers = new Set<RunningFailover>();
@@ -41,6 +40,7 @@ export class PromotionQueue {
 
   constructor(options: PromotionQueueOptions) {
     this.#options = options;
+    this.#failures = new FailureLog(options, 'site failover');
     this.#polls = new Periodic(options.clock, demandPollMs, () => {
       for (const server of options.servers()) this.#poll(server).catch(options.onFatal);
       if (this.#failovers.size === 0) this.#polls.stop();
@@ -71,11 +71,9 @@ export class PromotionQueue {
     this.#responses.set(server, null);
     const ended = (last ?? []).filter(name => this.#failoverOf(name) === undefined);
     const batch = this.#failovers.size === 0 ? null : this.#batch;
-    const asked = await this.#options.poll(server, { batch, ended }).catch((error: unknown) => {
-      // The server is down, or runs an earlier release. Its tenants are promoted in their turn.
-      if (!isSurvivable(error)) throw error;
-      return [];
-    });
+    const polled = this.#options.poll(server, { batch, ended });
+    // If the server is down, or runs an earlier release, its tenants are promoted in their turn.
+    const asked = (await this.#failures.attempt('ask a server which tenants are in demand', polled)) ?? [];
     this.#responses.set(server, asked);
     for (const name of asked.filter(each => this.#failoverOf(each) !== undefined)) {
       this.#asks.set(name, (this.#asks.get(name) ?? 0) + 1);

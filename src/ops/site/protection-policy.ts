@@ -5,9 +5,11 @@ import { protectionInput } from '../../api/site/protection-types.ts';
 import type { PolicyOutcome, PolicyRequest, SiteFinding } from '../../api/site/site-types.ts';
 import { runBatch } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
-import { ObError, unlessFailed } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { type TenantId, tenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { protectionTimeoutDefaultMs } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { originOf, type ProtectionSetting, strengthOf } from '../../role/protection/record.ts';
@@ -87,6 +89,7 @@ interface PolicyKeeperOptions {
   readonly operations: ServerOperations;
   readonly ports: { readonly coldRoles: () => ColdRoles | null };
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
 }
 
@@ -94,12 +97,14 @@ export class PolicyKeeper {
   #failures: readonly SiteFinding[] = [];
   #outdated: readonly SiteFinding[] = [];
   readonly #options: PolicyKeeperOptions;
+  readonly #log: FailureLog;
   /** Each pass ends the one before, whose plan may be out of date. */
   #pass = 0;
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(options: PolicyKeeperOptions) {
     this.#options = options;
+    this.#log = new FailureLog(options);
   }
 
   get findings(): readonly SiteFinding[] {
@@ -170,7 +175,10 @@ export class PolicyKeeper {
         if (pass !== this.#pass) return;
         const cold = tasks.length === 0 ? null : ports.coldRoles();
         const done = cold
-          ? await unlessFailed(cold.inherit(new Map(tasks.map(task => [task.id, task]))))
+          ? await this.#log.attempt(
+              'change their protection',
+              cold.inherit(new Map(tasks.map(task => [task.id, task]))),
+            )
           : [];
         // A failure of the sys tenant is no reason to wake every tenant.
         if (done === undefined) return;

@@ -19,6 +19,7 @@ import { SiteCatalogue } from '../../ops/catalogue/site-catalogue.ts';
 import { allConfigure } from '../../ops/server-conditions.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { SiteStore } from '../../ops/site/site-store.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
 import type { CatalogueCalls } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -91,10 +92,11 @@ export function serveCatalogue(
   calls.onRequest('catalogue.files', async body =>
     serveFilesOrder(host, registry, parseBody(filesOrder, body)),
   );
+  const failures = new FailureLog(host, 'catalogue');
   calls.onRequest('catalogue.order', async body => {
     const { name, order } = parseBody(leaderOrder, body);
     return whileAwake(name, order.kind === 'fence' ? 'leading' : 'serving', tenant =>
-      serveLeaderOrder(host, tenant, order),
+      serveLeaderOrder(host, failures, tenant, order),
     );
   });
   const restoreUsers = userRestorer(host);
@@ -128,6 +130,7 @@ export function leadCatalogue(
           value,
         ),
     }),
+    failures: new FailureLog(host, 'catalogue'),
     site: () => site.state,
     root: () => node.root(),
     operations,

@@ -5,6 +5,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { scnUnlimited } from '../../../../src/base/scalars.ts';
 import { FailoverControl } from '../../../../src/ops/failover/failover-control.ts';
+import { assuranceReviewMs } from '../../../../src/ops/failover/limits.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 import { down, granted, siteView } from '../../../support/failover-view.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
@@ -53,7 +54,7 @@ async function oslo({ state = {}, settings = {}, answers = {}, rows = [] }) {
     connectPeer: () => ({ ask: answerOf('peer'), close: () => {} }),
     record: vi.fn(),
     clock,
-    logger: silentLogger,
+    logger: { ...silentLogger, warn: vi.fn() },
     onFatal: error => expect.unreachable(String(error)),
   };
   const control = await FailoverControl.open(ports);
@@ -122,4 +123,14 @@ test('no refusal is recorded about a site that responded while the tenants were 
   await pass(40_000);
   expect(ports.store.recentRows).toHaveBeenCalled();
   expect(ports.record).not.toHaveBeenCalled();
+});
+
+test('a failure that no command returns is logged once for its cause, however often it recurs', async () => {
+  const { ports, pass } = await oslo({ answers: { observer: granted, peer: granted } });
+  ports.canAssure = vi.fn(() => Promise.reject(down));
+  await pass(3 * assuranceReviewMs);
+  expect(ports.canAssure.mock.calls.length).toBeGreaterThan(1);
+  expect(ports.logger.warn.mock.calls).toEqual([
+    [expect.objectContaining({ code: down.code }), 'automatic failover: failed to review the assurance'],
+  ]);
 });
