@@ -91,7 +91,8 @@ export class LeaderServices {
     });
     this.#peers = this.#createPeers();
     const present = () => host.followers(incarnation);
-    this.standbyCall = new StandbyCall({ host, log: replica.log, peers: this.#peers, present });
+    const source = () => this.pull.session.connection?.peer.site ?? null;
+    this.standbyCall = new StandbyCall({ host, log: replica.log, peers: this.#peers, present, source });
     this.releases = new MemberReleases(host, name);
     this.standbyProtection = new StandbyProtection({
       host,

@@ -17,6 +17,8 @@ export interface StandbyCallOptions {
   readonly peers: Pick<RolePeers, 'followers' | 'call' | 'hasChecked'>;
   /** The standbys that have connected in this term. */
   readonly present: () => readonly FollowerView[];
+  /** The site that this tenant is pulling from. Its logins get it listed here, although it is no standby. */
+  readonly source: () => string | null;
 }
 
 export class StandbyCall {
@@ -24,8 +26,8 @@ export class StandbyCall {
   #unsubscribe: (() => void) | null = null;
   /** Set until its round has ended. */
   #timer: Timer | null = null;
-  /** All standbys that the sys tenant lists have connected in this term. */
-  #hasSeenAll = false;
+  /** Set once all standbys that the sys tenant lists have connected in this term, apart from that source. */
+  #seenAll: { readonly source: string | null } | null = null;
 
   constructor(options: StandbyCallOptions) {
     this.#options = options;
@@ -54,14 +56,15 @@ export class StandbyCall {
 
   async #call(): Promise<void> {
     const { peers, present } = this.#options;
-    if (this.#hasSeenAll && present().every(({ connected }) => connected)) return;
+    const source = this.#options.source();
+    if (this.#seenAll?.source === source && present().every(({ connected }) => connected)) return;
     const ignore = (error: unknown): undefined => {
       if (!isSurvivable(error)) throw error;
     };
     const absent = (await peers.followers().catch(ignore))?.filter(
-      ({ site }) => !present().some(each => each.site === site && each.connected),
+      ({ site }) => site !== source && !present().some(each => each.site === site && each.connected),
     );
-    this.#hasSeenAll = absent?.length === 0;
+    this.#seenAll = absent?.length === 0 ? { source } : null;
     for (const { address } of absent ?? []) await peers.call(address).catch(ignore);
   }
 }

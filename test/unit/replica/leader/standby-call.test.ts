@@ -13,6 +13,7 @@ test('an absent standby is called after a takeover, and then only after commits,
     host: { clock, onFatal: expect.unreachable },
     log: { onCommitted: listener => (commit = listener) },
     present: () => present,
+    source: () => null,
     peers: {
       followers: async () => ['a', 'b'].map(site => ({ site, address: site })),
       call: address => (called.push(address), Promise.reject(new ObError('OBS_PEER_TIMEOUT'))),
@@ -29,4 +30,27 @@ test('an absent standby is called after a takeover, and then only after commits,
   expect(await callsAfter(commit)).toEqual([]);
   present[0].connected = false;
   expect(await callsAfter(commit)).toEqual(['a']);
+});
+
+test('a standby does not call its own source, until that site has become its standby', async () => {
+  const clock = new VirtualTime();
+  const called = [];
+  let [commit, source, reads] = [() => {}, 'a', 0];
+  new StandbyCall({
+    host: { clock, onFatal: expect.unreachable },
+    log: { onCommitted: listener => (commit = listener) },
+    present: () => [],
+    source: () => source,
+    peers: {
+      followers: async () => ((reads += 1), [{ site: 'a', address: 'a' }]),
+      call: async address => called.push(address),
+    },
+  }).start();
+  const commitOnce = () => (commit(), clock.run(3 * standbyCallMs.afterCommit));
+  await commitOnce();
+  await commitOnce();
+  expect([called, reads]).toEqual([[], 1]);
+  source = null;
+  await commitOnce();
+  expect(called).toEqual(['a']);
 });
