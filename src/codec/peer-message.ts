@@ -175,6 +175,8 @@ const subscribe = z.object({
   creditBytes: whole.max(peerCreditBytesMax),
   /** Omitted by a standby of an earlier release, which needs keep-alive entries. */
   canQuiesce: z.boolean().optional(),
+  /** A chunk need not end a quiet period: the standby applies later beats to the chunk's end. Since 0.5.0. */
+  staysQuiet: z.boolean().optional(),
 });
 /** Without `canQuiesce`, the source knows neither links nor `keep-awake`. */
 const subscribed = z.object({
@@ -185,7 +187,7 @@ const subscribed = z.object({
 });
 /** The standby is followed by one that needs keep-alive entries, or is no longer. */
 const keepAwake = z.object({ isOn: z.boolean() });
-/** The last heartbeat before a quiet period, which lasts until the next chunk or heartbeat. */
+/** The last heartbeat before a quiet period, which lasts until the next heartbeat. */
 const quiet = z.object({ sourceEnd: position, isRelayed: z.boolean(), peer: description });
 
 const streamId = z.int().min(1).max(0xffff_ffff);

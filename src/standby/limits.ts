@@ -67,6 +67,8 @@ export const idleAfterMicros = 1_500_000;
  */
 export const quietClosedLagMicrosMax = 1_000_000;
 export const quietRelayedLagMicrosMax = 3_000_000;
+/** Log that a subscription may send between two beats and stay quiet. */
+export const quietBytesPerBeatMax = 65_536;
 /** Subscriptions that one beat wakes because they lag. The beat states the lag of the others. */
 export const beatWakesMax = 32;
 /**

@@ -1,6 +1,6 @@
 /**
  * When the subscription of an idle tenant may go quiet, and what one beat of a shared link then states for
- * all quiet subscriptions on it: their logs still end where their last heartbeats said. Pure.
+ * all quiet subscriptions on it: their logs still end where their last messages said. Pure.
  *
  * A beat states the worst value of any subscription that it covers. One that would make it much worse is
  * woken first, and sends heartbeats of its own. A beat wakes only a few for that, and none while most lag
@@ -25,6 +25,8 @@ export interface QuietSource {
   revision(): number;
   closedScn(): Scn;
   staleMicros(): number;
+  /** False if commits or the members of a group wait for its standbys, which then get heartbeats. */
+  isAsynchronous(): boolean;
 }
 
 /** What a subscription promised when it went quiet. */

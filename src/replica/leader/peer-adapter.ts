@@ -4,6 +4,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { controlTextLengthMax } from '../../base/limits.ts';
 import { wroteHistory } from '../../role/fencing/fence.ts';
 import { definitionOf } from '../../role/group/membership.ts';
+import { protectionOf } from '../../role/protection/record.ts';
 import type { PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import { forkPagesOp } from '../rejoin/fork-state.ts';
@@ -70,6 +71,10 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
       revision: () => leader.quietRevision(),
       closedScn: () => leader.closedScn(),
       staleMicros: () => leader.staleMicros(),
+      isAsynchronous: () => {
+        const { row } = role.view();
+        return row.group === undefined && protectionOf(row).mode === 'maximum-performance';
+      },
     },
     keepAwake: () => leader.keepAwake.hold(),
     // The engine may be reopened while this leadership lasts.

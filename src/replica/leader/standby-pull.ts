@@ -41,6 +41,8 @@ import type { TenantPull } from './role-target.ts';
 
 /** A connected source's end is stored only this often, as hundreds of standbys share the sys tenant's log. */
 const sourceEndStoreMicros = 10_000_000;
+/** The same, while the server's `sourceContacts` keep that end for the only replica that can lead. */
+const savedEndStoreMicros = 300_000_000;
 
 export interface StandbyPullOptions {
   readonly host: TenantHost;
@@ -490,10 +492,17 @@ export class StandbyPull implements TenantPull {
     });
   }
 
-  /** A quiet standby hears its source, but does not store that in the sys tenant. */
+  /** A standby hears its source more often than it stores that in the sys tenant. */
   #unstoredContact(): SourceEnd | null {
     const end = this.#puller?.sourceEnd() ?? null;
-    return end === this.#sourceEnd ? null : end;
+    return end === this.#storedEnd ? null : end;
+  }
+
+  /** Another server that takes over knows only the stored contact, and an old one may refuse a failover. */
+  #storeIntervalMicros({ epoch }: SourceEnd): number {
+    const { host, log } = this.#options;
+    const isSaved = host.sourceContacts?.keepsPace === true && epoch === this.#storedEnd?.epoch;
+    return isSaved && log.state().config.members.length === 1 ? savedEndStoreMicros : sourceEndStoreMicros;
   }
 
   /**
@@ -509,7 +518,8 @@ export class StandbyPull implements TenantPull {
     // Every failed reconnection reports the same end again.
     if (isTold && end === this.#storedEnd) return;
     // The absolute value covers a clock that was set back.
-    if (follows && isTold && Math.abs(end.wall - (this.#storedEnd?.wall ?? 0)) < sourceEndStoreMicros) return;
+    const ageMicros = Math.abs(end.wall - (this.#storedEnd?.wall ?? 0));
+    if (follows && isTold && ageMicros < this.#storeIntervalMicros(end)) return;
     this.#storedEnd = end;
     this.#storedSite = site;
     this.#storedArchive = archive;

@@ -77,6 +77,11 @@ export class SourceContacts {
     };
   }
 
+  /** Whether the file is saved as often as it is for a few standbys. */
+  get keepsPace(): boolean {
+    return this.#pauseMs() === contactsSaveMs;
+  }
+
   #pauseMs(): number | null {
     const { size } = this.#standbys;
     return size === 0 ? null : Math.max(contactsSaveMs, size * contactsSaveMsPerTenant);

@@ -54,7 +54,7 @@ export class PeerConnection {
     return this.#closed === null;
   }
 
-  /** The source sends no heartbeats, because the tenant is idle. */
+  /** The source sends no heartbeats, because the tenant commits little or nothing. */
   get isQuiet(): boolean {
     return this.#stream?.isQuiet === true;
   }
@@ -131,6 +131,7 @@ export class PeerConnection {
           proposalHistory: [...proposalHistory],
           creditBytes,
           canQuiesce: true,
+          staysQuiet: true,
           takesZstd: true,
         },
         'subscribe',

@@ -3,7 +3,7 @@
  * on.
  *
  * An idle tenant moves to the link that all tenants of this pair of servers share, where its subscription
- * goes quiet. Its next commits arrive there at once. It gets a connection of its own again when it has much
+ * goes quiet. Its next commits arrive there at once, and small ones leave it quiet. It gets a connection of its own again when it has much
  * to send, so that its log does not delay the others.
  */
 import { isSurvivable, type ObError } from '../../base/errors.ts';
@@ -52,7 +52,8 @@ export interface ServerLinks {
 }
 
 interface Quiet {
-  readonly end: ClosedEnd;
+  /** The end of the log that has arrived, which every later beat confirms. */
+  end: ClosedEnd;
   readonly isRelayed: boolean;
   /** The last beat that was reported, or that came too early to cover this subscription. */
   seen: HeardBeat | null;
@@ -113,11 +114,13 @@ export class PullStream {
   }
 
   chunk({ chunk, sourceEnd, staleMicros }: PeerMessageOf<'chunk'>): void {
-    this.#wake();
+    // A beat that came before this chunk says nothing about its end.
+    this.refresh();
+    if (this.#quiet !== null) this.#quiet.end = chunk.end;
     this.#received = chunk.end;
     this.sourceScn = sourceEnd.scn;
     this.#events.onChunk(chunk, { ...this.dated(sourceEnd, staleMicros, true), epoch: null });
-    if (this.#shared === null) return;
+    if (this.#shared === null || this.#quiet !== null) return;
     this.#sharedBytes += chunk.bytes.length;
     if (this.#sharedBytes > sharedLinkBytesMax && this.#links?.isCrowded === false) this.#move(false);
   }

@@ -223,6 +223,7 @@ export class ServerSession implements FollowerSession {
       from: message.from,
       creditBytes: message.creditBytes,
       takesZstd: message.takesZstd,
+      staysQuiet: message.staysQuiet,
       state: () => tenant.state(),
       refusal: () => tenant.refusal(peer),
       quiet: tenant.quiet && { source: tenant.quiet, describe: this.#options.describe },

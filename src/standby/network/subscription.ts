@@ -8,7 +8,8 @@
  * thread pool.
  *
  * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats
- * replace its heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8).
+ * replace its heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8). A small commit
+ * leaves it quiet if the log is sent at once, because the chunk then precedes the next beat on the link.
  */
 import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';
@@ -22,6 +23,7 @@ import {
   compressedBacklogBytesMin,
   peerChunkBytes,
   peerHeartbeatMs,
+  quietBytesPerBeatMax,
   stalledHeartbeatsMax,
 } from '../limits.ts';
 import { BeatBuilder, isIdle, type QuietPromise, type QuietSource } from '../quiet-rule.ts';
@@ -36,6 +38,8 @@ export interface SubscriptionOptions {
   readonly from: LogPosition;
   readonly creditBytes: number;
   readonly takesZstd?: boolean | undefined;
+  /** The standby accepts chunks during a quiet period. */
+  readonly staysQuiet?: boolean | undefined;
   readonly state: () => Pick<PeerTenantState, 'roleEpoch' | 'staleMicros' | 'closedScn'>;
   /** Checked before each send, so that a site that a failover has superseded stops at once. */
   readonly refusal: () => ObError | null;
@@ -55,6 +59,8 @@ interface Quiet extends QuietPromise {
   /** The closed SCN as of the last beat, and whether it has been passed to `onClosed`. */
   closedScn: Scn;
   isReported: boolean;
+  /** The end of the log at the last beat. */
+  beatLsn: Lsn;
 }
 
 export class Subscription implements QuietSubscription {
@@ -111,6 +117,7 @@ export class Subscription implements QuietSubscription {
     }
     quiet.closedScn = closedScn;
     quiet.isReported = false;
+    quiet.beatLsn = this.#next;
   }
 
   /** Reports the last beat, if that is new. */
@@ -138,12 +145,24 @@ export class Subscription implements QuietSubscription {
   /** Catches read errors, because its callers (the log and the connection) cannot handle them. */
   #pump(): void {
     try {
-      // This applies even without credit, because no later beat may cover a log that has grown.
-      if (this.#quiet !== null && this.#options.log.state().end.lsn !== this.#next) this.wake();
+      if (this.#quiet !== null) this.#beforeQuietSend(this.#quiet);
       this.#sendCommitted();
+      // Log that waits for credit or for the disk has not been sent, so no later beat may cover it.
+      if (this.#quiet !== null && this.#options.log.state().end.lsn !== this.#next) this.wake();
     } catch (error) {
       this.#fail(error);
     }
+  }
+
+  /** Wakes the subscription if its log has grown, unless the new log may be sent within the quiet period. */
+  #beforeQuietSend({ source, revision, isRelayed, beatLsn }: Quiet): void {
+    const { log, staysQuiet } = this.#options;
+    const end = log.state().end.lsn;
+    if (end === this.#next) return;
+    const isSmall = end > this.#next && end - beatLsn <= quietBytesPerBeatMax;
+    const mayStay = staysQuiet === true && isSmall && !isRelayed && source.isAsynchronous();
+    if (mayStay && source.revision() === revision) this.refresh();
+    else this.wake();
   }
 
   #sendCommitted(): void {
@@ -197,10 +216,11 @@ export class Subscription implements QuietSubscription {
     const { log, channel, state } = this.#options;
     const { roleEpoch, staleMicros, closedScn } = state();
     // Chunks carry no epoch and a busy tenant skips heartbeats, so a new epoch is sent ahead of its log.
+    if (roleEpoch !== this.#toldEpoch) this.wake();
     if (roleEpoch !== this.#toldEpoch) this.#sendHeartbeat();
     this.#next = chunk.end.lsn;
     this.#creditBytes -= chunk.bytes.length;
-    this.#sentSinceHeartbeat = true;
+    this.#sentSinceHeartbeat = this.#quiet === null;
     if (this.#isStalled) {
       this.#isStalled = false;
       this.#scheduleHeartbeat();
@@ -257,7 +277,10 @@ export class Subscription implements QuietSubscription {
     if (closedScn === null) return false;
     this.#heartbeat?.cancel();
     this.#heartbeat = null;
-    this.#quiet = { source, revision, isRelayed, closedScn, isReported: true };
+    this.#toldEpoch = peer.roleEpoch;
+    this.#isStalled = false;
+    this.#sentSinceHeartbeat = false;
+    this.#quiet = { source, revision, isRelayed, closedScn, isReported: true, beatLsn: end.lsn };
     link.quiet.add(this);
     channel.send({ kind: 'quiet', sourceEnd: withClosed(end, closedScn), isRelayed, peer });
     return true;

@@ -10,9 +10,11 @@ import { Subscription } from '../../../src/standby/network/subscription.ts';
 import { BeatBuilder } from '../../../src/standby/quiet-rule.ts';
 import type { Mutant } from '../mutation.ts';
 import { during, misreport, wrap } from '../patch.ts';
+import { Copy } from './site.ts';
 import { QuietWorld } from './world.ts';
 
 let clock: Clock | undefined;
+let isReadingDisk = false;
 const redated = new WeakMap<HeardBeat, HeardBeat>();
 const latestScns = new WeakMap<BeatBuilder, Partial<Record<keyof LinkBeat, number>>>();
 
@@ -130,6 +132,27 @@ const mutants: readonly Mutant[] = [
         ClosedEnds.prototype,
         it => it.at,
         (real, position) => real({ ...position, lsn: lsn(Number.MAX_SAFE_INTEGER) }),
+      ),
+    ],
+    caughtBy: /D8/,
+    seed: 1,
+  },
+  {
+    mistake: 'a subscription stays quiet while its new log waits for the disk',
+    patches: [
+      wrap(
+        Copy.prototype,
+        it => it.write,
+        function (real, ...entry) {
+          isReadingDisk = this.diskReadMs > 0;
+          real(...entry);
+          isReadingDisk = false;
+        },
+      ),
+      wrap(
+        Subscription.prototype,
+        it => it.wake,
+        real => (isReadingDisk ? undefined : real()),
       ),
     ],
     caughtBy: /D8/,

@@ -12,6 +12,7 @@ import { silentLogger } from '../../../src/platform/logger.ts';
 import type { Net } from '../../../src/platform/net.ts';
 import { FollowerApply } from '../../../src/standby/follower-apply.ts';
 import { LogServer } from '../../../src/standby/network/log-server.ts';
+import type { PeerConnection } from '../../../src/standby/network/peer-connection.ts';
 import type { PeerTenant } from '../../../src/standby/network/peer-tenant.ts';
 import { SourceServers } from '../../../src/standby/network/source-servers.ts';
 import { PeerNetworkSource } from '../../../src/standby/network-source.ts';
@@ -41,8 +42,11 @@ export class Copy extends MemoryClog {
   archive: string | null = null;
   revision = 0;
   delayMs = 0;
+  /** New log must be read from the disk, which takes this long. */
+  diskReadMs = 0;
   applied = { lsn: this.state().end.lsn, scn: scn(0) };
   puller: StandbyPuller | null = null;
+  connection: PeerConnection | null = null;
   readonly #chunks = new Map<Lsn, LogChunk>();
   readonly #scheduler: Scheduler;
 
@@ -61,7 +65,12 @@ export class Copy extends MemoryClog {
   }
 
   readRecent(from: Lsn): LogChunk | undefined {
-    return this.#chunks.get(from);
+    return this.diskReadMs > 0 ? undefined : this.#chunks.get(from);
+  }
+
+  override async read(from: Lsn, bytesMax: number): Promise<LogChunk> {
+    if (this.diskReadMs > 0) await this.#scheduler.sleep(this.diskReadMs);
+    return super.read(from, bytesMax);
   }
 
   async rawWrite(chunk: LogChunk): Promise<LogPosition> {
@@ -132,6 +141,7 @@ export class Site {
         incarnation: copy.name,
         credential: { kind: 'keys', user: 'root', ...keys },
         inTurn: (address, login) => servers.login(address, false, login),
+        onConnected: connection => (copy.connection = connection),
         onTold: (_nodes, archive) => {
           if (archive !== copy.archive) copy.revision += 1;
           copy.archive = archive;
@@ -250,7 +260,7 @@ export class Site {
         sealed: null,
         archive: copy.archive,
       }),
-      quiet: { revision: () => copy.revision, closedScn, staleMicros },
+      quiet: { revision: () => copy.revision, closedScn, staleMicros, isAsynchronous: () => true },
       refusal: () => null,
       openSnapshot: () => Promise.reject(new Error('no snapshot in this swarm')),
       control: () => Promise.resolve(null),

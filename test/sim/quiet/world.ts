@@ -67,6 +67,7 @@ export class QuietWorld {
     await this.#heal();
     await this.#pass(20_000);
     await this.#checkRest();
+    await this.#checkSparseCommits();
   }
 
   async #disturb(): Promise<void> {
@@ -222,6 +223,23 @@ export class QuietWorld {
     for (const [name, copy, index] of living)
       if (copy.state().end.lsn !== primary.copies[index].state().end.lsn)
         throw new Error(`G9: ${name} lacks the first commit after a quiet period`);
+  }
+
+  /** G9: a small commit leaves a standby of the primary quiet. D8: a commit that cannot leave at once does not. */
+  async #checkSparseCommits(): Promise<void> {
+    const [primary, standby] = this.#sites;
+    const [copy, { connection }] = [primary.copies[1], standby.copies[1]];
+    await this.#pass(3_000);
+    for (let count = 0; count < 3; count += 1) {
+      this.#commit(1, 10);
+      await this.#pass(700);
+      if (!connection.isQuiet) throw new Error(`G9: a small commit has woken ${copy.name}`);
+    }
+    const { seconds } = standby.copies[1].puller.status().lag.apply;
+    if (seconds !== 0) throw new Error(`G9: ${copy.name} lags by ${seconds} s between small commits`);
+    copy.diskReadMs = 2_000;
+    this.#commit(1, 10);
+    await this.#pass(3_000);
   }
 
   /** Each of the two links has a ping twice a second, and a timer at both ends. */
