@@ -43,6 +43,7 @@ export class LoadShedder {
   readonly #queues = new Map<WorkKind, Queue>();
   /** At most one for each connection. */
   readonly #statements: (() => void)[] = [];
+  #onSample: ((lateMs: number) => void) | null = null;
   #sampledAt: MonoMs;
   #delayMs = 0;
   #recoveredAt = 0;
@@ -65,6 +66,11 @@ export class LoadShedder {
   /** The server is saturated, or was a moment ago. */
   get wasSaturated(): boolean {
     return this.#sampledAt < this.#recoveredAt;
+  }
+
+  /** Sets the sole listener, which is told how late each sample was. */
+  onSample(listener: (lateMs: number) => void): void {
+    this.#onSample = listener;
   }
 
   /** Resolves when the work may begin. Rejects with OBS_SERVER_OVERLOADED. */
@@ -100,6 +106,7 @@ export class LoadShedder {
 
   #sample(): void {
     const now = this.#clock.now();
+    this.#onSample?.(Math.max(0, now - this.#sampledAt - sampleMs));
     // A single stall, however long, is forgotten within a second.
     const lateMs = Math.min(now - this.#sampledAt - sampleMs, this.#leaseMs);
     this.#sampledAt = now;

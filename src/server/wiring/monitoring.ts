@@ -45,6 +45,7 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
     connections,
     freeBytes,
     isSaturated: () => load?.isSaturated === true,
+    onLoopDelay: listener => load?.onSample(listener),
   });
   const historyPath = join(dataDirectory, 'lag-history');
   return new Monitor({
