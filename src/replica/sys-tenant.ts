@@ -95,7 +95,14 @@ class SysLeadership implements Leadership {
     await replica.promote(term);
     const { engine } = replica;
     await options.createUsers(engine);
-    const store = await SysTables.open(engine, options.box, options.host.clock, options.continuesRun?.());
+    const holdsLease = (): boolean => !term.over && replica.log.holdsLease();
+    const store = await SysTables.open(
+      engine,
+      options.box,
+      options.host.clock,
+      options.continuesRun?.(),
+      holdsLease,
+    );
     return new SysLeadership(options, replica, term, store);
   }
 

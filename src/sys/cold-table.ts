@@ -27,6 +27,7 @@ import {
   type Thaw,
 } from './cold-record.ts';
 import { clearanceMs } from './limits.ts';
+import type { PolledQueries } from './polled-queries.ts';
 import { replaceRoles } from './role-store.ts';
 import type { Draft } from './sys-plan.ts';
 import { coldVersion } from './sys-schema.ts';
@@ -67,6 +68,7 @@ export class ColdTable {
   readonly #askedAt = new Map<string, number>();
   readonly #since: number;
   readonly #session: SysSession;
+  readonly #polled: Pick<PolledQueries, 'query'>;
   readonly #clock: Clock;
   /** Numbers begin here, so that a sys tenant that was put back does not use any twice. */
   readonly #firstNumber: number;
@@ -74,8 +76,9 @@ export class ColdTable {
   #savedAt = Number.NEGATIVE_INFINITY;
   #closedScn = scn(0);
 
-  constructor(session: SysSession, clock: Clock) {
+  constructor(session: SysSession, clock: Clock, polled: Pick<PolledQueries, 'query'> = session) {
     this.#session = session;
+    this.#polled = polled;
     this.#clock = clock;
     this.#since = clock.now();
     this.#firstNumber = Math.floor(clock.wall() / 100);
@@ -103,7 +106,7 @@ export class ColdTable {
     if (peer !== null) this.#askedAt.set(peer, this.#clock.now());
     const head = { ...this.#site, scn: this.#close(), archives: { ...this.archives } };
     const sql = `${withRoles} WHERE change > ? ORDER BY change LIMIT ?`;
-    const rows = await this.#session.query(sql, after, pageChangesMax);
+    const rows = await this.#polled.query(sql, after, pageChangesMax);
     const entries: ColdEntry[] = [];
     const gone: TenantId[] = [];
     for (const each of rows) {

@@ -24,6 +24,7 @@ import {
   type StoredHistoryEvent,
 } from './history-table.ts';
 import { followerRoutes, isSameLogin, routeFromJson, routeToJson } from './peer-route.ts';
+import { PolledQueries } from './polled-queries.ts';
 import { markGroups, SysRoleStore, unmarkGroups } from './role-store.ts';
 import type { Draft } from './sys-plan.ts';
 import {
@@ -56,6 +57,7 @@ const sourceEndsPerWriteMax = 500;
 export class SysTables implements SysStore {
   readonly cold: ColdTable;
   readonly #session: SysSession;
+  readonly #polled: PolledQueries;
   /**
    * Every request to another site first reads its credentials. That read must not queue behind other tenants'
    * role changes.
@@ -81,7 +83,14 @@ export class SysTables implements SysStore {
   /** Caches the stored routes, so that not every login of a standby causes a write. */
   readonly #knownFollowers = new Map<string, string>();
 
-  private constructor(session: SysSession, engine: TenantEngine, box: SecretBox, cold: ColdTable) {
+  private constructor(
+    session: SysSession,
+    engine: TenantEngine,
+    box: SecretBox,
+    cold: ColdTable,
+    polled: PolledQueries,
+  ) {
+    this.#polled = polled;
     this.cold = cold;
     this.#followerReads = new SysSession(engine);
     this.#sourceEnds = new SysSession(engine);
@@ -95,6 +104,7 @@ export class SysTables implements SysStore {
     box: SecretBox,
     clock: Clock = nodeClock,
     continuesRun = false,
+    holdsLease: () => boolean = () => false,
   ): Promise<SysTables> {
     const session = new SysSession(engine);
     await session.run('CREATE TABLE IF NOT EXISTS __obs_version (version INTEGER NOT NULL)');
@@ -119,9 +129,10 @@ export class SysTables implements SysStore {
       });
     }
     for (const sql of sysAdditions) await session.run(sql);
-    const cold = new ColdTable(session, clock);
+    const polled = new PolledQueries({ session, engine, clock, holdsLease });
+    const cold = new ColdTable(session, clock, polled);
     await cold.load(continuesRun);
-    return new SysTables(session, engine, box, cold);
+    return new SysTables(session, engine, box, cold, polled);
   }
 
   async close(): Promise<void> {
@@ -390,7 +401,7 @@ export class SysTables implements SysStore {
   // --- API tokens ---
 
   apiTokens(): Promise<StoredToken[]> {
-    return readTokens(this.#session);
+    return readTokens(this.#polled);
   }
 
   addApiToken(token: StoredToken): Promise<void> {

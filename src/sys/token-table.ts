@@ -1,6 +1,7 @@
 /** The API tokens in the sys tenant. Only their hashes are stored. */
 import { ObError } from '../base/errors.ts';
 import { apiTokensMax } from '../base/limits.ts';
+import type { PolledQueries } from './polled-queries.ts';
 import type { SysSession } from './sys-session.ts';
 
 export interface StoredToken {
@@ -11,7 +12,7 @@ export interface StoredToken {
   readonly createTime: number;
 }
 
-export async function readTokens(session: SysSession): Promise<StoredToken[]> {
+export async function readTokens(session: Pick<PolledQueries, 'query'>): Promise<StoredToken[]> {
   const rows = await session.query('SELECT * FROM __obs_api_token ORDER BY name');
   return rows.map(row => ({
     name: String(row['name']),
