@@ -60,9 +60,6 @@ export const serverWithout = (
 ): ServerEntry | undefined =>
   cluster?.servers.find(({ version }) => rankOf(version) < rankOf(featureReleases[feature]));
 
-export const runsOlderRelease = (server: ServerEntry): boolean =>
-  serverWithout({ servers: [server] }, 'collationFunctions') !== undefined;
-
 /** False without a topology. */
 export const allServersSupport = (topology: Topology | null, feature: Feature): boolean =>
   topology !== null && serverWithout(topology, feature) === undefined;

@@ -11,7 +11,7 @@ import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
-import { runsOlderRelease } from '../cluster/topology.ts';
+import { serverWithout } from '../cluster/topology.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
 import { audited } from '../ops/events/audit.ts';
 import { HttpApi, type HttpApiBackend } from '../ops/http-api.ts';
@@ -485,7 +485,7 @@ async function listenForSql(
     operations,
     operationsFor,
     services,
-    hasOlderServer: () => parts.control.node.topology?.servers.some(runsOlderRelease) === true,
+    hasOlderServer: () => serverWithout(parts.control.node.topology, 'collationFunctions') !== undefined,
     limits: frontEndLimitsOf(config),
     budget,
     observer: instruments,
