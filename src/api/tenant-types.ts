@@ -81,6 +81,8 @@ export interface TenantInfo {
   readonly staysWarm?: string;
   /** Present if a cold tenant is known to have no column families. */
   readonly lacksFamilies?: true;
+  /** A cold tenant's data has not changed after this SCN. Its log may end later, after a role change. */
+  readonly changeScn?: Scn;
   /** The size of the database, free pages included. Absent if it is not known. */
   readonly databaseBytes?: number | undefined;
   /** Present at least at a primary that has a size limit, or a token that expires. */
@@ -127,6 +129,11 @@ export interface TenantInfo {
      * the whole log; null if unknown. Absent if the leader runs a release before 0.3.0.
      */
     readonly restorableFromScn?: Scn | null;
+    /**
+     * Retention has something to delete once its window starts at this SCN or later. Null if it has nothing
+     * before the next base backup. Absent if unknown, or if the leader runs a release before 0.5.0.
+     */
+    readonly purgeableFromScn?: Scn | null | undefined;
     /** When the tenant was first archived here. That precedes `createTime` after an undrop or a restore. */
     readonly beginTime?: WallMicros;
     /** The effective lag target. Absent while no archiver runs, or if the leader predates release 0.4.0. */

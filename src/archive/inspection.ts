@@ -120,7 +120,14 @@ async function restoreBase(
     const layout = new TenantLayout(tenant.incarnation);
     const kept = listed.filter(({ backupId }) => !retired.has(layout.backupRecord(backupId)));
     const earliestScn = await earliestRestorable(reader, archived, kept, backup);
-    return { from: backup.start.lsn, backupTime: wallMicros(Math.max(...times)), objects, earliestScn };
+    const purgeScn = purgeScnOf(head, kept.slice(0, kept.indexOf(backup) + 1));
+    return {
+      from: backup.start.lsn,
+      backupTime: wallMicros(Math.max(...times)),
+      objects,
+      earliestScn,
+      purgeScn,
+    };
   } catch (error) {
     if (isObError(error, 'OBS_ARCHIVE_NO_BACKUP'))
       return {
@@ -129,6 +136,15 @@ async function restoreBase(
     if (isObError(error) && error.kind === 'corrupt') return { why: error.message };
     throw error;
   }
+}
+
+/** A purge retires the backups and the log before the newest backup that predates its window. */
+function purgeScnOf({ state }: ChainHead, backups: readonly BackupRecord[]): Scn | undefined {
+  const firstEnd = state.segments[0]?.end.lsn ?? Number.POSITIVE_INFINITY;
+  const scns = backups.flatMap(({ start, minimum }, at) =>
+    at > 0 || firstEnd <= start.lsn ? minimum.scn : [],
+  );
+  return scns.length === 0 ? undefined : scn(Math.min(...scns));
 }
 
 /** The start of `readCatalog`'s last range, or 0 if the log is complete. `newest` is known to be usable. */

@@ -400,6 +400,7 @@ function archiveInfo(leadership: TenantLeader): TenantInfo['archive'] {
     ...(fault === null ? {} : { fault }),
     ...(backupTime === undefined ? {} : { lastBackupTime: backupTime }),
     restorableFromScn: status?.restorableFromScn ?? null,
+    ...(status?.purgeableFromScn !== undefined && { purgeableFromScn: status.purgeableFromScn }),
     ...(status?.beginTime && { beginTime: status.beginTime }),
     ...(status && { lagTargetMs: status.lagTargetMs }),
     ...(status?.holdsLogBack === true && { holdsLogBack: true }),

@@ -12,6 +12,7 @@ export interface ColdBackup {
   readonly location: string;
   readonly lastBackupTime: WallMicros | null;
   readonly restorableFromScn: Scn | null;
+  readonly purgeableFromScn?: Scn | null | undefined;
 }
 
 /** What a leader states when it begins to cool its tenant. */

@@ -87,6 +87,16 @@ export interface JobList {
   readonly jobs: readonly JobInfo[];
   /** With `problemsOnly`: when a restore test last succeeded, by tenant id. Absent before release 0.3.0. */
   readonly restoreTestTimes?: Readonly<Record<number, WallMicros>>;
+  /** With `problemsOnly`. Absent before release 0.5.0. */
+  readonly checks?: CheckAges;
+}
+
+/** A tenant's check is its last successful `verify`, `archive-verify` or `restore-test` job at this site. */
+export interface CheckAges {
+  /** Null if no tenant has had one. */
+  readonly oldest: { readonly tenant: string; readonly time: WallMicros; readonly ageSeconds: number } | null;
+  /** The number of tenants that have had none. */
+  readonly unchecked: number;
 }
 
 /** `next`: the tenant id after which the next page starts, or null. */

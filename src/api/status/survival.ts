@@ -22,7 +22,7 @@ import {
 import type { TenantInfo } from '../tenant-types.ts';
 
 /** Failed and overdue jobs, and the restore tests; null if the scheduler has not responded. */
-export type JobReport = Pick<JobList, 'queue' | 'jobs' | 'restoreTestTimes'> | null;
+export type JobReport = Pick<JobList, 'queue' | 'jobs' | 'restoreTestTimes' | 'checks'> | null;
 
 interface SiteReport {
   readonly unready?: readonly UnreadyTenant[] | undefined;

@@ -55,6 +55,7 @@ export interface ArchiverStatus {
   readonly fault: ArchiveFault | null;
   readonly backupTime: ArchiverView['backupTime'];
   readonly restorableFromScn: ArchiverView['restorableFromScn'];
+  readonly purgeableFromScn?: ArchiverView['purgeableFromScn'];
   readonly beginTime?: WallMicros | undefined;
   readonly epoch: RoleEpoch;
   readonly round: RoundRecord | null;

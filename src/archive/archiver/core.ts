@@ -137,9 +137,7 @@ export class ArchiveCore {
     return {
       ...this.#shown,
       fault: this.#shown.fault ?? null,
-      backupTime: this.#integrity.backupTime,
-      restorableFromScn: this.#integrity.restorableFrom(state),
-      backupObjects: this.#integrity.backupObjects,
+      ...this.#integrity.backupFacts(state),
       head: this.#head,
       round: state?.rounds.at(-1) ?? null,
       committed: this.#committed,

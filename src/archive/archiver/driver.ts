@@ -169,6 +169,7 @@ export class Archiver {
       fault: problem === null ? view.fault : 'unavailable',
       backupTime: view.backupTime,
       restorableFromScn: view.restorableFromScn,
+      purgeableFromScn: view.purgeableFromScn,
       beginTime: view.head?.state.epochs[0]?.wall,
       epoch: this.#options.epoch,
       round: view.round,

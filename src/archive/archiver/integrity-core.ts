@@ -24,6 +24,8 @@ export type RestoreBase =
       readonly objects?: BackupObjects;
       /** The earliest SCN from which every later one can be restored, or 0 if the log is complete. */
       readonly earliestScn?: Scn;
+      /** The earliest start of a retention window at which a purge retires something. Absent if none does. */
+      readonly purgeScn?: Scn | undefined;
     }
   | { readonly why: string };
 
@@ -33,6 +35,13 @@ export interface BackupObjects {
   readonly records: number;
   /** The pieces of the backup that a restore would use. */
   readonly keys: readonly string[];
+}
+
+export interface BackupFacts {
+  readonly backupTime: WallMicros | null | undefined;
+  readonly restorableFromScn: Scn | null;
+  readonly purgeableFromScn: Scn | null | undefined;
+  readonly backupObjects: BackupObjects;
 }
 
 export interface Inspection {
@@ -95,6 +104,25 @@ export class Integrity {
     if (!this.#isKnown || !('from' in this.#base) || this.#wasPurged(state)) return null;
     // The archive may have been empty when it was inspected.
     return this.#base.earliestScn ?? (state?.segments[0]?.start.lsn === 0 ? scn(0) : null);
+  }
+
+  /**
+   * Retention has work once its window starts at this SCN or later: 0 while retired objects await their
+   * deletion, null if it has none before the next backup, and undefined if that is unknown.
+   */
+  #purgeableFrom(state: ArchiveState | null): Scn | null | undefined {
+    if (state === null || !this.#isKnown || !('from' in this.#base)) return undefined;
+    return state.retired.length > 0 ? scn(0) : (this.#base.purgeScn ?? null);
+  }
+
+  /** What the archiver's view says about the base backups. */
+  backupFacts(state: ArchiveState | null): BackupFacts {
+    return {
+      backupTime: this.backupTime,
+      restorableFromScn: this.restorableFrom(state),
+      purgeableFromScn: this.#purgeableFrom(state),
+      backupObjects: this.backupObjects,
+    };
   }
 
   get backupObjects(): BackupObjects {

@@ -8,7 +8,7 @@ import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars
 import type { ManifestRecord, RoundRecord, SealRecord, SegmentRecord } from '../../codec/manifest.ts';
 import type { ChainHead, PieceRule } from '../chain/chain-core.ts';
 import type { Merge } from './compaction-core.ts';
-import type { BackupObjects, Inspection, InspectionScope, Integrity } from './integrity-core.ts';
+import type { BackupFacts, Inspection, InspectionScope } from './integrity-core.ts';
 import type { OpenedEpoch } from './missed-epochs.ts';
 
 /** Pieces of a round that may not have begun: then they are counted from the first SCN read. */
@@ -186,13 +186,10 @@ export type ArchiverEffect =
   | { readonly kind: 'stateChanged'; readonly state: RoundState; readonly comment: string }
   | { readonly kind: 'fenced'; readonly epoch: RoleEpoch; readonly siteId: string };
 
-export interface ArchiverView {
+export interface ArchiverView extends BackupFacts {
   readonly state: RoundState;
   readonly comment: string;
   readonly fault: ArchiveFault | null;
-  readonly backupTime: Integrity['backupTime'];
-  readonly restorableFromScn: ReturnType<Integrity['restorableFrom']>;
-  readonly backupObjects: BackupObjects;
   readonly head: ChainHead | null;
   readonly round: RoundRecord | null;
   readonly committed: LogPosition | null;

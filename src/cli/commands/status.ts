@@ -1,6 +1,7 @@
 /** `obstandby status`: shows each tenant's role, standbys, lag, fault tolerance and required actions. */
 
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
+import type { CheckAges } from '../../api/cluster/job-types.ts';
 import { assessSite, type Finding, needsAction, newFinding } from '../../api/status/findings.ts';
 import { problemText } from '../../api/status/problem.ts';
 import { isUnprotected, unprotectedText } from '../../api/status/site-attention.ts';
@@ -14,7 +15,7 @@ import {
 } from '../../api/status/survival-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { bytesText } from '../../base/quantities.ts';
+import { ageText, bytesText, countText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { protectionText } from '../../client/protection-text.ts';
 import { answerText, figureTexts } from '../../client/survival-text.ts';
@@ -111,17 +112,30 @@ export function addStatus(program: CliCommand): void {
           text,
           isUrgent: false,
         }));
+        const checks = jobs?.checks;
         const lines = [
           ...autoFailoverLines(autoFailover),
           ...siteLines(output, site, abridgeNames(output, unprotected)),
           ...pendingModeLines(output, tenants),
           ...warmLines(tenants),
+          ...checkLines(tenants, checks),
           ...archiveCostLines(tenants),
           ...steps.shown,
           ...steps.rest,
         ];
         output.result(
-          { server, tenants, cluster, site, unprotected, survival, autoFailover, findings, nextSteps },
+          {
+            server,
+            tenants,
+            cluster,
+            site,
+            unprotected,
+            survival,
+            checks,
+            autoFailover,
+            findings,
+            nextSteps,
+          },
           [...stopped, overviewText(server, tenants, cluster, { survival, findings, output }, lines)].join(
             '\n',
           ),
@@ -172,6 +186,14 @@ const warmLines = (tenants: readonly TenantInfo[]): string[] =>
     const more = others.length === 0 ? '' : ` and ${others.length} more`;
     return why === undefined ? [] : `Idle but warm (${first?.name}${more}): ${why}`;
   });
+
+/** A standby is checked by its primary's jobs. */
+function checkLines(tenants: readonly TenantInfo[], checks: CheckAges | undefined): string[] {
+  if (!checks?.oldest || !tenants.some(({ role }) => role === 'PRIMARY')) return [];
+  const { oldest, unchecked } = checks;
+  const rest = unchecked === 0 ? '' : `; ${countText(unchecked, 'tenant')} not yet checked at this site`;
+  return [`Oldest check: ${oldest.tenant}, ${ageText(oldest.ageSeconds)}${rest}`];
+}
 
 function pendingModeLines(output: Output, tenants: readonly TenantInfo[]): string[] {
   const names = tenants.filter(({ protection }) => protection?.pending !== undefined).map(({ name }) => name);

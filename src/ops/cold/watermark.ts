@@ -150,7 +150,7 @@ export class ColdWatermark {
     const rounds = isCrowded ? crowdedRenewRounds : 1;
     if (now >= this.#roundAt) {
       const closedScn = view.head?.scn ?? this.#scn;
-      await this.#checkStored(store);
+      await this.#checkStored(this.#destination);
       await this.#heedNotices(store);
       this.#lateRoundsLeft -= 1;
       if (this.#isContinued) await table.noteChecked(key);
@@ -170,7 +170,7 @@ export class ColdWatermark {
   }
 
   /** If the archive was emptied or put back, its tenants wake, and their archivers repair it. */
-  async #checkStored(store: ObjectStore): Promise<void> {
+  async #checkStored({ store, mustBeMounted }: Destination): Promise<void> {
     const { clock, table, writer } = this.#options;
     const stored = await readWatermark(store, writer);
     const members = this.#members();
@@ -180,7 +180,11 @@ export class ColdWatermark {
         ? stored === null &&
           members.some(({ archive, time }) => archive !== null && time < clock.wall() - margin)
         : (stored?.scn ?? 0) < this.#published.scn - margin;
-    if (isLost) await table.flag(members, { isDue: true });
+    if (isLost) {
+      // An unmounted archive looks empty too, but nothing can repair it, and woken tenants could not cool.
+      await mustBeMounted();
+      await table.flag(members, { isDue: true });
+    }
     if (this.#published !== null) return;
     const isListed = stored === null ? () => false : openTickets(stored);
     const unlisted = members.filter(

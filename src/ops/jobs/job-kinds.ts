@@ -5,10 +5,11 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { verifyRateDefault } from '../../base/limits.ts';
+import { wallMicros } from '../../base/scalars.ts';
 import { awakeStatus } from '../../api/status/awake-status.ts';
-import { idleReason, isInSync } from './idle-tenants.ts';
-import { runTextLengthMax } from './limits.ts';
-import type { Assignment, RunReport } from './schedule-core.ts';
+import { type Assignment, failed, type RunReport, skipped, succeeded } from './assignment.ts';
+import { changeTimeOf, isIdle, isInSync, reportAtRest } from './idle-tenants.ts';
+import { patientAttempts } from './limits.ts';
 
 export type JobOperations = Pick<
   ServerOperations,
@@ -26,28 +27,27 @@ export type JobOperations = Pick<
 
 type Job = (operations: JobOperations, tenant: TenantInfo, assignment: Assignment) => Promise<RunReport>;
 
-const short = (text: string): string => text.slice(0, runTextLengthMax);
-const succeeded = (detail: string): RunReport => ({
-  outcome: 'succeeded',
-  detail: short(detail),
-  error: null,
-  isTransient: false,
-});
-const skipped = (detail: string): RunReport => ({ ...succeeded(detail), outcome: 'skipped' });
+const inVain = (detail: string): RunReport => ({ ...skipped(detail), wasVain: true });
 
 const notArchiving = skipped('archiving is off');
-const notShared = skipped("the primary is not archiving to this site's destination");
+const notShared = inVain("the primary is not archiving to this site's destination");
+const noFamilies = 'it has no column families';
 const primaryOnly = skipped('this job runs at the primary site');
 
 const jobs: Readonly<Record<JobKind, Job>> = {
-  async backup(operations, { name, role, logMode, standby, archive }, { reuse }) {
+  async backup(operations, tenant, { reuse, scheduled }) {
+    const { name, role, logMode, standby, archive } = tenant;
     if (logMode !== 'ARCHIVELOG') return notArchiving;
     if (archive?.state === 'SUSPEND') return skipped('archiving is paused');
     // A backup of old data would make the primary skip its own.
     if (role !== 'PRIMARY' && (!isInSync(standby, 'apply') || /\bDELAY=/.test(standby?.source ?? '')))
       return skipped('this standby is not in sync with its primary');
+    // Only a primary's archiver keeps track of the backups, so the archive may have a current one.
+    const isAnyLaterEnough =
+      scheduled !== undefined && archive?.fault === undefined && isIdle(tenant, reuse.since);
+    const since = isAnyLaterEnough ? wallMicros(changeTimeOf(tenant) + 1) : reuse.since;
     try {
-      const { backupId, reusedFrom } = await operations.backup(name, { reuse });
+      const { backupId, reusedFrom } = await operations.backup(name, { reuse: { ...reuse, since } });
       return reusedFrom === 'other-site'
         ? skipped(`another site took backup ${backupId}`)
         : succeeded(`backup ${backupId}`);
@@ -96,7 +96,7 @@ const jobs: Readonly<Record<JobKind, Job>> = {
       throw new ObError('OBS_JOB_COPIES_DIFFER', { tenant: name, copies: names.join(', ') });
     const reasons = copies.flatMap(copy => (copy.state === 'not-compared' ? [copy.reason] : []));
     const rest = `${reasons.length} not compared: ${[...new Set(reasons)].join(', ')}`;
-    if (reasons.length === copies.length) return skipped(rest);
+    if (reasons.length === copies.length) return inVain(rest);
     const equal = `${pages} pages are equal on ${copies.length - reasons.length} copies`;
     return succeeded(reasons.length === 0 ? equal : `${equal}; ${rest}`);
   },
@@ -104,9 +104,9 @@ const jobs: Readonly<Record<JobKind, Job>> = {
   async drill(operations, { name, role, fenced }) {
     if (role === 'PRIMARY' || fenced === true) return skipped('this job runs at a standby site');
     const { firstWriteMs, atRisk, checks } = await operations.drill(name, { checks: [] });
-    const failed = checks.find(({ passed }) => !passed);
-    if (failed !== undefined)
-      throw new ObError('OBS_DRILL_FAILED', { tenant: name, why: `${failed.sql}: ${failed.result}` });
+    const refuted = checks.find(({ passed }) => !passed);
+    if (refuted !== undefined)
+      throw new ObError('OBS_DRILL_FAILED', { tenant: name, why: `${refuted.sql}: ${refuted.result}` });
     return succeeded(`first write after ${firstWriteMs} ms, ${atRisk?.bytes ?? 'unknown'} bytes at risk`);
   },
 
@@ -126,11 +126,9 @@ const jobs: Readonly<Record<JobKind, Job>> = {
 
   async 'expire-cells'(operations, { name, role, fenced, lacksFamilies }) {
     if (role !== 'PRIMARY' || fenced === true) return primaryOnly;
-    const { families, cells } =
-      lacksFamilies === true ? { families: 0, cells: 0 } : await operations.expireCells(name);
-    return families === 0
-      ? skipped('it has no column families')
-      : succeeded(`deleted ${cells} cells in ${families} families`);
+    if (lacksFamilies === true) return skipped(noFamilies);
+    const { families, cells } = await operations.expireCells(name);
+    return families === 0 ? inVain(noFamilies) : succeeded(`deleted ${cells} cells in ${families} families`);
   },
 
   async 'restore-test'(operations, { name, role, logMode }) {
@@ -164,27 +162,21 @@ const newerKinds: ReadonlySet<JobKind> = new Set([
 export async function executeJob(operations: JobOperations, assignment: Assignment): Promise<RunReport> {
   try {
     const seen = await operations.tenant(assignment.tenant);
-    const tenant = seen.dormant === undefined ? seen : await awakeStatus(operations, seen.name);
+    // A cold tenant looks dormant while its server has no current copy of the cold records.
+    const isPatient = assignment.scheduled !== undefined && assignment.attempt <= patientAttempts;
+    const tenant = seen.dormant === undefined || isPatient ? seen : await awakeStatus(operations, seen.name);
     // Without a leader, the role and the archive in this report are placeholders.
-    if (tenant.roleEpoch === 0 || tenant.failure !== null) {
+    if (tenant.roleEpoch === 0 || tenant.failure !== null || (isPatient && tenant.dormant !== undefined)) {
       const why = tenant.failure?.message ?? 'no replica leads';
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: `tenant '${tenant.name}'`, why });
     }
-    const idle = idleReason(tenant, assignment);
-    if (idle !== null) return skipped(idle);
-    return await jobs[assignment.kind](operations, tenant, assignment);
+    return reportAtRest(tenant, assignment) ?? (await jobs[assignment.kind](operations, tenant, assignment));
   } catch (thrown) {
     if (thrown instanceof AssertionError) throw thrown;
     const error = isObError(thrown) ? thrown : new ObError('OBS_BUG', { what: String(thrown) });
     if (error.code === 'OBS_NODE_BAD_REQUEST' && newerKinds.has(assignment.kind))
       return skipped("the tenant's leader runs an earlier release");
-    const { code, message, hint } = error;
-    return {
-      outcome: 'failed',
-      detail: '',
-      error: { code, message: short(message), hint: short(hint) },
-      isTransient: isTransient(error),
-    };
+    return failed(error, isTransient(error));
   }
 }
 

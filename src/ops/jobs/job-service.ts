@@ -16,13 +16,13 @@ import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
+import type { Assignment } from './assignment.ts';
 import type { JobDefaults } from './built-in-schedules.ts';
 import { EmbeddedQueue } from './embedded.ts';
 import { executeJob, type JobOperations } from './job-kinds.ts';
 import { JobStore } from './job-store.ts';
 import { workerCallMs } from './limits.ts';
 import type { JobQueue, RunHandler } from './queue.ts';
-import type { Assignment } from './schedule-core.ts';
 import { Scheduler, type SchedulerOptions } from './scheduler.ts';
 
 export interface JobSettings extends JobDefaults {
@@ -52,6 +52,7 @@ const finishRequest = ofRun.extend({
     detail: z.string(),
     error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).nullable(),
     isTransient: z.boolean(),
+    wasVain: z.boolean().optional(),
   }),
 });
 

@@ -1,11 +1,12 @@
 /** The scheduler's rows in the sys tenant. Every method resolves when its change is committed. */
 import { type JobHistoryFilter, type JobRun, jobKinds } from '../../api/cluster/job-types.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
-import { historyRunsMax } from './limits.ts';
 import type { Changes, JobRow } from './schedule-core.ts';
 
 export class JobStore {
   readonly #session: SysSession;
+  /** The number of runs in the history. After a failed write, `load` counts them again. */
+  #runs = 0;
 
   constructor(session: SysSession) {
     this.#session = session;
@@ -18,12 +19,18 @@ export class JobStore {
     for (const kind of jobKinds)
       for (const { row } of await this.#session.query('SELECT row FROM __obs_schedule WHERE kind = ?', kind))
         rows.push(JSON.parse(String(row)) as JobRow);
-    const [last] = await this.#session.query('SELECT max(id) AS id FROM __obs_schedule_run');
+    const [last] = await this.#session.query(
+      'SELECT max(id) AS id, count(*) AS runs FROM __obs_schedule_run',
+    );
+    this.#runs = Number(last?.['runs'] ?? 0);
     return { rows, lastRunId: Number(last?.['id'] ?? 0) };
   }
 
-  async save({ rows, finished, droppedTenants }: Changes): Promise<void> {
+  /** The history keeps the newest `runsMax` runs. */
+  async save({ rows, finished, repeated, droppedTenants }: Changes, runsMax: number): Promise<void> {
     if (rows.length === 0 && droppedTenants.length === 0) return;
+    const added = finished.filter(({ id }) => !repeated.includes(id));
+    const excess = Math.max(0, this.#runs + added.length - runsMax);
     await this.#session.transaction(async ({ run }) => {
       for (const row of rows)
         await run(
@@ -33,7 +40,7 @@ export class JobStore {
           JSON.stringify(row),
         );
       for (const id of droppedTenants) await run('DELETE FROM __obs_schedule WHERE tenant_id = ?', id);
-      for (const each of finished) {
+      for (const each of added) {
         const { id, tenant, kind } = each;
         await run(
           'INSERT OR REPLACE INTO __obs_schedule_run VALUES (?, ?, ?, ?)',
@@ -42,9 +49,14 @@ export class JobStore {
           kind,
           JSON.stringify(each),
         );
-        await run('DELETE FROM __obs_schedule_run WHERE id <= ?', id - historyRunsMax);
       }
+      if (excess > 0)
+        await run(
+          'DELETE FROM __obs_schedule_run WHERE id IN (SELECT id FROM __obs_schedule_run ORDER BY id LIMIT ?)',
+          excess,
+        );
     });
+    this.#runs += added.length - excess;
   }
 
   /** Finished runs, newest first. */

@@ -5,6 +5,12 @@ export const schedulerTickMs = 250;
 /** Interval at which an unfinished run is offered to the queue again, in case the queue lost it. */
 export const offerAgainMs = 2_000;
 
+/**
+ * No scheduled run starts for this long after the scheduler has, or after the clock has jumped by more than this.
+ * Until the next heartbeats, cold tenants look dormant and paired sites silent.
+ */
+export const settleMs = 3_000;
+
 /** How long the list of archived tenants is reused, for each of them: 5 s with 20,000. */
 export const archivedValidMsPerTenant = 0.25;
 
@@ -25,11 +31,17 @@ export const paceMs = 60_000;
 
 /** Attempts of a run whose errors are transient. The retries of a scheduled run span about nine minutes. */
 export const attemptsMax = { schedule: 10, manual: 3 } as const;
+/** The first attempts of a scheduled run, which wake no dormant tenant. */
+export const patientAttempts = 3;
 export const retryMsFirst = 1_000;
 export const retryMsMax = 300_000;
 
-/** Finished runs that the site keeps, in addition to the last run of each job. */
-export const historyRunsMax = 10_000;
+/**
+ * Finished runs that the site keeps, in addition to the last run of each job. A large site keeps more, because
+ * the built-in schedules give each tenant 3.4 runs a day.
+ */
+export const historyRunsMin = 10_000;
+export const historyRunsPerTenant = 4;
 /** Jobs per page of a list, and characters per text of a run. A page must fit in one inter-server message. */
 export const jobsPerPage = 100;
 export const runTextLengthMax = 400;
@@ -49,8 +61,17 @@ export const redisLockMs = 10_000;
 
 /** Scheduled archive jobs may skip a tenant that has written no log for this long. */
 export const idleTenantMs = 3_600_000;
-/** The unchanged archive of an idle tenant is still verified and purged at this interval. */
-export const idleJobRepeatMs = 28 * 86_400_000;
+/**
+ * The built-in checks of an unchanged tenant repeat after this many weeks, or after more if the site would
+ * otherwise check more tenants a week than its budget. A turn lasts long enough for a second occurrence.
+ */
+export const checkRotationWeeksMin = 17;
+export const checkedTenantsPerWeek = 3_500;
+export const checkTurnWeeks = 2;
+/** A built-in job that keeps failing wakes a cold tenant for at least one in this many runs. */
+export const failedRunsPerWakeMax = 8;
+/** How long the backup and the retention of a cold primary wait for its standby site. */
+export const putOffMsMax = 14 * 86_400_000;
 
 /**
  * A standby that lags by more than this takes no backup, and cannot tell whether the last one is current. An

@@ -7,14 +7,11 @@
  * and the backlog needs no storage. A job has at most one unfinished run, and a tenant's runs execute one at
  * a time.
  */
-import { crc32 } from 'node:zlib';
 import {
-  type BackupReuse,
   type JobError,
   type JobInfo,
   type JobKind,
   type JobList,
-  type JobOutcome,
   type JobRun,
   type JobSchedule,
   jobKinds,
@@ -23,7 +20,8 @@ import { backoffMs } from '../../base/backoff.ts';
 import { ObError } from '../../base/errors.ts';
 import { type WallMicros, wallMicros } from '../../base/scalars.ts';
 import type { Calendar } from '../../platform/calendar.ts';
-import { builtInOf, type JobDefaults } from './built-in-schedules.ts';
+import type { Assignment, RunReport } from './assignment.ts';
+import { builtInOf, type JobDefaults, spreadOf } from './built-in-schedules.ts';
 import {
   attemptsMax,
   clockSkewMsMax,
@@ -57,6 +55,10 @@ export interface JobRow {
   readonly retryTime: number;
   readonly lastRun: JobRun | null;
   readonly lastSuccessTime: WallMicros | null;
+  /** See `JobRecord`. Absent in rows of releases before 0.5.0. */
+  readonly vainTime?: WallMicros | undefined;
+  /** The runs that have failed in a row, if the last one has. */
+  readonly failures?: number;
 }
 
 export interface ScheduledTenant {
@@ -69,30 +71,9 @@ export interface ScheduledTenant {
 export interface Changes {
   readonly rows: JobRow[];
   readonly finished: JobRun[];
+  /** The ids of the runs that only repeat a built-in job's last skipped run. The history omits them. */
+  readonly repeated: number[];
   readonly droppedTenants: number[];
-}
-
-/** What a worker needs to execute a run. */
-export interface Assignment {
-  readonly tenant: string;
-  readonly kind: JobKind;
-  readonly attempt: number;
-  readonly keepMs: number | null;
-  readonly reuse: BackupReuse;
-  /** Absent for a manual run. */
-  readonly scheduled?: {
-    readonly isBuiltIn: boolean;
-    /** Null if the job has never succeeded, or its last run failed. */
-    readonly lastSuccessTime: WallMicros | null;
-  };
-}
-
-export interface RunReport {
-  readonly outcome: JobOutcome;
-  readonly detail: string;
-  readonly error: JobError | null;
-  /** Another attempt may succeed. */
-  readonly isTransient: boolean;
 }
 
 export interface ScheduleCoreOptions {
@@ -140,7 +121,7 @@ export class ScheduleCore {
   readonly #sleeping = new RankedSet<Job>();
   readonly #waitingRuns = new RankedSet<Job>();
   readonly #waitingJobs = new RankedSet<Job>();
-  #changes: Changes = { rows: [], finished: [], droppedTenants: [] };
+  #changes: Changes = { rows: [], finished: [], repeated: [], droppedTenants: [] };
   #lastRunId: number;
   /** No waiting job can get a slot before this time; 0 after a change. */
   #wakeTime = 0;
@@ -161,7 +142,7 @@ export class ScheduleCore {
   /** Returns the changes since the last call. */
   takeChanges(): Changes {
     const changes = this.#changes;
-    this.#changes = { rows: [], finished: [], droppedTenants: [] };
+    this.#changes = { rows: [], finished: [], repeated: [], droppedTenants: [] };
     return changes;
   }
 
@@ -220,9 +201,9 @@ export class ScheduleCore {
 
   /**
    * Assigns free slots to the runs and due jobs that have waited longest. `archived` lists the tenants with
-   * an archive destination.
+   * an archive destination. No scheduled run starts before `heldUntil`.
    */
-  step(archived: ReadonlySet<number>, now: WallMicros): void {
+  step(archived: ReadonlySet<number>, now: WallMicros, heldUntil = 0): void {
     if (now < this.#lastStepTime) this.#forgetDueTimes();
     this.#lastStepTime = now;
     this.#placeChanged(now);
@@ -230,7 +211,7 @@ export class ScheduleCore {
       const job = this.#sleeping.take();
       if (!this.#passesUnused(job, archived, now)) this.#awaitSlot(job);
     }
-    const pacedUntil = this.#pacedUntil(now);
+    const pacedUntil = Math.max(heldUntil, this.#pacedUntil(now));
     const busy = new Set(this.dispatched.map(id => this.#active.get(id)?.tenantId));
     const passedOver: Job[] = [];
     const [runs, jobs] = [this.#waitingRuns, this.#waitingJobs];
@@ -357,8 +338,16 @@ export class ScheduleCore {
     const reuse = { since: run.queueTime, standbySince };
     const assignment = { tenant: run.tenant, kind, attempt, keepMs: schedule.keepMs, reuse };
     if (run.trigger === 'manual') return assignment;
-    const lastSuccessTime = row.lastRun?.state === 'failed' ? null : row.lastSuccessTime;
-    return { ...assignment, scheduled: { isBuiltIn: scheduleSource === 'built-in', lastSuccessTime } };
+    const error = row.lastRun?.error ?? null;
+    const scheduled = {
+      isBuiltIn: scheduleSource === 'built-in',
+      lastSuccessTime: error === null ? row.lastSuccessTime : null,
+      vainTime: row.vainTime,
+      attemptError: run.error,
+      failures: error === null ? undefined : { count: row.failures || 1, error },
+      tenants: this.#jobs.size,
+    };
+    return { ...assignment, scheduled };
   }
 
   /** Ends an attempt. The failure of an attempt that was superseded is ignored. */
@@ -368,7 +357,7 @@ export class ScheduleCore {
     if (row === undefined || run === null) return;
     const isCurrent = run.state === 'running' && attempt === run.attempts;
     if (report.outcome === 'failed' && !isCurrent) return;
-    if (report.outcome !== 'skipped') {
+    if (report.outcome !== 'skipped' || report.wasVain === true) {
       this.#workTimes.delete(row.tenantId);
       this.#workTimes.set(row.tenantId, now);
     }
@@ -445,8 +434,8 @@ export class ScheduleCore {
     return this.jobsOf(tenantId, archived, now).filter(({ failed, overdue }) => failed || overdue);
   }
 
-  lastSuccessTime(tenantId: number, kind: JobKind): WallMicros | null {
-    return this.#rows.get(keyOf(tenantId, kind))?.lastSuccessTime ?? null;
+  resultsOf(tenantId: number, kind: JobKind): Pick<JobRow, 'lastRun' | 'lastSuccessTime'> {
+    return this.#rows.get(keyOf(tenantId, kind)) ?? emptyRow;
   }
 
   #check(kind: JobKind, schedule: JobSchedule, now: WallMicros): void {
@@ -482,14 +471,20 @@ export class ScheduleCore {
     return activeRun;
   }
 
-  #end(row: JobRow, { outcome, detail, error }: Omit<RunReport, 'isTransient'>, now: WallMicros): void {
+  #end(row: JobRow, report: Omit<RunReport, 'isTransient'>, now: WallMicros): void {
     if (row.activeRun === null) return;
+    const { outcome, detail, error } = report;
     const lastRun: JobRun = { ...row.activeRun, state: outcome, endTime: now, detail, error };
     this.#active.delete(lastRun.id);
     this.#dispatched.delete(lastRun.id);
     this.#changes.finished.push(lastRun);
+    const isRepeat = outcome === 'skipped' && row.lastRun?.state === outcome && row.lastRun.detail === detail;
+    const isBuiltIn = this.#scheduleOf(row.tenantId, row.kind).scheduleSource === 'built-in';
+    if (isRepeat && isBuiltIn && lastRun.trigger === 'schedule') this.#changes.repeated.push(lastRun.id);
     const lastSuccessTime = outcome === 'succeeded' ? now : row.lastSuccessTime;
-    this.#put({ ...row, activeRun: null, holder: null, lastRun, lastSuccessTime });
+    const vainTime = report.wasVain === true ? now : row.vainTime;
+    const failures = outcome === 'failed' ? (row.failures ?? 0) + 1 : 0;
+    this.#put({ ...row, activeRun: null, holder: null, lastRun, lastSuccessTime, vainTime, failures });
   }
 
   #put(row: JobRow): void {
@@ -547,11 +542,11 @@ export class ScheduleCore {
 
   /** The job's first occurrence after `time`, with its jitter. */
   #after({ tenant, kind }: Job, time: number, now: WallMicros): number {
-    const { schedule, anchor } = this.#scheduleOf(tenant.id, kind);
-    const jitterMs = Math.floor((crc32(`${tenant.name}/${kind}`) / 2 ** 32) * schedule.jitterMs);
+    const { schedule, scheduleSource, anchor } = this.#scheduleOf(tenant.id, kind);
+    const { jitterMs, leadMs } = spreadOf(tenant.name, kind, schedule, scheduleSource === 'built-in');
     const anchorMs = Math.floor(Math.max(anchor, tenant.createTime) / 1_000);
     const afterMs = Math.floor(trusted(Math.max(time - jitterMs * 1_000, anchorMs * 1_000), now) / 1_000);
-    return (this.#options.calendarOf(schedule)(afterMs, anchorMs) + jitterMs) * 1_000;
+    return (this.#options.calendarOf(schedule)(afterMs, anchorMs - leadMs) + jitterMs) * 1_000;
   }
 
   #period(job: Job, dueTime: number, now: WallMicros): number {

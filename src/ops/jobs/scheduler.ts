@@ -4,6 +4,7 @@
  * loaded again.
  */
 import {
+  type CheckAges,
   type JobFilter,
   type JobHistoryFilter,
   type JobKind,
@@ -14,24 +15,29 @@ import {
   jobKinds,
 } from '../../api/cluster/job-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
-import { sysTenantId, type WallMicros } from '../../base/scalars.ts';
+import { sysTenantId, type WallMicros, wallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { cachedCalendars } from '../../platform/calendar.ts';
+import type { Assignment, RunReport } from './assignment.ts';
 import type { JobDefaults } from './built-in-schedules.ts';
+import { checkKinds } from './idle-tenants.ts';
 import type { JobStore } from './job-store.ts';
 import {
   archivedValidMsPerTenant,
+  historyRunsMin,
+  historyRunsPerTenant,
   jobsPerPage,
   offerAgainMs,
   parseSliceMs,
   schedulerTickMs,
+  settleMs,
 } from './limits.ts';
 import type { JobQueue } from './queue.ts';
-import { type Assignment, jobError, type RunReport, ScheduleCore, siteId } from './schedule-core.ts';
+import { jobError, ScheduleCore, siteId } from './schedule-core.ts';
 
 export interface SchedulerOptions extends ServicePorts {
   readonly store: JobStore;
@@ -58,6 +64,9 @@ export class Scheduler {
   readonly #ticks: Periodic;
   #loggedCode: string | null = null;
   #isStopped = false;
+  /** The wall clock minus the monotonic one, at the last step. */
+  #clockOffsetMs = Number.POSITIVE_INFINITY;
+  #heldUntil = 0;
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
@@ -103,24 +112,29 @@ export class Scheduler {
     const page = { queue: { backend: queue.backend, problem }, defaults: core.defaults(), jobs, next };
     if (!problemsOnly || next !== null) return page;
     const restoreTestTimes: Record<number, WallMicros> = {};
-    for (const id of only === null ? this.#tenants.map(each => each.id) : [only]) {
-      const time = core.lastSuccessTime(id, 'restore-test');
+    const tenants = this.#tenants.filter(({ id }) => id === (only ?? id));
+    for (const { id } of tenants) {
+      const time = core.resultsOf(id, 'restore-test').lastSuccessTime;
       if (time !== null) restoreTestTimes[id] = time;
     }
-    return { ...page, restoreTestTimes };
+    return { ...page, restoreTestTimes, checks: checkAges(core, tenants, now) };
   }
 
   /** Unfinished runs included, newest first. */
   history(filter: JobHistoryFilter): Promise<JobRun[]> {
     const { tenant, kind, before, limit } = filter;
     return this.#withCore(async core => {
-      const active = core.activeRuns.filter(
+      // A client may be waiting for a run that the stored history omits.
+      const id = this.#tenants.find(({ name }) => name === tenant)?.id;
+      const last = id === undefined ? [] : jobKinds.flatMap(each => core.resultsOf(id, each).lastRun ?? []);
+      const known = [...core.activeRuns, ...last].filter(
         run =>
           run.tenant === (tenant ?? run.tenant) &&
           run.kind === (kind ?? run.kind) &&
           (before === null || run.id < before),
       );
-      const runs = [...active, ...(await this.#options.store.history(filter))];
+      const stored = await this.#options.store.history(filter);
+      const runs = [...known, ...stored.filter(run => !known.some(each => each.id === run.id))];
       // A dropped tenant still has its history.
       if (runs.length === 0 && tenant !== null && before === null && kind === null) this.#idOf(tenant);
       return runs.sort((one, other) => other.id - one.id).slice(0, limit);
@@ -169,12 +183,15 @@ export class Scheduler {
     const { store, logger, clock } = this.#options;
     try {
       const dispatched = await this.#withCore(async (core, now) => {
+        const offsetMs = now / 1_000 - clock.now();
+        if (Math.abs(offsetMs - this.#clockOffsetMs) > settleMs) this.#heldUntil = now + settleMs * 1_000;
+        this.#clockOffsetMs = offsetMs;
         if (core.isStepDue(now)) {
           if (clock.now() >= this.#archivedUntil) {
             this.#archived = await store.archivedTenants();
             this.#archivedUntil = clock.now() + this.#archived.size * archivedValidMsPerTenant;
           }
-          core.step(this.#archived, now);
+          core.step(this.#archived, now, this.#heldUntil);
         }
         return core.dispatched;
       });
@@ -242,11 +259,28 @@ export class Scheduler {
   async #save(core: ScheduleCore): Promise<void> {
     const changes = core.takeChanges();
     try {
-      await this.#options.store.save(changes);
+      await this.#options.store.save(
+        changes,
+        Math.max(historyRunsMin, historyRunsPerTenant * this.#tenants.length),
+      );
     } catch (error) {
       this.#core = null;
       throw error;
     }
     for (const run of changes.finished) this.#options.onFinished(run);
   }
+}
+
+function checkAges(core: ScheduleCore, tenants: readonly StoredTenant[], now: WallMicros): CheckAges {
+  let oldest: CheckAges['oldest'] = null;
+  let unchecked = 0;
+  for (const { id, name } of tenants) {
+    const time = wallMicros(
+      Math.max(...checkKinds.map(kind => core.resultsOf(id, kind).lastSuccessTime ?? 0)),
+    );
+    if (time === 0) unchecked += 1;
+    else if (oldest === null || time < oldest.time)
+      oldest = { tenant: name, time, ageSeconds: Math.max(0, Math.floor((now - time) / 1e6)) };
+  }
+  return { oldest, unchecked };
 }

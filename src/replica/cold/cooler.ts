@@ -15,18 +15,19 @@ import type { Ticket } from '../../archive/watermark/format.ts';
 import { coldWriterPrefix, QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
-import { type NodeId, scn, type TenantId } from '../../base/scalars.ts';
+import { type NodeId, type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
 import type { ColdBackup, ColdEntry, ColdIntent } from '../../sys/cold-record.ts';
 import type { TenantHost } from '../host.ts';
 import { destinationsOf } from '../sites/host-store.ts';
+import { lastChangeScn } from '../leader/log-suffix.ts';
 import type { TenantLeader } from '../leader/tenant-leader.ts';
 import { tenantInfo } from '../tenant-info.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { whyWarm } from './eligibility.ts';
 import { FailureLog } from './failure-log.ts';
-import { coolingsAtOnceMax } from './limits.ts';
+import { changeSearchBytes, coolingsAtOnceMax } from './limits.ts';
 import { type ColdSnapshot, isHeard } from './report.ts';
 import type { ColdView } from './view.ts';
 
@@ -70,6 +71,7 @@ interface Attempt {
   readonly request: ReplicaRequest;
   readonly registered: readonly string[];
   readonly peer: string | null;
+  readonly changeScn: Scn;
 }
 
 /** The name under which a site's root service writes a watermark. Two locations may name one store. */
@@ -86,6 +88,7 @@ function backupOf({ archive }: TenantLeader): ColdBackup | undefined {
     location: publicLocation(archive.dest.location),
     lastBackupTime: archive.backupTime ?? null,
     restorableFromScn: archive.status()?.restorableFromScn ?? null,
+    purgeableFromScn: archive.status()?.purgeableFromScn,
   };
 }
 
@@ -206,22 +209,22 @@ export class Cooler {
   async #prepare(tenant: UserTenant, end: LogPosition, peer: string | null): Promise<Attempt | null> {
     const { id } = tenant.record;
     const request = { id, end, proposalId: tenant.log.state().proposalId };
-    const draft = { tenant, leader: tenant.lead(), request, peer, registered: [] };
+    const draft = { tenant, leader: tenant.lead(), request, peer, registered: [], changeScn: end.scn };
     if (this.#judge(draft) === null) return null;
     const registered = (await this.#options.host.store.followers(id)).map(({ site }) => site);
-    const attempt = { ...draft, registered };
+    const attempt = { ...draft, registered, changeScn: await lastChangeScn(tenant.log, changeSearchBytes) };
     return this.#judge(attempt) !== null && (await this.#askReplicas(tenant, request)) ? attempt : null;
   }
 
   /** The leader's status, or null if the tenant stays warm. */
   #judge(attempt: Attempt): TenantInfo | null {
-    const { tenant, leader, registered, peer } = attempt;
+    const { tenant, leader, registered, peer, changeScn } = attempt;
     tenant.staysWarm = this.#obstacleTo(attempt);
     if (tenant.staysWarm !== null) return null;
     const info = tenantInfo(this.#options.host, tenant);
     tenant.staysWarm = whyWarm({ view: leader.role.view(), info, registered, peer });
     if (tenant.staysWarm !== null) return null;
-    return tenant.engine.state().mayHaveFamilies ? info : { ...info, lacksFamilies: true };
+    return { ...info, changeScn, ...(!tenant.engine.state().mayHaveFamilies && { lacksFamilies: true }) };
   }
 
   /** The reasons to stay warm that the tenant's status does not show. */

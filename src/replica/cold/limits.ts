@@ -13,6 +13,8 @@ export const beatTokensMax = 1_000_000;
 /** The interval at which a server looks for idle tenants, and how many it cools at once. */
 export const coolSweepMs = 1_000;
 export const coolingsAtOnceMax = 8;
+/** The end of its log in which a cooling tenant looks for its last change. A role change adds about 300 bytes. */
+export const changeSearchBytes = 16_384;
 /** How long a waking tenant waits for a call to an archive that it may open without. */
 export const optionalArchiveMs = 2_000;
 /** The cold replicas whose files a server examines at once. */
@@ -21,8 +23,11 @@ export const fileChecksAtOnceMax = 8;
 export const rearmMsMax = 30_000;
 /** A tenant whose record is still pending after this long is woken, because its leader has failed. */
 export const pendingMsMax = 30_000;
-/** A tenant that is cold this long is woken to check its pages and archive. A site wakes one per gap. */
-export const auditAfterMs = 86_400_000;
+/**
+ * A tenant that is cold this long is woken to check its pages and archive. A site wakes one per gap. This
+ * outlasts the rotation of the built-in jobs, whose wakes make the same checks.
+ */
+export const auditAfterMs = 133 * 86_400_000;
 export const auditGapMs = 10_000;
 /** A watermark lists a woken tenant this long, by when its archiver has stored log or a marker of its own. */
 export const closedTicketMs = 600_000;

@@ -5,7 +5,7 @@
 import type { ProtectionInfo } from '../../api/site/protection-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { LogState } from '../../base/log-access.ts';
-import { type NodeId, roleEpoch, type Scn, scn, type WallMicros } from '../../base/scalars.ts';
+import { type NodeId, roleEpoch, type Scn, scn, type WallMicros, wallMicros } from '../../base/scalars.ts';
 import { lowered, settingOf } from '../../role/protection/record.ts';
 import {
   type ColdEntry,
@@ -50,17 +50,27 @@ export function lastContactOf({ isPending, peer, time }: ColdRecord, { contacts 
   return beat !== undefined && beat > time ? beat : time;
 }
 
-/** Corrects the last status of a tenant whose role has changed while it was cold. */
+/**
+ * Corrects the last status of a tenant whose role has changed while it was cold. A standby learns of the
+ * newest backup from its primary, because it does not inspect the archive.
+ */
 function inRole(last: TenantInfo, { role, asks, archived, end }: ColdEntry): TenantInfo {
   const info: TenantInfo =
     asks === 'handover' ? { ...last, switchoverStatus: 'PREPARE SWITCHING TO PRIMARY' } : last;
-  if (role === last.role || archived === undefined) return info;
+  if (archived === undefined) return info;
   const { location, ...backup } = archived;
   const round = { dest: location.replace(/\?.*$/, ''), roundId: 0, pieceId: 0, comment: '' };
+  const isShared = last.archive?.dest === round.dest;
+  const ownTime = (isShared ? last.archive?.lastBackupTime : null) ?? 0;
+  const lastBackupTime = ownTime > (backup.lastBackupTime ?? 0) ? wallMicros(ownTime) : backup.lastBackupTime;
+  if (role === last.role)
+    return role !== 'PRIMARY' && isShared && last.archive !== null
+      ? { ...info, archive: { ...last.archive, lastBackupTime } }
+      : info;
   const archive: TenantInfo['archive'] =
     role === 'PRIMARY'
       ? { ...round, ...backup, state: 'DOING', checkpointScn: end.scn, archivedLsn: end.lsn }
-      : { ...round, state: 'PREPARE', checkpointScn: scn(0), archivedLsn: null };
+      : { ...round, lastBackupTime, state: 'PREPARE', checkpointScn: scn(0), archivedLsn: null };
   return { ...info, logMode: 'ARCHIVELOG', archive };
 }
 

@@ -1,7 +1,7 @@
 /** Measures the log after the point where another history diverged from it: the exact loss of a failover. */
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition, LogReader } from '../../base/log-access.ts';
-import { type LogStreamId, lsn } from '../../base/scalars.ts';
+import { type LogStreamId, lsn, type Scn } from '../../base/scalars.ts';
 import { type ClogProblem, decodeChunk, isProblem } from '../../codec/clog.ts';
 import { decodeEntries } from '../../codec/clog-entry.ts';
 import { EntryAssembler } from '../../codec/entry-assembler.ts';
@@ -53,6 +53,23 @@ export async function finalSeal(log: LogReader): Promise<RoleEntry | null> {
     at = chunk.end.lsn;
   }
   return seal;
+}
+
+/**
+ * No entry above this SCN changes the database; role entries and keep-alives do not. Only the last
+ * `tailBytes` are read, so the last change may be earlier.
+ */
+export async function lastChangeScn(log: LogReader, tailBytes: number): Promise<Scn> {
+  const { beginLsn, end, stream } = log.state();
+  let changeScn: Scn | undefined;
+  for (let at = lsn(Math.max(beginLsn, end.lsn - tailBytes)); at < end.lsn; ) {
+    const chunk = await log.read(at, tailBytes);
+    changeScn ??= chunk.start.scn;
+    for (const group of checked(stream, decodeChunk(chunk)))
+      for (const { kind, scn } of checked(stream, decodeEntries(group))) if (kind === 'redo') changeScn = scn;
+    at = chunk.end.lsn;
+  }
+  return changeScn ?? end.scn;
 }
 
 function checked<T>(stream: LogStreamId, decoded: readonly T[] | ClogProblem): readonly T[] {

@@ -62,6 +62,7 @@ const siteRequest = z.discriminatedUnion('kind', [
         location: z.string().max(2048),
         lastBackupTime: whole.transform(wallMicros).nullable(),
         restorableFromScn: whole.transform(scn).nullable(),
+        purgeableFromScn: whole.transform(scn).nullish(),
       })
       .optional(),
   }),

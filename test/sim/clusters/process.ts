@@ -10,7 +10,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { type Disk, type DiskFile, nodeDisk } from '../../../src/platform/disk.ts';
 import type { WorkerChannel, WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
-import { simClock } from '../../support/sim/clock.ts';
+import { driftingClock } from '../../support/sim/clock.ts';
 import type { CostKind } from './costs.ts';
 import type { Scheduler } from './scheduler.ts';
 
@@ -41,7 +41,7 @@ export class SimProcess {
     this.#ioMs = ioMs;
     this.#scheduler = scheduler;
     this.#directory = directory;
-    const clock = simClock(scheduler.loop);
+    const clock = driftingClock(scheduler.loop, scheduler.clocks);
     this.clock = { ...clock, after: (ms, run) => clock.after(ms, () => this.isAlive && run()) };
     processes.set(this.clock, this);
     this.disk = {

@@ -3,12 +3,15 @@
  * millisecond by default, and time stands still until it has really finished. Leases and timeouts therefore
  * do not depend on the speed of the machine, and waiting for one costs only the events in between.
  */
+import type { ClockFaults } from '../../support/sim/clock.ts';
 import { EventLoop } from '../../support/sim/event-loop.ts';
 import { Costs } from './costs.ts';
 
 export class Scheduler {
   readonly loop = new EventLoop();
   readonly costs = new Costs(() => this.now);
+  /** Shared by all processes, so that a test can advance the calendar. */
+  readonly clocks: ClockFaults = { rate: 1, skewMicros: 0 };
   /** Time also stands still for file operations that bypass the disk port, as those of an adoption do. */
   waitsForFiles = false;
   #blockers: Promise<unknown>[] = [];

@@ -4,7 +4,7 @@
  * The fields that report coldness, and those that are noted when a database closes. `cluster balance` counts
  * no `leaders` for cold tenants, because it moves none.
  */
-const coldFields = /^(cold|isCold|lacksFamilies|usage|leaders)$/;
+const coldFields = /^(cold|isCold|lacksFamilies|changeScn|usage|leaders)$/;
 /** Times and log positions. A wake takes time, and its election appends an entry. */
 const varyingFields =
   /(^|[a-z])([tT]ime|[wW]all|[sS]cn|[lL]sn|Ms|[sS]econds|[bB]ytes|[cC]hecksum)$|^(ms|proposalId|restorableFrom|revision)$/;

@@ -109,7 +109,7 @@ async function observe(
 }
 
 /** A scratch copy has a real worker thread of its own. Virtual time would race ahead while that starts. */
-function paceScratchWork({ scheduler }: SiteRoles): () => void {
+export function paceScratchWork({ scheduler }: Pick<SiteRoles, 'scheduler'>): () => void {
   const paced = wrap(
     ScratchWork.prototype,
     it => it.run,

@@ -247,3 +247,18 @@ test('the archiver reports from when the archive can be restored, before and aft
   await world.time.run(10_000);
   expect(archiver.status().restorableFromScn).toBe(second.minimum.scn);
 });
+
+test('the archiver reports when retention next has work, until the retired objects are deleted', async () => {
+  const { world, archiver, write, purge, second } = await archived(1);
+  const purgeableAfter = async (ms: number) => {
+    await write();
+    archiver.inspect();
+    await world.time.run(ms);
+    return archiver.status().purgeableFromScn;
+  };
+  const from = must(await purgeableAfter(10_000), 'an SCN');
+  expect(await purge(scn(from - 1))).toMatchObject({ backups: [], segments: 0 });
+  expect((await purge(from)).segments).toBeGreaterThan(0);
+  expect(await purgeableAfter(10_000)).toBe(0);
+  expect(await purgeableAfter(1_200_000)).toBe(second.minimum.scn);
+});

@@ -2,47 +2,126 @@ import { expect, test } from 'vitest';
 import type { JobKind } from '../../../../src/api/cluster/job-types.ts';
 import type { TenantInfo } from '../../../../src/api/tenant-types.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
-import { idleReason, isBackupCurrent } from '../../../../src/ops/jobs/idle-tenants.ts';
+import { isBackupCurrent, reportAtRest } from '../../../../src/ops/jobs/idle-tenants.ts';
 
 const dayMs = 86_400_000;
 const daysAgo = (days: number) => wallMicros(Math.round((100 - days) * dayMs * 1_000));
 
-/** Times are in days before now. Retention keeps 7 days. */
-const idle = { wrote: 40, backedUp: 39, succeeded: 7, isBuiltIn: true, isManual: false, fault: undefined };
+const error = { code: 'OBS_ARCHIVE_CORRUPT', message: 'm', hint: 'h' };
 
-test.each<[JobKind, object, boolean]>([
-  ['backup', {}, true],
-  ['backup', { isBuiltIn: false, succeeded: null }, true],
-  ['backup', { isManual: true }, false],
-  ['backup', { wrote: 38 }, false],
-  ['backup', { wrote: 0.02, backedUp: 0.01 }, false],
-  ['backup', { fault: 'needs-backup' }, false],
-  ['archive-verify', {}, true],
-  ['archive-verify', { isBuiltIn: false }, false],
-  ['archive-verify', { succeeded: null }, false],
-  ['archive-verify', { succeeded: 28 }, false],
-  ['archive-verify', { backedUp: 6 }, false],
-  ['retention', { isBuiltIn: false }, true],
-  ['retention', { backedUp: 13 }, false],
-  ['restore-test', {}, false],
-])('%s of an idle tenant with %o is skipped: %s', (kind, differences, isSkipped) => {
-  const { wrote, backedUp, succeeded, isBuiltIn, isManual, fault } = { ...idle, ...differences };
+/** Times are in days before now. Retention keeps 7 days. */
+const idle = {
+  name: 'shop',
+  now: 0,
+  wrote: 40,
+  backedUp: 39,
+  succeeded: 7 as number | null,
+  purgeable: null as number | null | undefined,
+  isBuiltIn: true,
+  isManual: false,
+  cold: true,
+  fault: undefined,
+  followers: [],
+  job: {},
+};
+
+/** The outcome of a run that leaves the tenant alone, or `runs`. */
+function outcomeOf(kind: JobKind, differences: object): string {
+  const given = { ...idle, ...differences };
+  const { name, now, wrote, backedUp, succeeded, purgeable, isBuiltIn, cold, fault, followers } = given;
+  const purgeableFromScn = typeof purgeable === 'number' ? daysAgo(purgeable) : purgeable;
+  const archive = { lastBackupTime: daysAgo(backedUp), purgeableFromScn, fault };
   const tenant = {
+    name,
     role: 'PRIMARY',
     log: { endScn: daysAgo(wrote) },
-    archive: { lastBackupTime: daysAgo(backedUp), fault },
+    archive,
+    cold,
+    followers,
+    standby: null,
   };
-  const scheduled = { isBuiltIn, lastSuccessTime: succeeded === null ? null : daysAgo(succeeded) };
-  const reason = idleReason(tenant as unknown as TenantInfo, {
-    tenant: 'shop',
+  const scheduled = {
+    isBuiltIn,
+    lastSuccessTime: succeeded === null ? null : daysAgo(succeeded),
+    ...given.job,
+  };
+  const report = reportAtRest(tenant as unknown as TenantInfo, {
+    tenant: name,
     kind,
     attempt: 1,
     keepMs: 7 * dayMs,
-    reuse: { since: daysAgo(0), standbySince: null },
-    ...(isManual ? {} : { scheduled }),
+    reuse: { since: daysAgo(now), standbySince: null },
+    ...(given.isManual ? {} : { scheduled }),
   });
-  expect(reason !== null).toBe(isSkipped);
+  return report?.outcome ?? 'runs';
+}
+
+const silentFor = (days: number) => ({ followers: [{ connected: false, ackedTime: daysAgo(days) }] });
+const failedRuns = (count: number) => ({ succeeded: null, job: { failures: { count, error } } });
+
+test.each<[JobKind, object, string]>([
+  ['backup', {}, 'skipped'],
+  ['backup', { isBuiltIn: false, succeeded: null }, 'skipped'],
+  ['backup', { isManual: true }, 'runs'],
+  ['backup', { wrote: 38 }, 'runs'],
+  ['backup', { wrote: 0.02, backedUp: 0.01 }, 'runs'],
+  ['backup', { fault: 'needs-backup', cold: false }, 'runs'],
+  ['backup', { fault: 'unavailable', isBuiltIn: false }, 'skipped'],
+  ['backup', { wrote: 38, fault: 'unavailable' }, 'skipped'],
+  ['backup', { wrote: 38, ...silentFor(13) }, 'skipped'],
+  ['backup', { wrote: 38, ...silentFor(15) }, 'runs'],
+  ['backup', { wrote: 38, ...silentFor(1), isBuiltIn: false }, 'runs'],
+  ['backup', { wrote: 38, ...silentFor(1), cold: false }, 'runs'],
+  ['backup', { wrote: 38, job: { attemptError: error } }, 'failed'],
+  ['backup', { wrote: 38, job: { attemptError: error }, cold: false }, 'runs'],
+  ['backup', { wrote: 38, job: { attemptError: { ...error, code: 'OBS_CLUSTER_NO_LEADER' } } }, 'runs'],
+  ['retention', { isBuiltIn: false }, 'skipped'],
+  ['retention', { purgeable: 6 }, 'skipped'],
+  ['retention', { purgeable: 7 }, 'runs'],
+  ['retention', { purgeable: undefined }, 'skipped'],
+  ['retention', { purgeable: undefined, backedUp: 13 }, 'runs'],
+  ['archive-verify', { isBuiltIn: false }, 'runs'],
+  ['archive-verify', { succeeded: null }, 'runs'],
+  ['archive-verify', { backedUp: 6 }, 'runs'],
+  ['verify', { wrote: 6 }, 'runs'],
+  ['verify', { wrote: 6, ...silentFor(15) }, 'skipped'],
+  ['restore-test', failedRuns(1), 'runs'],
+  ['restore-test', { ...failedRuns(1), ...silentFor(1) }, 'failed'],
+  ['expire-cells', {}, 'runs'],
+  ['expire-cells', { job: { vainTime: daysAgo(39) } }, 'skipped'],
+  ['expire-cells', { job: { vainTime: daysAgo(41) } }, 'runs'],
+])('%s of an idle tenant with %o: %s', (kind, differences, outcome) => {
+  expect(outcomeOf(kind, differences)).toBe(outcome);
 });
+
+test('a job that keeps failing stays failed, and wakes its tenant ever more rarely', () => {
+  const outcomes = Array.from({ length: 25 }, (_, at) =>
+    outcomeOf('retention', { purgeable: 9, ...failedRuns(at + 1) }),
+  );
+  expect(outcomes.flatMap((outcome, at) => (outcome === 'failed' ? [] : at + 1))).toEqual([
+    1, 2, 4, 8, 16, 24,
+  ]);
+});
+
+test.each([
+  [1_700, 7, 17, 130],
+  [20_000, null, 6, 7_000],
+])(
+  '%i unchanged tenants last checked %s days ago all get a turn in %i weeks',
+  (tenants, first, weeks, weeklyMax) => {
+    const checked = Array.from({ length: tenants }, () => first);
+    const counts = Array.from({ length: weeks }, (_, week) => {
+      const now = -7 * week;
+      const runs = (succeeded: number | null, at: number) =>
+        outcomeOf('restore-test', { name: `t${at}`, now, succeeded, job: { tenants } }) === 'runs';
+      const due = checked.flatMap((succeeded, at) => (runs(succeeded, at) ? at : []));
+      for (const at of due) checked[at] = now;
+      return due.length;
+    });
+    expect(checked).not.toContain(first);
+    expect(Math.max(...counts)).toBeLessThanOrEqual(weeklyMax);
+  },
+);
 
 test.each([
   ['NORMAL', 0, 0, true],

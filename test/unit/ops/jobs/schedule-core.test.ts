@@ -4,7 +4,8 @@ import type { JobKind, JobRun, JobSchedule } from '../../../../src/api/cluster/j
 import { must } from '../../../../src/base/assert.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
 import { cachedCalendars } from '../../../../src/platform/calendar.ts';
-import { type JobRow, type RunReport, ScheduleCore, siteId } from '../../../../src/ops/jobs/schedule-core.ts';
+import type { RunReport } from '../../../../src/ops/jobs/assignment.ts';
+import { type JobRow, ScheduleCore, siteId } from '../../../../src/ops/jobs/schedule-core.ts';
 
 const [second, minute, hour, day] = [1e6, 60e6, 3_600e6, 86_400e6];
 const start = Date.parse('2027-01-01T00:00Z') * 1_000;
@@ -158,12 +159,30 @@ test('choosing the next run of a backlog examines only a few jobs', () => {
   expect(examined.mock.calls.length).toBeLessThanOrEqual(20);
 });
 
-test('the weekly verification of many tenants is spread over a day', () => {
+test('the weekly verification of many tenants is spread over the week', () => {
   const site = new Site({ tenants: 5_000, builtIn: true });
   const hours = Object.groupBy(site.tenants, ({ id }) =>
     Math.floor((site.job('verify', id).nextTime ?? 0) / hour),
   );
-  expect(Math.max(...Object.values(hours).map(tenants => tenants?.length ?? 0))).toBeLessThan(300);
+  expect(Math.max(...Object.values(hours).map(tenants => tenants?.length ?? 0))).toBeLessThan(60);
+});
+
+test("a tenant's built-in jobs of one interval fall due together", () => {
+  const site = new Site({ builtIn: true });
+  expect(site.job('backup').nextTime).toBe(site.job('expire-cells').nextTime);
+  expect(site.job('verify').nextTime).toBe(site.job('archive-verify').nextTime);
+});
+
+test('a worker learns how many runs have failed in a row, across a change of leader', () => {
+  const site = new Site();
+  site.schedule('1d');
+  site.runFor(3 * day, day, failure);
+  site.changeLeader();
+  const [id = 0] = site.advance(day);
+  expect(site.core.begin(id, worker, site.now)?.scheduled?.failures).toEqual({
+    count: 3,
+    error: failure.error,
+  });
 });
 
 test('runs that were missed during downtime happen once, and the schedule keeps its phase', () => {

@@ -1,0 +1,56 @@
+/** The messages between the scheduler and a worker. Times are wall-clock microseconds. */
+import type { BackupReuse, JobError, JobKind, JobOutcome } from '../../api/cluster/job-types.ts';
+import type { WallMicros } from '../../base/scalars.ts';
+import { runTextLengthMax } from './limits.ts';
+
+/** What a worker needs to execute a run. */
+export interface Assignment {
+  readonly tenant: string;
+  readonly kind: JobKind;
+  readonly attempt: number;
+  readonly keepMs: number | null;
+  readonly reuse: BackupReuse;
+  /** Absent for a manual run. */
+  readonly scheduled?: JobRecord;
+}
+
+/** What the scheduler knows of a job. Releases before 0.5.0 send only the first two fields. */
+export interface JobRecord {
+  readonly isBuiltIn: boolean;
+  /** Null if the job has never succeeded, or its last run failed. */
+  readonly lastSuccessTime: WallMicros | null;
+  /** When a run last opened the tenant, only to find that the job does not apply to it. */
+  readonly vainTime?: WallMicros | undefined;
+  /** The error of this run's previous attempt. */
+  readonly attemptError?: JobError | null;
+  /** The number of runs that have failed in a row, and the last one's error. */
+  readonly failures?: { readonly count: number; readonly error: JobError } | undefined;
+  /** The number of tenants at the site. */
+  readonly tenants?: number;
+}
+
+export interface RunReport {
+  readonly outcome: JobOutcome;
+  readonly detail: string;
+  readonly error: JobError | null;
+  /** Another attempt may succeed. */
+  readonly isTransient: boolean;
+  /** It was skipped only after it had opened the tenant. */
+  readonly wasVain?: boolean | undefined;
+}
+
+export const succeeded = (detail: string): RunReport => ({
+  outcome: 'succeeded',
+  detail: detail.slice(0, runTextLengthMax),
+  error: null,
+  isTransient: false,
+});
+
+export const skipped = (detail: string): RunReport => ({ ...succeeded(detail), outcome: 'skipped' });
+
+export const failed = ({ code, message, hint }: JobError, isTransient = false): RunReport => ({
+  outcome: 'failed',
+  detail: '',
+  error: { code, message: message.slice(0, runTextLengthMax), hint: hint.slice(0, runTextLengthMax) },
+  isTransient,
+});
