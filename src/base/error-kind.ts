@@ -20,9 +20,21 @@ export type ErrorKind =
   /** An invariant is broken. The process exits. */
   | 'bug';
 
+/** What the callers that repeat their work make of an error, beyond its kind. */
+export type RetryRule =
+  /** The leader stopped or stepped down during a role change, which is repeated at the next leader. */
+  | 'next-leader'
+  /** It says nothing about a repeated role change, so the interruption before it is reported instead. */
+  | 'unsettled'
+  /** It interrupts a tenant's part of a site's role change without refusing it, so `resume` repeats that. */
+  | 'resume'
+  /** A paired site will respond the same until an operator or an upgrade changes it, so it is seldom asked. */
+  | 'slowly';
+
 export interface CatalogueRow {
   /** `invalid` if absent. Name a kind whenever the caller must do more than report the error. */
   readonly kind?: ErrorKind;
+  readonly retry?: readonly RetryRule[];
   readonly message: string;
   /** What to do next, as an instruction to the operator. */
   readonly hint: string;

@@ -6,7 +6,7 @@
  */
 import { AssertionError } from './assert.ts';
 import { catalogue, type ErrorCode } from './catalogue.ts';
-import type { CatalogueRow, ErrorKind } from './error-kind.ts';
+import type { CatalogueRow, ErrorKind, RetryRule } from './error-kind.ts';
 
 export type ErrorDetails = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
@@ -64,6 +64,10 @@ export const isFatal = (error: unknown): boolean =>
  */
 export const isSurvivable = (error: unknown): error is ObError =>
   isObError(error) && error.kind !== 'disk' && error.kind !== 'bug';
+
+/** Whether the catalogue gives the error this rule. One from a later release may have an unknown code. */
+export const isRetried = ({ code }: { readonly code: ErrorCode }, rule: RetryRule): boolean =>
+  (catalogue[code] as CatalogueRow | undefined)?.retry?.includes(rule) === true;
 
 /** Turns a survivable failure into undefined, for work that a later run repeats. */
 export const unlessFailed = <Value>(work: Promise<Value>): Promise<Value | undefined> =>

@@ -3,7 +3,7 @@
  * change, and a repeated command continues the recorded operation or returns its result (W7).
  */
 import type { LeaderOperations, RootOperations } from '../api/operations.ts';
-import { isObError, type ObError } from '../base/errors.ts';
+import { isObError, isRetried, type ObError } from '../base/errors.ts';
 import { roleLeaderChangesMax } from './limits.ts';
 
 export const roleChanges: ReadonlySet<string> = new Set<keyof LeaderOperations | keyof RootOperations>([
@@ -17,15 +17,6 @@ export const roleChanges: ReadonlySet<string> = new Set<keyof LeaderOperations |
   'changeGroupRole',
 ]);
 
-/** The errors with which a command ends when its leader stops or steps down. */
-const leaderLost: ReadonlySet<string> = new Set([
-  'OBS_ROLE_STOPPED',
-  'OBS_CLUSTER_OUTCOME_UNKNOWN',
-  'OBS_LOG_BUSY',
-  'OBS_LOG_OUTCOME_UNKNOWN',
-  'OBS_LOG_CHANGE_UNKNOWN',
-]);
-
 /** If no later leader takes the command, throws the earlier error: the role change may be half done. */
 export async function acrossLeaderChanges<T>(run: () => Promise<T>): Promise<T> {
   let interruption: ObError | null = null;
@@ -34,8 +25,8 @@ export async function acrossLeaderChanges<T>(run: () => Promise<T>): Promise<T> 
       return await run();
     } catch (error) {
       if (!isObError(error)) throw error;
-      if (!leaderLost.has(error.code)) {
-        throw interruption !== null && /^OBS_(CLUSTER|NODE|SERVER)_/.test(error.code) ? interruption : error;
+      if (!isRetried(error, 'next-leader')) {
+        throw interruption !== null && isRetried(error, 'unsettled') ? interruption : error;
       }
       if (changes === roleLeaderChangesMax) throw error;
       interruption = error;

@@ -31,11 +31,13 @@ export const cliErrors = {
   },
   OBS_SITE_ENDED: {
     kind: 'unavailable',
+    retry: ['slowly'],
     message: 'the server of site {site} exited with code {code}',
     hint: 'See {log} for the cause.',
   },
   OBS_SITE_NO_PORT: {
     kind: 'unavailable',
+    retry: ['slowly'],
     message: 'no free port was found between {first} and {last}',
     hint: 'Stop some of the servers that listen in this port range.',
   },

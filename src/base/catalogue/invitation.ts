@@ -41,6 +41,7 @@ export const invitationErrors = {
     hint: 'Run obstandby join there, and then repeat this command. To do without it, run obstandby invite revoke at the inviting site, or obstandby standby unfollow if that invitation was used.',
   },
   OBS_SITE_KEY_NOT_ROTATED: {
+    retry: ['slowly'],
     message: 'the site keeps its TLS key: {why}',
     hint: 'Every server of this site must be up and run release 0.4.0 or later. See obstandby cluster status, and repeat the command.',
   },

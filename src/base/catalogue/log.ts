@@ -15,6 +15,7 @@ export const logErrors = {
   },
   OBS_LOG_LEASE_LOST: {
     kind: 'not-leader',
+    retry: ['resume'],
     message:
       'the leader lease of log stream {stream} expired on this node: a majority of the members did not respond',
     hint: 'Try again. A leader is elected as soon as a majority of the members can reach each other.',
@@ -22,6 +23,7 @@ export const logErrors = {
   },
   OBS_LOG_CHANGE_UNKNOWN: {
     kind: 'unknown',
+    retry: ['next-leader'],
     message: 'log stream {stream} lost its leader while trying to {what}; the outcome is unknown',
     hint: 'Check the state on the current leader before you retry.',
   },
@@ -69,6 +71,7 @@ export const logErrors = {
   },
   OBS_LOG_OUTCOME_UNKNOWN: {
     kind: 'unknown',
+    retry: ['next-leader'],
     message: 'the log stream lost its leader before the entry at LSN {lsn} was known to be committed',
     hint: 'Check whether the transaction took effect before you retry it.',
   },
@@ -140,6 +143,7 @@ export const logErrors = {
   },
   OBS_LOG_BUSY: {
     kind: 'unavailable',
+    retry: ['next-leader'],
     message: 'another change of log stream {stream} is in progress',
     hint: 'Try again when it has finished.',
   },

@@ -75,6 +75,7 @@ export const peerErrors = {
     hint: 'Try again later, or close unused connections.',
   },
   OBS_PEER_BAD_REQUEST: {
+    retry: ['slowly'],
     message: 'the request is not valid: {what}',
     hint: 'Upgrade both sites to the same version.',
   },

@@ -214,6 +214,7 @@ export const roleErrors = {
   },
   OBS_ROLE_STOPPED: {
     kind: 'unavailable',
+    retry: ['next-leader', 'resume'],
     message: 'this site stopped before the role change of tenant {tenant} finished',
     hint: 'Start the site again and run obstandby resume.',
   },

@@ -3,53 +3,65 @@ import type { CatalogueRow } from '../error-kind.ts';
 
 export const siteErrors = {
   OBS_SITE_NO_MATCH: {
+    retry: ['slowly'],
     message: "no tenant matches '{pattern}'",
     hint: 'List the tenants with obstandby status. In a pattern, * matches any text and ? one character; quote it for the shell.',
   },
   OBS_SITE_BUSY: {
     kind: 'unavailable',
+    retry: ['slowly'],
     message: 'a {kind} of many tenants is already running at this site',
     hint: 'Wait for it to end; it continues even if its command was interrupted. Commands for a single tenant still work.',
   },
   OBS_SITE_SOURCE_SILENT: {
     kind: 'unavailable',
+    retry: ['slowly'],
     message: 'the primary site at {address} does not respond',
     hint: 'A switchover needs both sites. If that site is lost: obstandby failover --all --plan',
   },
   OBS_SITE_PAIRING_INVALID: {
+    retry: ['slowly'],
     message: 'the pairing is not possible: {why}',
     hint: 'See obstandby standby follow --help.',
   },
   OBS_SITE_CREDENTIAL_REFUSED: {
+    retry: ['slowly'],
     message: 'the site at {address} refuses the site credential',
     hint: 'It may have been revoked. Run obstandby standby credential there and obstandby standby follow here, or end the pairing with obstandby standby unfollow.',
   },
   OBS_SITE_TENANT_DROPPED: {
+    retry: ['slowly'],
     message: "tenant '{tenant}' was dropped or replaced at its primary site",
     hint: 'To delete this copy: obstandby tenant drop {tenant} --yes. To open it anyway: obstandby failover {tenant} --force',
   },
   OBS_SITE_REMOVAL_REFUSED: {
+    retry: ['slowly'],
     message: "cannot {what} tenant '{tenant}': {why}",
     hint: 'Next: {next}.',
   },
   OBS_SITE_REMOVAL_PENDING: {
     kind: 'unavailable',
+    retry: ['slowly'],
     message: 'its data is not yet removed from {left}',
     hint: 'The site keeps trying. If that place is gone for good: obstandby tenant erase {tenant} --incarnation {incarnation} --abandon',
   },
   OBS_SITE_RESTORE_REFUSED: {
+    retry: ['slowly'],
     message: 'a whole site cannot be restored here: {why}',
     hint: 'Use an empty server or cluster and the URI of the whole archive, or repeat the earlier command. For one tenant: obstandby restore NAME --from URI',
   },
   OBS_SITE_ARCHIVE_IN_USE: {
+    retry: ['slowly'],
     message: 'another site still writes tenant {tenant} to {dest}',
     hint: 'Stop that site, and repeat the command. To fence it while it runs, and lose its last commits, add --primary-down.',
   },
   OBS_SITE_TENANT_NOT_ARCHIVED: {
+    retry: ['slowly'],
     message: '{dest} lacks data of {tenant}: {why}',
     hint: 'If it has a standby or another archive, recover it from there.',
   },
   OBS_SITE_NOT_PAIRED: {
+    retry: ['slowly'],
     message: "this site is not paired with '{site}'",
     hint: 'List the pairings with obstandby status.',
   },

@@ -10,6 +10,7 @@ export const tenantErrors = {
   },
   OBS_TENANT_NOT_LEADER: {
     kind: 'not-leader',
+    retry: ['resume'],
     message: 'tenant {tenant} is not led by this server; its leader serves clients at {leader}',
     hint: "Connect to the leader. To read possibly stale data on this server: SET ob_read_consistency = 'WEAK'.",
     mysql: { number: 4038, sqlState: 'HY000' },
@@ -86,6 +87,7 @@ export const tenantErrors = {
   },
   OBS_SERVER_EXHAUSTED: {
     kind: 'unavailable',
+    retry: ['unsettled'],
     message: 'the server is short of {lack}',
     hint:
       'Close idle connections and try again, or raise the limit of the server: LimitNOFILE or ulimit -n for ' +

@@ -2,7 +2,7 @@
  * The root service's work for cold tenants: a heartbeat for each paired site, a watermark for each location,
  * and their audits.
  */
-import { isSurvivable, ObError } from '../../base/errors.ts';
+import { isRetried, isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Topology } from '../../cluster/topology.ts';
@@ -138,8 +138,7 @@ export class ColdKeeper {
         client.disconnect(link.reached.route);
       }
       link.reached = null;
-      const isRefused = /^OBS_(PEER_BAD_REQUEST|SITE_)/.test(error.code);
-      link.dueAt = clock.now() + (isRefused ? beatRefusedMs : coldPollMs);
+      link.dueAt = clock.now() + (isRetried(error, 'slowly') ? beatRefusedMs : coldPollMs);
     }
   }
 

@@ -12,7 +12,7 @@ import {
 import { selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { ObError } from '../../base/errors.ts';
+import { isRetried, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import type { ChangeGroup } from '../group/group-change.ts';
 import type { Order } from './cold-batch.ts';
@@ -167,8 +167,4 @@ function candidatesOf(
 /** A refusal is final, and the operator has seen it. */
 const isInterrupted = ({ error }: RoleChangeOutcome): boolean =>
   error !== undefined &&
-  (error.kind === 'unknown' ||
-    error.code === 'OBS_LOG_LEASE_LOST' ||
-    error.code === 'OBS_TENANT_NOT_LEADER' ||
-    error.details['stoppedAt'] !== undefined ||
-    /^OBS_(CLUSTER|NODE|ROLE_STOPPED)/.test(error.code));
+  (error.kind === 'unknown' || error.details['stoppedAt'] !== undefined || isRetried(error, 'resume'));
