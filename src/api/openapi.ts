@@ -27,7 +27,7 @@ const components = {
       type: 'http',
       scheme: 'bearer',
       description:
-        'A token from `obstandby token create`, or `http.token`. The scope `operate` includes `read`.',
+        'A token from `obstandby token create`, or `http.token`. The scope `operate` includes `read` and `sign-up`.',
     },
   },
   schemas: {

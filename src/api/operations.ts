@@ -12,6 +12,7 @@ import { z } from 'zod';
 import { tenantCollations } from '../base/collations.ts';
 import { historyPerModuleMax, localityLengthMax, verifyRateDefault, verifyRateMin } from '../base/limits.ts';
 import { scn } from '../base/scalars.ts';
+import { isTenantName } from '../base/tenant-name.ts';
 import { tenantTokenName } from '../base/tenant-token.ts';
 import type { CommandResult, RoleCommand } from '../role/commands.ts';
 import type { ArbitrationRecords, ServerEventInfo } from './cluster/cluster-types.ts';
@@ -27,6 +28,7 @@ import { type JobFilter, type JobPage, jobInputs } from './cluster/job-types.ts'
 import { parameterNames } from './cluster/parameters.ts';
 import { protectionInput } from './site/protection-types.ts';
 import { failoverOverrides, siteInputs } from './site/site-types.ts';
+import { type SignUpCalls, signUpOperations } from './sign-up.ts';
 import type { Progress, SilentSite } from './tenant-types.ts';
 import { type TenantTokenInfo, tokenScopes } from './cluster/token-types.ts';
 import { type ForwardedRoute, operation } from './operation-row.ts';
@@ -277,14 +279,20 @@ export const operations = {
   }),
   'token-create': operation({
     summary: 'Create an API token for all servers of the cluster, and return its secret once.',
-    input: z.strictObject({
-      name: tokenName,
-      scope: z.enum(tokenScopes).default('read'),
-      validMs: tokenValidMs,
-    }),
+    input: z
+      .strictObject({
+        name: tokenName,
+        scope: z.enum(tokenScopes).default('read'),
+        validMs: tokenValidMs,
+        template: name.refine(isTenantName, 'must be the name of a tenant').optional(),
+      })
+      .refine(
+        input => (input.scope === 'sign-up') === (input.template !== undefined),
+        'the scope sign-up requires a template, and no other scope takes one',
+      ),
     changes: true,
     method: 'createToken',
-    parameters: ({ name, scope, validMs }) => [name, scope, validMs],
+    parameters: ({ name, scope, validMs, template }) => [name, scope, validMs, template],
     route: { runsAt: 'here' },
   }),
   'token-revoke': operation({
@@ -690,11 +698,12 @@ export const operations = {
   ...groupOperations,
   ...catalogueOperations,
   ...dataOperations,
+  ...signUpOperations,
   ...balanceOperations,
 };
 
 /** Calls that only servers make, as part of an operation that runs `here`. */
-export interface InternalCalls {
+export interface InternalCalls extends SignUpCalls {
   /** The jobs of the tenants whose id is greater than `after`. */
   jobPage(filter: JobFilter, after: number): Promise<JobPage>;
   arbitrationFacts(): Promise<ArbitrationRecords>;
@@ -720,6 +729,8 @@ export const internalRoutes = {
   serverEvents: { runsAt: 'root', arity: 1, repeatable: true },
   openTenant: { runsAt: 'tenant-leader', arity: 1, repeatable: false, wakes: 'leading' },
   storeTenantToken: { runsAt: 'tenant-leader', arity: 3, repeatable: false },
+  createFromTemplate: { runsAt: 'root', arity: 1, repeatable: true },
+  stageTemplate: { runsAt: 'tenant-leader', arity: 2, repeatable: true },
   memberCommand: { runsAt: 'tenant-leader', arity: 3, repeatable: false, wakes: 'leading' },
   memberStandbys: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'followed' },
 } as const satisfies { [M in keyof InternalCalls]: ForwardedRoute<Parameters<InternalCalls[M]>['length']> };
@@ -738,9 +749,12 @@ export type OperationsAt<Place> = Pick<
 >;
 
 export type RootOperations = OperationsAt<'root'> &
-  Pick<InternalCalls, 'jobPage' | 'arbitrationFacts' | 'serverEvents'>;
+  Pick<InternalCalls, 'jobPage' | 'arbitrationFacts' | 'serverEvents' | 'createFromTemplate'>;
 export type LeaderOperations = OperationsAt<'tenant-leader'> &
-  Pick<InternalCalls, 'openTenant' | 'storeTenantToken' | 'memberCommand' | 'memberStandbys'>;
+  Pick<
+    InternalCalls,
+    'openTenant' | 'storeTenantToken' | 'stageTemplate' | 'memberCommand' | 'memberStandbys'
+  >;
 
 export const isOperationName = (text: string): text is OperationName => Object.hasOwn(operations, text);
 

@@ -15,6 +15,7 @@ import type {
   TenantPlacement,
 } from './cluster/cluster-types.ts';
 import type { BalanceOperations } from './cluster/balance-operations.ts';
+import type { SignUpOperations } from './sign-up.ts';
 import type { DataOperations } from './data-operations.ts';
 import type { ClusterEvent, EventFilter } from './cluster/event-types.ts';
 import type { FleetOperations } from './proxy/fleet-operations.ts';
@@ -63,6 +64,7 @@ export interface ServerOperations
   extends SiteOperations,
     BalanceOperations,
     DataOperations,
+    SignUpOperations,
     CatalogueOperations,
     FleetOperations,
     AutoFailoverOperations,
@@ -121,7 +123,8 @@ export interface ServerOperations
   latestEvents(filter: EventFilter): Promise<readonly ClusterEvent[]>;
 
   tokens(): Promise<readonly TokenInfo[]>;
-  createToken(name: string, scope: TokenScope, validMs?: number): Promise<CreatedToken>;
+  /** The scope `sign-up` requires a template. */
+  createToken(name: string, scope: TokenScope, validMs?: number, template?: string): Promise<CreatedToken>;
   revokeToken(name: string): Promise<TokenChange>;
   tenantTokens(tenant: string): Promise<readonly TenantTokenInfo[]>;
   createTenantToken(tenant: string, token: TenantTokenInfo, validMs?: number): Promise<CreatedTenantToken>;

@@ -20,6 +20,8 @@ export interface ApiTarget {
   readonly url: string;
   /** Null in a browser, which sends its session cookie instead. */
   readonly token: string | null;
+  /** Abandons the requests, as a lost connection would. */
+  readonly signal?: AbortSignal;
 }
 
 interface ApiLine {
@@ -201,14 +203,14 @@ export class ApiClient {
   }
 
   async #request(path: string, init: RequestInit): Promise<Response> {
-    const { token } = this.#target;
+    const { token, signal = null } = this.#target;
     const headers = {
       ...(init.headers as Record<string, string>),
       ...(token === null ? {} : { authorization: `Bearer ${token}` }),
     };
     let response: Response;
     try {
-      response = await fetch(this.#target.url + path, { ...init, headers });
+      response = await fetch(this.#target.url + path, { ...init, headers, signal });
     } catch (error) {
       const cause = causeOf(error);
       const { url } = this.#target;

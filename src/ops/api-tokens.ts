@@ -11,8 +11,8 @@ import {
   type TokenChange,
   type TokenInfo,
   type TokenScope,
-  tokenScopes,
 } from '../api/cluster/token-types.ts';
+import { must } from '../base/assert.ts';
 import { isFatal, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
 import type { NodeId } from '../base/scalars.ts';
@@ -27,6 +27,7 @@ import type { NodeCalls } from '../rpc/node-calls.ts';
 import type { SysStore } from '../sys/sys-store.ts';
 import type { StoredToken } from '../sys/token-table.ts';
 import { tokenPollMs } from './limits.ts';
+import { signUpScopeOf, withTemplate } from './sign-up.ts';
 
 export interface ApiTokensOptions extends ServicePorts {
   readonly clusterId: string;
@@ -43,7 +44,12 @@ export interface ApiTokensOptions extends ServicePorts {
 const fileSchema = z.object({
   clusterId: z.string(),
   tokens: z.array(
-    z.object({ name: z.string(), scope: z.enum(tokenScopes), hash: z.string(), createTime: z.number() }),
+    z.object({
+      name: z.string(),
+      scope: z.enum(['read', 'operate']),
+      hash: z.string(),
+      createTime: z.number(),
+    }),
   ),
 });
 
@@ -53,12 +59,11 @@ export const hashToken = (token: string): string => createHash('sha256').update(
 /** False for an `http.token`, which only one server knows. */
 export const isNamedToken = (token: string): boolean => token.startsWith('obs_');
 
-const infoOf = ({ name, scope, createTime, hash }: StoredToken): TokenInfo => ({
-  name,
-  scope,
-  createTime,
-  ...expiryOf(hash),
-});
+function infoOf({ name, scope, createTime, hash }: StoredToken): TokenInfo {
+  const signUp = signUpScopeOf(withoutExpiry(hash));
+  const reach = signUp === undefined ? { scope } : { scope: signUp.scope, template: signUp.template };
+  return { name, ...reach, createTime, ...expiryOf(hash) };
+}
 
 export class ApiTokens {
   readonly #options: ApiTokensOptions;
@@ -113,13 +118,23 @@ export class ApiTokens {
   }
 
   /** The secret leaves this server only in the response. Throws OBS_API_TOKEN_EXISTS, OBS_API_TOKENS_FULL. */
-  async create(name: string, scope: TokenScope, expireTime?: number): Promise<CreatedToken> {
-    const token = `obs_${Buffer.from(this.#options.random.bytes(32)).toString('base64url')}`;
-    return { ...(await this.add(name, scope, withExpiry(hashToken(token), expireTime))), token };
+  async create(
+    name: string,
+    scope: TokenScope,
+    expireTime?: number,
+    template?: string,
+  ): Promise<CreatedToken> {
+    const { random } = this.#options;
+    const token = `obs_${Buffer.from(random.bytes(32)).toString('base64url')}`;
+    const [stored, hash] =
+      scope === 'sign-up'
+        ? (['read', withTemplate(hashToken(token), must(template, 'a template'), random)] as const)
+        : [scope, hashToken(token)];
+    return { ...(await this.add(name, stored, withExpiry(hash, expireTime))), token };
   }
 
   /** Accepts the token that has this hash. */
-  async add(name: string, scope: TokenScope, hash: string): Promise<TokenChange> {
+  async add(name: string, scope: StoredToken['scope'], hash: string): Promise<TokenChange> {
     const { store, clock } = this.#options;
     const stored = { name, scope, hash, createTime: clock.wall() };
     await store.addApiToken(stored);

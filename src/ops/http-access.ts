@@ -5,20 +5,21 @@
  * the cookie too, whatever their port.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import type { TokenScope } from '../api/cluster/token-types.ts';
+import type { TokenInfo, TokenScope } from '../api/cluster/token-types.ts';
+import type { SignUpRequest } from '../api/sign-up.ts';
 import { ObError } from '../base/errors.ts';
 import type { Clock } from '../platform/clock.ts';
-import type { StoredToken } from '../sys/token-table.ts';
 import { hashToken } from './api-tokens.ts';
 import { Sessions } from './dashboard/sessions.ts';
 import { sessionMs } from './limits.ts';
+import { signUpScopeOf } from './sign-up.ts';
 
 export interface HttpRequest {
   readonly method: string;
   readonly headers: IncomingHttpHeaders;
 }
 
-type Token = Pick<StoredToken, 'name' | 'scope' | 'hash'>;
+type Token = Pick<TokenInfo, 'name' | 'scope' | 'template'> & { readonly hash: string };
 
 export interface Credential {
   readonly kind: 'token' | 'session';
@@ -50,7 +51,7 @@ export class HttpAccess {
 
   /**
    * `needs` is the weakest acceptable kind of credential. Throws OBS_API_UNAUTHORIZED, OBS_API_FORBIDDEN,
-   * OBS_API_SCOPE.
+   * OBS_API_SCOPE, OBS_SIGN_UP_SCOPE.
    */
   check(request: HttpRequest, needs: Credential['kind'], scope: TokenScope = 'read'): Credential {
     const credential = this.credentialOf(request);
@@ -62,9 +63,9 @@ export class HttpAccess {
         });
       checkOrigin(request);
     }
-    if (scope === 'operate' && credential.token.scope !== 'operate')
-      throw new ObError('OBS_API_SCOPE', { name: credential.token.name });
-    return credential;
+    const { token } = credential;
+    if (token.scope === 'operate' || token.scope === scope) return credential;
+    throw token.scope === 'read' ? new ObError('OBS_API_SCOPE', { name: token.name }) : beyondSignUp(token);
   }
 
   /** The valid credential that a request carries, or null. */
@@ -104,7 +105,7 @@ export class HttpAccess {
   }
 
   #tokens(): readonly Token[] {
-    return [this.#own, ...this.#named()];
+    return [this.#own, ...this.#named().map(token => ({ ...token, ...signUpScopeOf(token.hash) }))];
   }
 
   /** Each token signs with a key of its own, so a new token with the same name does not revive a session. */
@@ -117,6 +118,18 @@ export class HttpAccess {
     this.#sessions.set(hash, sessions);
     return sessions;
   }
+}
+
+const beyondSignUp = ({ name, template }: Token): ObError =>
+  new ObError('OBS_SIGN_UP_SCOPE', { name, template });
+
+/**
+ * Any other template could be a customer. A tenant's root could change its role and where its log goes.
+ * Throws OBS_SIGN_UP_SCOPE.
+ */
+export function checkSignUp(token: Token, { template, rootPassword }: SignUpRequest): void {
+  if (token.scope === 'sign-up' && (template !== token.template || rootPassword !== undefined))
+    throw beyondSignUp(token);
 }
 
 /** Browsers send Origin with every POST. They do not let another origin read the response to a GET. */

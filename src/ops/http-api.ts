@@ -19,6 +19,7 @@ import { openApiDocument } from '../api/openapi.ts';
 import { isOperationName, operations, runOperation, type ServerOperations } from '../api/operations.ts';
 import { fleetOperations } from '../api/proxy/fleet-operations.ts';
 import { pairedSitesPath, pairedSitesRequestSchema } from '../api/proxy/proxy-access.ts';
+import type { SignUpRequest } from '../api/sign-up.ts';
 import { AssertionError } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
 import { messageOf, ObError } from '../base/errors.ts';
@@ -31,7 +32,7 @@ import type { ConfigServer } from './config-server/config-server.ts';
 import { addConfigServerRoutes } from './config-server/http-routes.ts';
 import type { Monitor } from './dashboard/monitor.ts';
 import { addDashboardRoutes } from './dashboard/routes.ts';
-import { HttpAccess, ownTokenName } from './http-access.ts';
+import { checkSignUp, HttpAccess, ownTokenName } from './http-access.ts';
 import { started } from './http-checks.ts';
 import { apiAliveMs, httpBodyBytesMax, httpHandshakeMs, httpRequestMs } from './limits.ts';
 import { addProbes, type ProbeBackend } from './probes.ts';
@@ -89,6 +90,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   OBS_API_LOGIN_EXPIRED: 401,
   OBS_API_FORBIDDEN: 403,
   OBS_API_SCOPE: 403,
+  OBS_SIGN_UP_SCOPE: 403,
   OBS_API_TOKEN_RESTRICTED: 403,
   OBS_SERVER_NO_SUCH_TENANT: 404,
   OBS_API_TOO_MANY_STREAMS: 429,
@@ -221,7 +223,9 @@ export class HttpApi {
       }
       const { changes } = operations[verb];
       const needs = !changes || sessionChanges.has(verb) ? 'session' : 'token';
-      const { kind, token } = this.#access.check(request, needs, changes ? 'operate' : 'read');
+      const isSignUp = verb === 'tenant-sign-up';
+      const scope = changes ? 'operate' : 'read';
+      const { kind, token } = this.#access.check(request, needs, isSignUp ? 'sign-up' : scope);
       const isRestricted = this.#options.restrictTokens === true && token.name !== ownTokenName;
       if (isRestricted && changes && !recoverableChanges.has(verb))
         throw new ObError('OBS_API_TOKEN_RESTRICTED', { name: token.name, verb });
@@ -232,6 +236,7 @@ export class HttpApi {
           .join('; ');
         return this.#refuse(reply, new ObError('OBS_API_ARGUMENTS', { verb, problems }), 400);
       }
+      if (isSignUp) checkSignUp(token, parsed.data as SignUpRequest);
       const lines = new PassThrough();
       const send = (line: object): void => {
         if (!lines.destroyed) lines.write(`${JSON.stringify(line, jsonValue)}\n`);

@@ -22,9 +22,10 @@ import type { ParameterName } from '../api/cluster/parameters.ts';
 import type { AutoFailoverOperations } from '../api/site/auto-failover-types.ts';
 import type { SiteOperations } from '../api/site/site-types.ts';
 import type { ReinstateOutcome } from '../api/site/rejoin-types.ts';
+import type { SignUpCalls, TemplateCopy } from '../api/sign-up.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
-import { withOrigin } from '../base/origin-mark.ts';
+import { hasOrigin, withOrigin } from '../base/origin-mark.ts';
 import { isTenantName } from '../base/tenant-name.ts';
 import { localityWaitMs } from '../cluster/limits.ts';
 import { parseLocality } from '../cluster/locality.ts';
@@ -49,6 +50,7 @@ export interface RootHandlersOptions {
   readonly site: () => SiteControl;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
+  readonly stageTemplate: SignUpCalls['stageTemplate'];
 }
 
 const placeOf = ({ locality, primaryZone, arbitration }: TenantPlacement): TenantPlace => ({
@@ -97,6 +99,39 @@ export class RootHandlers
     checkTenantName(name);
     await this.#root.tenants.clearName(name);
     await this.#copy(name, placeOf(options), { kind: 'adopt', ...upload, rootPassword }, progress, origin);
+  }
+
+  async createFromTemplate(
+    { name, template, origin, credentials }: TemplateCopy,
+    progress: Progress = () => {},
+  ): Promise<void> {
+    const { tenants, rootState } = this.#root;
+    const { load, random, pageBytes, stageTemplate } = this.#options;
+    checkTenantName(name);
+    checkTenantName(template);
+    await tenants.clearName(name);
+    const known = rootState.named(name);
+    if (known?.status === 'NORMAL' && hasOrigin(known.incarnation, origin)) return;
+    if (known?.status === 'NORMAL') throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
+    if (rootState.tenant(template).status !== 'NORMAL')
+      throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: template });
+    // Otherwise a caller that tries both sites could create a primary of this name at each.
+    if ((await tenants.roleOf(template)) !== 'PRIMARY')
+      throw new ObError('OBS_SIGN_UP_NOT_PRIMARY', { template });
+    await load?.admit('new tenants');
+    const stage = async (): Promise<CopyRequest> => ({
+      kind: 'adopt',
+      ...(await stageTemplate(template, credentials)),
+      rootPassword: credentials.rootPassword,
+    });
+    const incarnation = withOrigin(random.uuid(), origin);
+    await tenants
+      .copyTenant(name, incarnation, pageBytes, placeOf({}), stage, progress)
+      .catch((error: unknown) => {
+        // A concurrent call has taken the name. It may be this call's own repetition, which the next one sees.
+        if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
+        throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, error);
+      });
   }
 
   async createStandbyTenant(

@@ -63,6 +63,7 @@ import type { EventLog } from './events/event-log.ts';
 import { LargeResults, resultOf } from './large-results.ts';
 import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
 import type { ServerConditions } from './server-conditions.ts';
+import { planSignUp } from './sign-up.ts';
 
 export interface LocalOperations extends LeaderOperations, LocalTenants {
   readonly whileAwake: WhileAwake;
@@ -257,8 +258,8 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#options.tokens.list();
   }
 
-  createToken(name: string, scope: TokenScope, validMs?: number): Promise<CreatedToken> {
-    return this.#options.tokens.create(name, scope, this.#expireTime(validMs));
+  createToken(name: string, scope: TokenScope, validMs?: number, template?: string): Promise<CreatedToken> {
+    return this.#options.tokens.create(name, scope, this.#expireTime(validMs), template);
   }
 
   async revokeToken(name: string): Promise<TokenChange> {
@@ -282,6 +283,12 @@ export class Router extends Forwarder implements ServerOperations {
     await this.#call('storeTenantToken', tenant, { ...info, name }, secret);
     return { tenant, ...info, ...expiryOf(name), token: tenantTokenText({ tenant, name, secret }) };
   }
+
+  readonly signUp: ServerOperations['signUp'] = async (request, progress) => {
+    const { copy, token } = planSignUp(request, this.#options.random);
+    await this.#call('createFromTemplate', copy, progress);
+    return { tenant: request.name, token };
+  };
 
   #expireTime(validMs: number | undefined): number | undefined {
     return validMs === undefined ? undefined : this.#options.clock.wall() + validMs * 1_000;
@@ -346,6 +353,7 @@ export class Router extends Forwarder implements ServerOperations {
     return this.#call('openTenant', name);
   }
 
+  readonly stageTemplate: InternalCalls['stageTemplate'] = (...all) => this.#call('stageTemplate', ...all);
   readonly memberCommand: InternalCalls['memberCommand'] = (...all) => this.#call('memberCommand', ...all);
   readonly memberStandbys: InternalCalls['memberStandbys'] = (...all) => this.#call('memberStandbys', ...all);
 

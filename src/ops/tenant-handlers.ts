@@ -61,6 +61,7 @@ import { refuseUnfinished } from '../role/transition.ts';
 import { parseArchiveDest } from '../sys/archive-dest.ts';
 import type { StoredArchiveDest } from '../sys/sys-store.ts';
 import { listTenantArchive, purgeTenantArchive, verifyTenantArchive } from './archive-maintenance.ts';
+import type { SignUpCalls } from '../api/sign-up.ts';
 import type { LocalOperations } from './router.ts';
 import { backUpTenant } from './tenant-backup.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
@@ -83,6 +84,7 @@ interface ColumnstorePort {
 export interface TenantHandlersOptions {
   readonly columnstores?: ColumnstorePort | null;
   readonly tokens?: TenantTokenStore;
+  readonly stageTemplate: SignUpCalls['stageTemplate'];
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
 }
@@ -91,6 +93,7 @@ const silent: Progress = () => {};
 
 export class TenantHandlers implements LocalOperations {
   readonly whileAwake: WhileAwake;
+  readonly stageTemplate: SignUpCalls['stageTemplate'];
   readonly verifier: Verifier;
   readonly restoreTests: RestoreTests;
   readonly drills: Drills;
@@ -104,6 +107,7 @@ export class TenantHandlers implements LocalOperations {
 
   constructor(options: TenantHandlersOptions) {
     this.whileAwake = wakeGate(options.host, options.registry);
+    this.stageTemplate = options.stageTemplate;
     this.verifier = new Verifier(options.host);
     this.#host = options.host;
     this.#registry = options.registry;

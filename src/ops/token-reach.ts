@@ -8,6 +8,7 @@ export const recoverableChanges: ReadonlySet<OperationName> = new Set<OperationN
   // Tenants and their data. A rewind undoes what a script has deleted.
   'tenant-create',
   'tenant-adopt',
+  'tenant-sign-up',
   'tenant-undrop',
   'tenant-sql',
   'tenant-rewind',

@@ -35,7 +35,7 @@ export interface StoredUser extends Credentials {
 /** The user that exists in every tenant, holds everything and cannot be dropped. */
 export const rootUser = 'root';
 
-const createTable = `CREATE TABLE IF NOT EXISTS __obs_user (
+export const createUserTable = `CREATE TABLE IF NOT EXISTS __obs_user (
   name TEXT NOT NULL PRIMARY KEY,
   native_hash BLOB NOT NULL,
   sha2_hash BLOB NOT NULL,
@@ -50,7 +50,7 @@ const createTable = `CREATE TABLE IF NOT EXISTS __obs_user (
 export const selectUsers = `SELECT name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key, scram_server_key,
   privileges, locked FROM __obs_user`;
 
-const upsertUser = `INSERT INTO __obs_user (name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key,
+export const upsertUser = `INSERT INTO __obs_user (name, native_hash, sha2_hash, scram_salt, scram_iterations, scram_stored_key,
   scram_server_key, privileges, locked) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
   ON CONFLICT (name) DO UPDATE SET native_hash = excluded.native_hash, sha2_hash = excluded.sha2_hash,
   scram_salt = excluded.scram_salt, scram_iterations = excluded.scram_iterations,
@@ -73,6 +73,13 @@ export async function credentialsOf(password: string, random: Random): Promise<C
   };
 }
 
+export const rootWith = (credentials: Credentials): StoredUser => ({
+  ...credentials,
+  name: rootUser,
+  privileges: new Set(['ALL']),
+  locked: false,
+});
+
 /**
  * Makes the user table and root, who holds everything. Part of creating a tenant; repeating it changes
  * nothing. The session must be internal and outside a transaction.
@@ -85,19 +92,14 @@ export async function createInitialUsers(
 ): Promise<void> {
   const credentials = await credentialsOf(rootPassword, random);
   await inWriteTransaction(session, async () => {
-    await run(session, createTable, []);
+    await run(session, createUserTable, []);
     if ((await findUser(session, rootUser)) !== undefined) return;
     // In the same commit, so that no copy of a new tenant can be taken for one of an earlier release.
     await initializeWholeDoubles(session, 'real');
     // The command stores the dialect before it uploads a file, but other callers of the API do not.
     if (isAdopted && !(await hasTable(session, '__obs_dialect')))
       for (const sql of storeDialectSql('sqlite')) await run(session, sql, []);
-    await storeUser(session, {
-      ...credentials,
-      name: rootUser,
-      privileges: new Set(['ALL']),
-      locked: false,
-    });
+    await storeUser(session, rootWith(credentials));
   });
 }
 
@@ -129,18 +131,21 @@ export async function storeUser(session: EngineSession, user: StoredUser): Promi
   if (Number(count?.[0] ?? 0) >= usersMax) {
     throw new ObError('OBS_SQL_USER_INVALID', { what: `a tenant can have at most ${usersMax} users` });
   }
-  await run(session, upsertUser, [
-    user.name,
-    user.nativeHash,
-    user.sha2Hash,
-    user.scram.salt,
-    user.scram.iterations,
-    user.scram.storedKey,
-    user.scram.serverKey,
-    privilegesText(user.privileges),
-    user.locked ? 1 : 0,
-  ]);
+  await run(session, upsertUser, rowOfUser(user));
 }
+
+/** The parameters of `upsertUser`. */
+export const rowOfUser = (user: StoredUser): Cell[] => [
+  user.name,
+  user.nativeHash,
+  user.sha2Hash,
+  user.scram.salt,
+  user.scram.iterations,
+  user.scram.storedKey,
+  user.scram.serverKey,
+  privilegesText(user.privileges),
+  user.locked ? 1 : 0,
+];
 
 export async function removeUser(session: EngineSession, name: string): Promise<void> {
   await run(session, 'DELETE FROM __obs_user WHERE name = ?', [name]);

@@ -8,6 +8,8 @@ interface HiddenTable {
   readonly rewind: 'present' | 'past';
   /** Whether the file of `tenant export` has the table, and a tenant that adopts such a file. */
   readonly export: 'kept' | 'removed';
+  /** Whether a tenant that is made from this one as its template has the table. */
+  readonly template: 'kept' | 'removed';
   /**
    * Standbys and restores copy pages, so they have every table as it was. A site that is restored to an
    * earlier time then rewrites the `renewed` ones (`server/restored-users.ts`).
@@ -16,16 +18,21 @@ interface HiddenTable {
 }
 
 /** A revoked credential must stay revoked. */
-const credentials: HiddenTable = { rewind: 'present', export: 'removed', copy: 'renewed' };
+const credentials: HiddenTable = {
+  rewind: 'present',
+  export: 'removed',
+  template: 'removed',
+  copy: 'renewed',
+};
 /** A setting of the tenant, or a record of something that a client or an operator has been told. */
-const ofTheTenant: HiddenTable = { rewind: 'present', export: 'removed', copy: 'kept' };
+const ofTheTenant: HiddenTable = { rewind: 'present', export: 'removed', template: 'kept', copy: 'kept' };
 /** It describes the schema or the rows, so it goes back with them. */
-const ofTheData: HiddenTable = { rewind: 'past', export: 'removed', copy: 'kept' };
+const ofTheData: HiddenTable = { rewind: 'past', export: 'removed', template: 'kept', copy: 'kept' };
 
 export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_user: credentials,
   __obs_user_origin: credentials,
-  __obs_request: ofTheTenant,
+  __obs_request: { ...ofTheTenant, template: 'removed' },
   __obs_counter: ofTheTenant,
   __obs_size_limit: ofTheTenant,
   __obs_dialect: ofTheTenant,
@@ -34,11 +41,11 @@ export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_refuse_differences: ofTheTenant,
   // A tenant that is made from an export must not apply its migrations again.
   __obs_migration: { ...ofTheData, export: 'kept' },
-  __obs_rewind: ofTheData,
+  __obs_rewind: { ...ofTheData, template: 'removed' },
   __obs_database: ofTheData,
   __obs_collation: ofTheData,
   __obs_whole_doubles: ofTheData,
   __obs_family: ofTheData,
   // Only the temporary copy of a drill has it.
-  __obs_drill: ofTheData,
+  __obs_drill: { ...ofTheData, template: 'removed' },
 };

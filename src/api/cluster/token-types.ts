@@ -1,12 +1,17 @@
 /** Named API tokens, as the operations report them. */
 
-/** `read`: metrics, the dashboard's data and operations that change nothing. `operate`: everything. */
-export const tokenScopes = ['read', 'operate'] as const;
+/**
+ * `read`: metrics, the dashboard's data and operations that change nothing. `operate`: everything. `sign-up`:
+ * only the creation of tenants from one template.
+ */
+export const tokenScopes = ['read', 'operate', 'sign-up'] as const;
 export type TokenScope = (typeof tokenScopes)[number];
 
 export interface TokenInfo {
   readonly name: string;
   readonly scope: TokenScope;
+  /** With the scope `sign-up`: the only tenant that the token may copy. */
+  readonly template?: string;
   /** Microseconds since 1970. */
   readonly createTime: number;
   /** In microseconds since 1970. Absent if the token does not expire. */

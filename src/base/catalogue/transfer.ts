@@ -31,6 +31,25 @@ export const transferErrors = {
     message: 'the upload of the database failed: {why}',
     hint: 'No tenant was created. Check the free disk space of the server, then run the command again.',
   },
+  OBS_ADOPT_REPLICAS: {
+    kind: 'unavailable',
+    message: "tenant '{tenant}' did not get its replicas: {why}",
+    hint: 'No tenant was created. Try again: a majority of the servers is enough. To check them, run obstandby cluster status.',
+  },
+  OBS_SIGN_UP_BUSY: {
+    kind: 'unavailable',
+    message: 'the server is already copying {max} databases',
+    hint: 'No tenant was created. Try again shortly.',
+  },
+  OBS_SIGN_UP_NOT_PRIMARY: {
+    kind: 'unavailable',
+    message: "template '{template}' is not a primary at this site",
+    hint: "No tenant was created. Sign up at the site of the template's primary. If that site is lost, fail over first.",
+  },
+  OBS_SIGN_UP_SCOPE: {
+    message: "token '{name}' can only sign up tenants from template '{template}', without a root password",
+    hint: 'Nothing was changed. For anything else, use a token with the scope read or operate. If OBSTANDBY_PASSWORD is set, unset it.',
+  },
   OBS_EXPORT_FAILED: {
     message: 'cannot export to {path}: {why}',
     hint: 'No file was written, and an export never replaces one. Check the path and the free disk space, then run the command again.',

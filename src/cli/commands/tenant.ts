@@ -1,4 +1,5 @@
 /** `obstandby tenant create|alter|jobs|transfer-leader|list|open|checkpoint`: manages tenants. */
+import { randomUUID } from 'node:crypto';
 import { Option } from 'commander';
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
 import { isWildcardHost, parseAddress } from '../../base/address.ts';
@@ -8,11 +9,18 @@ import { bytesText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { withSelection } from '../batch/batch.ts';
 import type { CliCommand } from '../cli-command.ts';
-import { type CommonOptions, nullOnObError, passwordFrom, withTarget } from '../command.ts';
+import {
+  type CommandContext,
+  type CommonOptions,
+  nullOnObError,
+  passwordFrom,
+  withTarget,
+} from '../command.ts';
 import { onEachTenant } from '../batch/each-tenant.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import { table } from '../output.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
+import { readSecretFile } from '../options/target.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 import { addTenantMigrations } from './tenant-migrations.ts';
@@ -21,6 +29,8 @@ import { addRemoval, listDropped } from './tenant-removal.ts';
 interface CreateOptions extends CommonOptions, TenantPlacement {
   readonly ifNotExists?: boolean;
   readonly pageBytes?: string;
+  readonly template?: string;
+  readonly secretFile?: string;
   readonly fromSqlite?: string;
   readonly dialect?: 'mysql' | 'sqlite';
   readonly autoVacuum?: boolean;
@@ -44,6 +54,21 @@ async function connectText(api: ApiClient, name: string, hasPassword: boolean): 
     : `${connect}\nNEXT: root has no password, so anyone on the server's machine can log in, and nobody elsewhere. To set one: ALTER USER root IDENTIFIED BY '…'`;
 }
 
+async function signUp(
+  { api, output }: CommandContext,
+  name: string,
+  template: string,
+  options: CreateOptions,
+): Promise<number> {
+  const { secretFile } = options;
+  const secret = secretFile === undefined ? randomUUID() : readSecretFile('--secret-file', secretFile).trim();
+  const rootPassword = passwordFrom(options) || undefined;
+  const made = await api.call('tenant-sign-up', { name, template, secret, rootPassword });
+  output.note(`Tenant ${name} is ready. Its token for libSQL clients:`);
+  output.result({ ok: true, ...made }, made.token);
+  return exitCodes.done;
+}
+
 export function addTenant(program: CliCommand): void {
   const tenant = program.command('tenant').description('Create and manage tenants');
 
@@ -61,6 +86,25 @@ export function addTenant(program: CliCommand): void {
         'mysql',
       ]),
     )
+    .addOption(
+      new Option(
+        '--template <tenant>',
+        'copy this tenant without its users and tokens, and print a token for the copy',
+      ).conflicts([
+        'fromSqlite',
+        'ifNotExists',
+        'pageBytes',
+        'autoVacuum',
+        'collation',
+        'locality',
+        'primaryZone',
+        'arbitration',
+      ]),
+    )
+    .option(
+      '--secret-file <file>',
+      'with --template: a file with a random secret; repeating the command with it prints the same token',
+    )
     .option('--if-not-exists', 'succeed if the tenant already exists')
     .option('--page-bytes <n>', 'SQLite page size: a power of two from 512 to 65536')
     .option('--auto-vacuum', 'shrink the database file on each commit that frees pages')
@@ -75,13 +119,15 @@ export function addTenant(program: CliCommand): void {
       "file containing the password of the tenant's root user (default: $OBSTANDBY_PASSWORD)",
     )
     .option('--arbitration', 'use the arbitration service; requires exactly 2 or 4 full replicas')
-    .description('Create a primary tenant, empty or from a SQLite database')
+    .description('Create a primary tenant, empty, from a SQLite database or from a template')
     .addHelpText(
       'after',
-      "\nExamples:\n  OBSTANDBY_PASSWORD=s3cret obstandby tenant create orders --config site-a.yaml\n  obstandby tenant create orders --locality 'F@zone1,F@zone2,F@zone3' --primary-zone zone1 --config server-1.yaml",
+      "\nExamples:\n  OBSTANDBY_PASSWORD=s3cret obstandby tenant create orders --config site-a.yaml\n  obstandby tenant create acme --template starter > acme.token\n  obstandby tenant create orders --locality 'F@zone1,F@zone2,F@zone3' --primary-zone zone1 --config server-1.yaml",
     )
     .hook('preAction', command => {
-      const { fromSqlite, dialect } = command.opts<CreateOptions>();
+      const { fromSqlite, dialect, template, secretFile } = command.opts<CreateOptions>();
+      if (secretFile !== undefined && template === undefined)
+        command.error('error: --secret-file requires --template');
       if (fromSqlite !== undefined) return;
       if (command.args.length === 0) command.error("error: missing required argument 'name'");
       if (dialect !== undefined)
@@ -93,6 +139,7 @@ export function addTenant(program: CliCommand): void {
       if (options.fromSqlite !== undefined)
         return adoptFiles({ api, output }, given, options.fromSqlite, options);
       const name = must(given, 'a name');
+      if (options.template !== undefined) return signUp({ api, output }, name, options.template, options);
       const rootPassword = passwordFrom(options);
       await api.call('tenant-create', {
         name,

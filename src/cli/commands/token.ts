@@ -1,6 +1,6 @@
 /** `obstandby token create|list|revoke`: manages a cluster's named API tokens and its tenants' tokens. */
 import { Option } from 'commander';
-import { type TokenScope, tokenScopes } from '../../api/cluster/token-types.ts';
+import { type TokenInfo, type TokenScope, tokenScopes } from '../../api/cluster/token-types.ts';
 import type { CopiesRevocation } from '../../api/site/catalogue-types.ts';
 import { isObError } from '../../base/errors.ts';
 import { countText } from '../../base/quantities.ts';
@@ -14,12 +14,16 @@ import { durationMs } from '../options/times.ts';
 
 interface CreateOptions extends TenantOptions {
   readonly scope: TokenScope;
+  readonly template?: string;
   readonly readOnly?: boolean;
   readonly valid?: string;
 }
 
 const expiryText = ({ expireTime }: { readonly expireTime?: number }, before = ''): string =>
   expireTime === undefined ? '' : before + timeText(expireTime);
+
+const scopeText = ({ scope, template }: TokenInfo): string =>
+  template === undefined ? scope : `${scope} (template ${template})`;
 
 export function addToken(program: CliCommand): void {
   const token = program
@@ -32,15 +36,25 @@ export function addToken(program: CliCommand): void {
       'Create a token for the API of all servers, or for libSQL clients of a tenant, and print it once',
     )
     .addOption(
-      new Option('--scope <scope>', 'read: metrics and status; operate: everything')
+      new Option(
+        '--scope <scope>',
+        'read: metrics and status; operate: everything; sign-up: only create tenants from --template',
+      )
         .choices(tokenScopes)
         .default('read')
         .conflicts(['tenant', 'allTenants']),
+    )
+    .addOption(
+      new Option('--template <tenant>', 'the only tenant that a sign-up token may copy').conflicts([
+        'tenant',
+        'allTenants',
+      ]),
     )
     .option('--read-only', "a tenant's token cannot write")
     .option('--valid <time>', 'how long it can be used, such as 90d (default: until it is revoked)')
     .examples(
       'token create prometheus --scope read --config site-a.yaml > prometheus.token',
+      'token create backend --scope sign-up --template starter',
       'token create app --tenant shop --config site-a.yaml',
       'token create app --all-tenants --config site-a.yaml > tokens.tsv',
     )
@@ -53,9 +67,12 @@ export function addToken(program: CliCommand): void {
       });
       if (code !== undefined) return code;
       if (readOnly) throw usageError('--read-only needs --tenant or --all-tenants');
-      const created = await api.call('token-create', { name, scope: options.scope, ...validity });
+      const { scope, template } = options;
+      if ((scope === 'sign-up') !== (template !== undefined))
+        throw usageError('specify --scope sign-up and --template together');
+      const created = await api.call('token-create', { name, scope, template, ...validity });
       output.note(
-        `Created token '${name}' with scope ${created.scope}${expiryText(created, ', valid until ')}. It cannot be shown again.`,
+        `Created token '${name}' with scope ${scopeText(created)}${expiryText(created, ', valid until ')}. It cannot be shown again.`,
       );
       if (created.unconfirmed.length > 0)
         output.note(`Servers that may not accept it yet: ${created.unconfirmed.join(', ')}`);
@@ -75,7 +92,12 @@ export function addToken(program: CliCommand): void {
       );
       if (code !== undefined) return code;
       const tokens = await api.call('token-list', {});
-      const rows = tokens.map(each => [each.name, each.scope, timeText(each.createTime), expiryText(each)]);
+      const rows = tokens.map(each => [
+        each.name,
+        scopeText(each),
+        timeText(each.createTime),
+        expiryText(each),
+      ]);
       const none = 'There are no named tokens. To create one: obstandby token create NAME';
       output.result(
         { ok: true, tokens },

@@ -3,6 +3,7 @@ export { isObError, ObError } from '../../base/errors.ts';
 export { type Client, connect, type TransactionOptions } from './client.ts';
 export type { Row, Value } from './link.ts';
 export type { CallOptions, ClientOptions, DirectOptions, ProxyOptions, ReadOptions } from './options.ts';
+export { type SignedUp, type SignUpOptions, signUp } from './sign-up.ts';
 export type { Table } from './table.ts';
 export type { Cell, Condition, GetOptions, ScanOptions, TableRow } from './table-reads.ts';
 export type { Bytes, FamilyOptions } from './table-schema.ts';

@@ -60,10 +60,12 @@ export interface ReadOptions extends CallOptions {
   readonly readYourWrites?: boolean | undefined;
 }
 
-const milliseconds = z.int().min(1).max(timeoutMsMax);
+export const milliseconds = z.int().min(1).max(timeoutMsMax);
 const url = z.url({ protocol: /^https?$/ }).transform(text => text.replace(/\/+$/, ''));
 const address = z.string().refine(text => parseAddress(text) !== undefined, 'expected host:port');
 const name = z.string().regex(/^[^@#]+$/, 'expected a name without @ or #');
+
+export const sitesSchema = z.array(z.strictObject({ urls: z.array(url).min(1), token: z.string().min(1) }));
 
 const settingsSchema = z
   .strictObject({
@@ -81,7 +83,7 @@ const settingsSchema = z
       .array(z.string().regex(/^\s*set\s(?!.*autocommit)/is, 'expected a SET statement, and no autocommit'))
       .default([]),
     onWarning: z.custom<CommonOptions['onWarning']>(value => typeof value === 'function').optional(),
-    sites: z.array(z.strictObject({ urls: z.array(url).min(1), token: z.string().min(1) })).default([]),
+    sites: sitesSchema.default([]),
     cacheFile: z.string().min(1).optional(),
     readZones: z.array(z.string()).default([]),
     proxies: z.array(address).default([]),
@@ -92,8 +94,11 @@ export type Settings = z.output<typeof settingsSchema>;
 
 export const invalidArgument = (what: string): ObError => new ObError('OBS_CLIENT_ARGUMENT', { what });
 
-export function settingsOf(options: ClientOptions): Settings {
-  const parsed = settingsSchema.safeParse(options);
+export const settingsOf = (options: ClientOptions): Settings => checked(settingsSchema, options);
+
+/** Throws OBS_CLIENT_ARGUMENT. */
+export function checked<Schema extends z.ZodType>(schema: Schema, options: unknown): z.output<Schema> {
+  const parsed = schema.safeParse(options);
   if (parsed.success) return parsed.data;
   const issues = parsed.error.issues.map(({ path, message }) => `${path.join('.') || 'options'}: ${message}`);
   throw invalidArgument(issues.join('; '));

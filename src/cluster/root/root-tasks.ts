@@ -48,12 +48,14 @@ export class RootTasks {
   run(jobs: readonly RootJob[]): void {
     const { rootState } = this.#options;
     if (!rootState.heardFromAll()) return;
-    for (const job of jobs) {
-      if (job.status !== 'INPROGRESS' || this.#drivers.has(job.id) || this.#stopped) continue;
-      // A partly created or partly dropped tenant is removed as a whole instead.
-      if (rootState.withId(job.tenantId)?.status !== 'NORMAL') continue;
-      this.#drivers.set(job.id, this.#drive(job));
-    }
+    // A partly created or partly dropped tenant is removed as a whole instead.
+    for (const job of jobs) if (rootState.withId(job.tenantId)?.status === 'NORMAL') this.start(job);
+  }
+
+  /** Also starts the task of a tenant that this leader is creating. Call when all servers are known. */
+  start(job: RootJob): void {
+    if (job.status !== 'INPROGRESS' || this.#drivers.has(job.id) || this.#stopped) return;
+    this.#drivers.set(job.id, this.#drive(job));
   }
 
   /** Call when the task's target has changed. */

@@ -117,19 +117,29 @@ export class RootTenants {
     await this.#context.attempt({ tenant: name }, () => transferLeader(this.#context, tenant, to));
   }
 
-  /** One server copies a standby, restored or adopted tenant, and a task then brings it to its locality. */
+  /**
+   * One server copies a standby, restored or adopted tenant, and a task then brings it to its locality. That
+   * task does nothing while a zone lacks a server, so an adopted tenant then first gets the replicas that are
+   * possible, which must be a majority. A `request` that is a function is called once the name is reserved,
+   * and its tenant always has those replicas before it is published.
+   */
   async copyTenant(
     name: string,
     incarnation: string,
     pageBytes: number,
     place: TenantPlace,
-    request: CopyRequest,
+    given: CopyRequest | (() => Promise<CopyRequest>),
     progress: Progress,
   ): Promise<void> {
     const { options, rootState } = this.#context;
     const createTime = options.clock.wall();
     await this.#make({ name, incarnation, createTime, pageBytes }, place, async (record, whole) => {
-      const chosen = placeReplicas(parseLocality(whole.locality), rootState.seenServers(null), []);
+      const isDeferred = typeof given === 'function';
+      const wanted = parseLocality(whole.locality);
+      const possible =
+        isDeferred || given.kind === 'adopt' ? reachable(wanted, rootState.seenServers(null)) : wanted;
+      const chosen = placeReplicas(possible, rootState.seenServers(null), []);
+      const request = isDeferred ? await given() : given;
       const [first] = rootState
         .seenServers(null)
         .filter(({ node }) =>
@@ -156,8 +166,29 @@ export class RootTenants {
         timeoutMs: routedVerbMs,
         onProgress,
       });
-      return parseBody(copyResultSchema, await copying.finally(() => this.copies.delete(name)));
+      const made = parseBody(copyResultSchema, await copying.finally(() => this.copies.delete(name)));
+      if (isDeferred || localityText(possible) !== whole.locality)
+        await this.#replicateUnpublished({ ...record, ...made }, possible);
+      return made;
     });
+  }
+
+  /** Throws OBS_ADOPT_REPLICAS if a server is lost meanwhile, or on timeout. */
+  async #replicateUnpublished(tenant: StoredTenant, locality: Locality): Promise<void> {
+    const { options, rootState, tasks } = this.#context;
+    const job = await options.store.alterLocality(tenant, localityText(locality), options.clock.wall());
+    if (job === null) return;
+    // The new replicas take their page size from the row.
+    await options.tenants.updateTenant(tenant.id, tenant);
+    await rootState.refreshTenant(tenant.id);
+    tasks.start(job);
+    const isDone = (): boolean => rootState.runningJob(tenant.id) === undefined;
+    const hasServers = (): boolean =>
+      localityText(placeable(locality, rootState.seenServers(null))) === job.target;
+    await this.#context.until(localityWaitMs, () => isDone() || !hasServers());
+    if (isDone()) return;
+    const why = hasServers() ? 'copying them took too long' : 'a server has become unavailable';
+    throw new ObError('OBS_ADOPT_REPLICAS', { tenant: tenant.name, why });
   }
 
   /** Makes a tenant follow its primary, through a replacement if its log has diverged. May be repeated. */
@@ -501,14 +532,19 @@ const replacementName = ({ id }: StoredTenant): string => `~reinstate-${id}`;
 
 const fullReplicas = (locality: string): number => countOf(parseLocality(locality), 'F');
 
-/** The part of a locality that reachable servers can host now, or all of it if that part is no F majority. */
-function reachable(locality: Locality, servers: readonly PlacementServer[]): Locality {
+/** The part of a locality that reachable servers can host now. */
+function placeable(locality: Locality, servers: readonly PlacementServer[]): Locality {
   const free = new Map<string, number>();
   for (const { zone, takes, keeps } of servers) if (takes && keeps) free.set(zone, (free.get(zone) ?? 0) + 1);
-  const now = locality.flatMap(({ type, count, zone }) => {
+  return locality.flatMap(({ type, count, zone }) => {
     const here = Math.min(count, free.get(zone) ?? 0);
     free.set(zone, (free.get(zone) ?? 0) - here);
     return here === 0 ? [] : [{ type, count: here, zone }];
   });
+}
+
+/** The part of a locality that reachable servers can host now, or all of it if that part is no F majority. */
+function reachable(locality: Locality, servers: readonly PlacementServer[]): Locality {
+  const now = placeable(locality, servers);
   return countOf(now, 'F') > countOf(locality, 'F') / 2 ? now : locality;
 }

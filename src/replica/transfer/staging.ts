@@ -2,9 +2,9 @@
  * The temporary files of adoptions and exports, in `transfers/` of the data directory. An upload arrives in
  * consecutive chunks and is deleted if its client stops sending. A restart deletes everything.
  */
-import { appendFile, mkdir, rm } from 'node:fs/promises';
+import { appendFile, mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ObError } from '../../base/errors.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import type { Timer } from '../../platform/clock.ts';
 import { codeOf } from '../../platform/disk.ts';
 import type { TenantHost } from '../host.ts';
@@ -12,7 +12,7 @@ import { exportReserveBytes, exportsMax, scratchReserveBytes, uploadIdleMs, uplo
 
 interface Upload {
   readonly path: string;
-  readonly bytes: number;
+  bytes: number;
   received: number;
   expiry: Timer;
 }
@@ -66,6 +66,24 @@ export class Staging {
     const id = random.uuid();
     this.#uploads.set(id, { path: await this.#newPath(), bytes, received: 0, expiry: this.#expiry(id) });
     return { id, node: self };
+  }
+
+  /** Makes an upload of the file that `write` creates, which has about `bytes`. Throws OBS_SIGN_UP_BUSY. */
+  async stage(bytes: number, write: (path: string) => Promise<void>): ReturnType<Staging['beginUpload']> {
+    if (this.#uploads.size >= uploadsMax) throw new ObError('OBS_SIGN_UP_BUSY', { max: uploadsMax });
+    const { id, node } = await this.beginUpload(bytes);
+    const upload = this.#find(id);
+    upload.expiry.cancel();
+    try {
+      await write(upload.path);
+      upload.received = (await stat(upload.path)).size;
+    } catch (error) {
+      await this.#discard(id);
+      throw error instanceof ObError ? error : failed(codeOf(error) ?? messageOf(error));
+    }
+    upload.bytes = upload.received;
+    upload.expiry = this.#expiry(id);
+    return { id, node };
   }
 
   /** Throws OBS_ADOPT_UPLOAD. */

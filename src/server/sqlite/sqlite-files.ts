@@ -70,7 +70,7 @@ export function prepareCopy(source: string, path: string, dialect: DialectName):
     requoteStrings(path);
     return withDatabase(path, database => {
       // A tenant's own file brings its users with it; the new tenant gets its own.
-      dropServerTables(database);
+      dropServerTables(database, 'export');
       rewriteSchema(database, withCollated);
       const found = checkSchema(database, source);
       mustBeIntact(database);
@@ -87,12 +87,13 @@ export function prepareCopy(source: string, path: string, dialect: DialectName):
 export function finishExport(path: string): void {
   withDatabase(path, database => {
     database.pragma('journal_mode = DELETE');
-    if (dropServerTables(database) === 0) throw new Error('the tenant did not exist yet at that time');
+    if (dropServerTables(database, 'export') === 0)
+      throw new Error('the tenant did not exist yet at that time');
     rewriteSchema(database, withoutCollated);
   });
 }
 
-function withDatabase<Result>(path: string, use: (database: Database.Database) => Result): Result {
+export function withDatabase<Result>(path: string, use: (database: Database.Database) => Result): Result {
   const database = new Database(path);
   try {
     database.pragma('synchronous = OFF');
@@ -126,13 +127,13 @@ function mustBeIntact(database: Database.Database): void {
 }
 
 /** Returns how many it dropped. Their pages are overwritten, because they hold password verifiers. */
-function dropServerTables(database: Database.Database): number {
+export function dropServerTables(database: Database.Database, use: 'export' | 'template'): number {
   database.pragma('secure_delete = ON');
   const names = database
     .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")
     .pluck()
     .all()
-    .filter(name => hiddenTables[name]?.export !== 'kept');
+    .filter(name => hiddenTables[name]?.[use] !== 'kept');
   for (const name of names) database.exec(`DROP TABLE ${doubleQuoted(name)}`);
   return names.length;
 }

@@ -103,7 +103,11 @@ export class ClusterComponents {
       local: options.local,
       root: () =>
         Object.assign(
-          new RootHandlers(this.node.root(), { ...options, scheduler: () => this.jobs.scheduler() }),
+          new RootHandlers(this.node.root(), {
+            ...options,
+            scheduler: () => this.jobs.scheduler(),
+            stageTemplate: this.operations.stageTemplate,
+          }),
           { ...this.fleets.operations, ...options.site().catalogue.operations },
           options.groups().operations,
         ),

@@ -79,6 +79,7 @@ import { ServerSettings } from '../config/shared-settings.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
 import { BindingRecorder } from '../inherited-binding.ts';
 import { watchForReplacement } from '../survivor/replacement-watch.ts';
+import { templateStager } from '../sqlite/template-copy.ts';
 
 export interface TenantComponentsOptions {
   readonly config: ServerConfig;
@@ -219,7 +220,8 @@ export class TenantComponents {
         settings: config.columnstore,
       });
     this.columnstores = columnstores;
-    this.local = new TenantHandlers({ host, registry, tokens: tenantTokens, columnstores });
+    const stageTemplate = templateStager(host, registry, staging);
+    this.local = new TenantHandlers({ host, registry, tokens: tenantTokens, columnstores, stageTemplate });
     this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.topology });
     this.tokens = new ApiTokens({
       ...this.host,

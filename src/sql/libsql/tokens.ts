@@ -10,7 +10,7 @@ import type { Random } from '../../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../../tenant/engine.ts';
 import { withInternalSession, writeInternally } from '../internal-session.ts';
 import { holds, type PrivilegeSet } from '../privileges.ts';
-import { credentialsOf, removeUser, storeUser, usersWithPrefix } from '../users.ts';
+import { credentialsOf, removeUser, type StoredUser, storeUser, usersWithPrefix } from '../users.ts';
 
 interface Tenant {
   readonly name: string;
@@ -39,6 +39,22 @@ async function findToken(session: EngineSession, name: string): Promise<string |
   return (await usersWithPrefix(session, user)).find(each => withoutExpiry(each.name) === user)?.name;
 }
 
+export async function tokenUser(
+  { name, readOnly }: TenantTokenInfo,
+  secret: string,
+  random: Random,
+): Promise<StoredUser> {
+  const privileges: PrivilegeSet = new Set(
+    readOnly ? ['SELECT'] : ['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'DDL'],
+  );
+  return {
+    ...(await credentialsOf(secret, random)),
+    name: tokenUserPrefix + name,
+    privileges,
+    locked: false,
+  };
+}
+
 export const tenantTokens = {
   async list({ engine }: Tenant): Promise<TenantTokenInfo[]> {
     const users = await withInternalSession(engine, {}, session => usersWithPrefix(session, tokenUserPrefix));
@@ -50,21 +66,13 @@ export const tenantTokens = {
   },
 
   /** Throws OBS_LIBSQL_TOKEN_EXISTS. */
-  async store(
-    tenant: Tenant,
-    { name, readOnly }: TenantTokenInfo,
-    secret: string,
-    random: Random,
-  ): Promise<void> {
-    const user = tokenUserPrefix + name;
-    const credentials = await credentialsOf(secret, random);
-    const privileges: PrivilegeSet = new Set(
-      readOnly ? ['SELECT'] : ['SELECT', 'INSERT', 'UPDATE', 'DELETE', 'DDL'],
-    );
+  async store(tenant: Tenant, token: TenantTokenInfo, secret: string, random: Random): Promise<void> {
+    const { name } = token;
+    const user = await tokenUser(token, secret, random);
     await writeInternally(tenant.engine, async session => {
       if ((await findToken(session, name)) !== undefined)
         throw new ObError('OBS_LIBSQL_TOKEN_EXISTS', { tenant: tenant.name, name: withoutExpiry(name) });
-      await storeUser(session, { ...credentials, name: user, privileges, locked: false });
+      await storeUser(session, user);
     });
   },
 

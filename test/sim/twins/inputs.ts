@@ -40,6 +40,7 @@ const particularValues = ({
   archive,
 }: Target): { [Name in OperationName]?: Fields } => ({
   'tenant-alter': { primaryZone: 'zone1' },
+  'tenant-sign-up': { name: `${tenant}_new`, template: tenant, secret: 'a secret of this sign-up' },
   'tenant-erase': { planOnly: false },
   'cluster-set': { value: '10s' },
   'standby-forget': { site: other.id },

@@ -158,3 +158,16 @@ test('a token expires also on a server that is cut off and restarted, and an old
   await tokens.revoke('ci');
   expect(await tokens.list()).toEqual([]);
 });
+
+test('a sign-up token is stored so that an earlier release and a proxy login cannot match it', async () => {
+  const a = await start('a');
+  const expireTime = clock.wall() + 1_000_000;
+  const { token } = await a.create('backend', 'sign-up', expireTime, 'starter');
+  await a.create('other', 'sign-up', undefined, 'starter');
+  expect(await a.list()).toMatchObject([{ scope: 'sign-up', template: 'starter', expireTime }, {}]);
+  expect((await sys.apiTokens()).map(({ scope }) => scope)).toEqual(['read', 'read']);
+  const [own, other] = a.current.map(({ hash }) => hash.split('+'));
+  expect(own).toEqual([hashToken(token), expect.not.stringMatching(other[1]), 'starter']);
+  clock.advance(1_001);
+  expect(names(a)).toEqual(['other']);
+});

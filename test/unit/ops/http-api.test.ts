@@ -1,9 +1,11 @@
 import { afterEach, expect, test } from 'vitest';
-import type { ServerOperations } from '../../../src/api/operations.ts';
+import { operations, type ServerOperations } from '../../../src/api/operations.ts';
 import { hashToken } from '../../../src/ops/api-tokens.ts';
 import { HttpApi } from '../../../src/ops/http-api.ts';
 import { apiAliveMs } from '../../../src/ops/limits.ts';
+import { withTemplate } from '../../../src/ops/sign-up.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
+import { nodeRandom } from '../../../src/platform/random.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const token = 'a token';
@@ -100,3 +102,44 @@ test.each([
       expect(await statusOf('named', verb, { name }), verb).toBe(200);
   },
 );
+
+test('a sign-up token can copy its template, and do nothing else', async () => {
+  const stored = (name, hash) => ({ name, scope: 'read', hash, createTime: 0 });
+  const current = [
+    stored('backend', withTemplate(hashToken('backend'), 'starter', nodeRandom)),
+    stored('reader', hashToken('reader')),
+  ];
+  api = new HttpApi({
+    host: '127.0.0.1',
+    port: 0,
+    token,
+    restrictTokens: true,
+    backend: { state: 'SERVING', operations: { signUp: () => Promise.resolve() }, tokens: { current } },
+    clock: new ManualClock(),
+    logger: silentLogger,
+  });
+  const port = await api.start();
+  const statusOf = async (bearer: string, path: string, input?: object): Promise<number> => {
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${bearer}` };
+    const post = input && { method: 'POST', body: JSON.stringify(input) };
+    return (await fetch(`http://127.0.0.1:${port}${path}`, { headers, ...post })).status;
+  };
+  const signUp = (bearer: string, changes = {}) =>
+    statusOf(bearer, '/api/v1/tenant-sign-up', {
+      name: 'acme',
+      template: 'starter',
+      secret: 's'.repeat(22),
+      ...changes,
+    });
+  expect([await signUp('backend'), await signUp('reader')]).toEqual([200, 403]);
+  expect(await signUp('backend', { secret: 'guessable' })).toBe(400);
+  for (const changes of [{ template: 'customer' }, { rootPassword: 'mine' }])
+    expect([await signUp('backend', changes), await signUp(token, changes)]).toEqual([403, 200]);
+
+  const verbs = Object.keys(operations).filter(verb => verb !== 'tenant-sign-up');
+  for (const verb of [...verbs, 'files/export', 'files/uploads'])
+    expect(await statusOf('backend', `/api/v1/${verb}`, {}), verb).toBe(403);
+  expect(await statusOf('backend', '/dashboard/logins', {})).toBe(403);
+  for (const path of ['/api/v1', '/metrics', '/services', '/dashboard/overview'])
+    expect(await statusOf('backend', path), path).toBe(403);
+});

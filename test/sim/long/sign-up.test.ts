@@ -1,0 +1,130 @@
+/** Tenants from a template or a file, on whole sites that lose servers. */
+// @module-tag shard3
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import Database from 'better-sqlite3';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { parseTenantToken } from '../../../src/base/tenant-token.ts';
+import { RootTasks } from '../../../src/cluster/root/root-tasks.ts';
+import { doubleHash } from '../../../src/mysql/scrambles.ts';
+import { firstRow, withInternalSession, writeInternally } from '../../../src/sql/internal-session.ts';
+import { readTenantDialect } from '../../../src/sql/native/tenant-dialect.ts';
+import { usersWithPrefix } from '../../../src/sql/users.ts';
+import { createTable } from '../clusters/clients.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+
+const request = { name: 'acme', template: 't0', secret: 'a secret of this sign-up' };
+
+const play = (options, script) =>
+  new SiteRoles({ tenants: 1, hasArchive: false, ...options }, world => {
+    world.scheduler.waitsForFiles = true;
+    return script(world);
+  }).run();
+
+const signUp = (world, site, changes = {}) => world.call(site, 'tenant-sign-up', { ...request, ...changes });
+
+const replicasOf = (site, name) =>
+  site.servers.flatMap(({ serving }) => serving?.parts.registry.find(name) ?? []);
+const engineOf = (site, name) => replicasOf(site, name).find(({ leadership }) => leadership !== null).engine;
+const usersOf = (site, name) =>
+  withInternalSession(engineOf(site, name), {}, session => usersWithPrefix(session, ''));
+
+const votersOf = (world, name) =>
+  replicasOf(world.a, name)
+    .find(({ leadership }) => leadership !== null)
+    ?.replica.log.state().config.members.length;
+
+test('a copy of a cold template has its rows, dialect and migrations, and only credentials of its own', () =>
+  play({ cools: true }, async world => {
+    const { a } = world;
+    await world.call(a, 'tenant-token-create', { tenant: 't0', name: 'old' });
+    await writeInternally(engineOf(a, 't0'), session =>
+      firstRow(session, "CREATE TABLE __obs_migration AS SELECT 'first' AS name"),
+    );
+    const ofTemplate = await usersOf(a, 't0');
+    await world.untilCold();
+
+    const { token } = await signUp(world, a);
+    const [app, root, ...others] = await usersOf(a, 'acme');
+    expect([app.name, root.name, others]).toEqual(['__obs_token_app', 'root', []]);
+    const verifier = doubleHash('mysql_native_password', parseTenantToken(token).secret);
+    expect([...app.nativeHash]).toEqual([...verifier]);
+    expect(root.nativeHash).toHaveLength(20);
+    expect(ofTemplate.map(({ nativeHash }) => nativeHash)).not.toContainEqual(root.nativeHash);
+    const engine = engineOf(a, 'acme');
+    expect(await readTenantDialect(engine)).toMatchObject({ dialect: 'mysql' });
+    const sql = 'SELECT name, id FROM __obs_migration, list';
+    expect(await withInternalSession(engine, {}, session => firstRow(session, sql))).toEqual(['first', 1]);
+  }));
+
+test('only the same secret gets the token again, at either site, and a revoked token stays revoked', () =>
+  play({}, async world => {
+    const { a, b } = world;
+    await expect(signUp(world, b)).rejects.toMatchObject({ code: 'OBS_SIGN_UP_NOT_PRIMARY' });
+    await expect(signUp(world, a, { template: 'sys' })).rejects.toMatchObject({
+      code: 'OBS_SERVER_TENANT_NAME',
+    });
+    const both = await Promise.allSettled([signUp(world, a), signUp(world, a)]);
+    expect(both.flatMap(({ reason }) => reason?.code ?? [])).toEqual(['OBS_SERVER_TENANT_BUSY']);
+    const first = both.find(({ status }) => status === 'fulfilled').value;
+    for (const other of [{ secret: 'the secret of another caller' }, { name: 't0' }, { template: 'acme' }])
+      await expect(signUp(world, a, other)).rejects.toMatchObject({ code: 'OBS_SERVER_TENANT_EXISTS' });
+
+    await world.call(a, 'tenant-token-revoke', { tenant: 'acme', name: 'app' });
+    expect(await signUp(world, a)).toEqual(first);
+    expect(await world.call(a, 'tenant-token-list', { tenant: 'acme' })).toEqual([]);
+    expect(JSON.stringify(await world.call(a, 'event-list', {}))).not.toContain(request.secret);
+
+    world.names.push('acme');
+    await world.untilAll(b, 'follow', ({ standby }) => standby?.syncStatus === 'NORMAL');
+    world.kill(a);
+    await world.changeRoles(b, { kind: 'failover' });
+    expect(await signUp(world, b)).toEqual(first);
+  }));
+
+test('with one of three servers down, a new tenant has two voters at once, and the third later', () =>
+  play({ sizes: [3, 1] }, async world => {
+    const { a } = world;
+    await signUp(world, a, { name: 'early' });
+    expect(votersOf(world, 'early')).toBe(3);
+
+    // The server dies when the copy has one replica, and nobody knows of its death yet.
+    let victim;
+    const { start } = RootTasks.prototype;
+    const spy = vi.spyOn(RootTasks.prototype, 'start').mockImplementationOnce(function (job) {
+      victim = a.servers.findLast(
+        ({ serving: { parts } }) =>
+          parts.registry.find('acme') === undefined && !parts.replicas.sys.replica.leads,
+      );
+      victim.kill();
+      start.call(this, job);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await expect(signUp(world, a)).rejects.toMatchObject({ code: 'OBS_ADOPT_REPLICAS' });
+    await signUp(world, a);
+
+    const path = join(world.directory, 'file.db');
+    new Database(path).exec(`PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; ${createTable}`).close();
+    const bytes = readFileSync(path);
+    const { staging } = a.servers.find(({ serving }) => serving !== null).serving.parts.transfers;
+    const upload = await staging.beginUpload(bytes.length);
+    await staging.append(upload.id, 0, bytes);
+    await world.call(a, 'tenant-adopt', { name: 'file', upload });
+
+    const names = ['acme', 'file'];
+    for (const name of names) {
+      expect(replicasOf(a, name), name).toHaveLength(2);
+      expect(votersOf(world, name), name).toBe(2);
+      await world.mustWrite(a, name);
+    }
+    const leader = a.servers.find(({ serving }) => serving?.parts.registry.find('file').leadership);
+    victim.start();
+    for (const name of names)
+      await world.eventually(`${name} has three voters`, async () => votersOf(world, name) === 3);
+    await world.scheduler.sleep(5_000);
+    leader.kill();
+    for (const name of names) {
+      await world.mustWrite(a, name);
+      expect(await world.missing(a, name)).toEqual([]);
+    }
+  }));
