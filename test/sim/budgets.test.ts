@@ -10,6 +10,7 @@ import { must } from '../../src/base/assert.ts';
 import { runCommand } from './clusters/cli.ts';
 import { type CostKind, totals } from './clusters/costs.ts';
 import { MeasuredSites } from './clusters/measured.ts';
+import { type DayLoad, OrdinaryDay, type Work } from './clusters/ordinary-day.ts';
 import type { Server } from './clusters/server.ts';
 
 const name = 'shop';
@@ -48,6 +49,36 @@ test('each operation stays within its budget', async () => {
     await check('return', async () => b.start());
     expect([await sites.write(a, name), await sites.write(b, name)]).toEqual([true, false]);
   }).run();
+});
+
+/**
+ * The work of all servers, with a little room for where a window cuts the background work. An idle tenant's
+ * remainder is of that kind.
+ */
+const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
+  entry: { rest: 0.5, idle: 0, commitEvery1s: 2.1, commitEvery10s: 2.1 },
+  paxos: { rest: 16, idle: 0, commitEvery1s: 12.5, commitEvery10s: 13.5 },
+  siteMessage: { rest: 10.5, idle: 0.02, commitEvery1s: 6.1, commitEvery10s: 6.3 },
+  workerRequest: { rest: 5.5, idle: 0.2, commitEvery1s: 8.2, commitEvery10s: 17 },
+  flush: { rest: 0, idle: 0, commitEvery1s: 9, commitEvery10s: 15 },
+  sysCommit: { rest: 0.25, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.06 },
+  login: { rest: 0, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
+  archive: { rest: 0.4, idle: 0.05, commitEvery1s: 7, commitEvery10s: 29 },
+  call: { rest: 31, idle: 0.1, commitEvery1s: 0.2, commitEvery10s: 1.5 },
+  timer: { rest: 93, idle: 1.5, commitEvery1s: 19, commitEvery10s: 125 },
+};
+
+test('an ordinary day stays within its budgets', async () => {
+  const day = new OrdinaryDay();
+  await day.run();
+  for (const [kind, budgets] of Object.entries(dayBudgets) as [keyof Work, Record<DayLoad, number>][]) {
+    for (const [load, budget] of Object.entries(budgets) as [DayLoad, number][]) {
+      const details = day.details[load].filter(line => line.startsWith(kind)).join(', ');
+      expect.soft(day.work[load][kind], `${kind} of ${load} (${details})`).toBeLessThanOrEqual(budget);
+    }
+    const isCounted = day.work.rest[kind] + day.work.commitEvery1s[kind] > 0;
+    expect.soft(isCounted, `${kind} is counted`).toBe(kind !== 'login');
+  }
 });
 
 test('role changes stop writes for few round trips', async () => {

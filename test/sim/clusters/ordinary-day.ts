@@ -1,0 +1,179 @@
+/**
+ * The recommended layout under an ordinary load: three servers, a standby site and an archive, with tenants that
+ * each commit now and then. It counts the work of all servers together.
+ */
+import { must } from '../../../src/base/assert.ts';
+import { sysTenantId } from '../../../src/base/scalars.ts';
+import { LogStream } from '../../../src/logstream/log-stream.ts';
+import { LoneCalls } from '../../../src/rpc/node-calls.ts';
+import { NodeLinks } from '../../../src/rpc/node-links.ts';
+import { PeerChannel } from '../../../src/standby/network/peer-channel.ts';
+import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import { applyPatches, type Patch, wrap } from '../patch.ts';
+import { ColdSites } from './cold-sites.ts';
+
+/**
+ * `entry` counts each log entry once, and `call` is a request between the servers of a site. `siteMessage` leaves
+ * out the beats of the shared link, whose number does not depend on the tenants.
+ */
+const workKinds = [
+  'entry',
+  'paxos',
+  'siteMessage',
+  'workerRequest',
+  'flush',
+  'sysCommit',
+  'login',
+  'archive',
+  'call',
+  'timer',
+] as const;
+type WorkKind = (typeof workKinds)[number];
+export type Work = Record<WorkKind, number>;
+
+/** `rest` is a second with cold tenants. The others exclude that, and are for one tenant's second or commit. */
+export type DayLoad = 'rest' | 'idle' | 'commitEvery1s' | 'commitEvery10s';
+
+const tenants = 6;
+/** The setting that `init` writes. */
+const coolAfterMs = 300_000;
+/** A multiple of the periods of the background work. */
+const windowMs = 30_000;
+
+export class OrdinaryDay extends ColdSites {
+  readonly work = {} as Record<DayLoad, Work>;
+  /** How often each call, message and so on occurred in each window. It explains a budget that is exceeded. */
+  readonly details = {} as Record<DayLoad, string[]>;
+  #seen: string[] = [];
+
+  constructor() {
+    super([3, 1], new SimRandom(1));
+  }
+
+  override async run(): Promise<Record<string, number>> {
+    const undo = applyPatches(this.#counters());
+    return super.run().finally(undo);
+  }
+
+  protected override async play(): Promise<Record<string, number>> {
+    const { a, b, scheduler } = this;
+    await this.pair();
+    // The last one stays cold, so that the work for cold tenants goes on in every window.
+    await this.populate(tenants + 1);
+    // The background work slows down for a while after the last change.
+    await scheduler.sleep(windowMs);
+    const rest = await this.#count(() => scheduler.sleep(windowMs));
+    this.#report('rest', rest, windowMs / 1_000);
+    const measure = async (load: DayLoad, units: number, run: () => Promise<unknown>): Promise<void> => {
+      const spent = [...(await this.#count(run))];
+      const extra = spent.map(([name, count]) => [name, count - (rest.get(name) ?? 0)] as const);
+      this.#report(load, new Map(extra.filter(([, count]) => count > 0)), units * tenants);
+    };
+
+    for (const { config } of this.servers) Object.assign(config.tenant, { coolAfterMs });
+    await this.restart(b);
+    await this.#commitEvery(1_000, 1_000);
+    // The restart check of each warm primary logs in at its standby, which then has a record of that site.
+    await this.restart(a);
+    for (const [load, periodMs] of [
+      ['commitEvery10s', 10_000],
+      ['commitEvery1s', 1_000],
+    ] as const) {
+      await this.#commitEvery(periodMs, load === 'commitEvery10s' ? windowMs : 5_000);
+      await measure(load, windowMs / periodMs, () => this.#commitEvery(periodMs, windowMs));
+    }
+    await scheduler.sleep(70_000);
+    await measure('idle', windowMs / 1_000, () => scheduler.sleep(windowMs));
+    return {};
+  }
+
+  /** The tenants' commits are spread evenly over each period. */
+  async #commitEvery(periodMs: number, forMs: number): Promise<void> {
+    const commits: Promise<unknown>[] = [];
+    for (let round = 0; round < forMs / periodMs; round += 1)
+      for (const name of this.names.slice(0, tenants)) {
+        commits.push(this.write(this.a, name, 30_000).then(end => must(end, `a commit of ${name}`)));
+        await this.scheduler.sleep(periodMs / tenants);
+      }
+    await Promise.all(commits);
+  }
+
+  /** Returns how often each kind of work occurred, by names such as `siteMessage ack`. */
+  async #count(run: () => Promise<unknown>): Promise<Map<string, number>> {
+    const undos = this.servers.map(({ serving }) => {
+      const { clock } = must(serving, 'a server').process;
+      const { after } = clock;
+      clock.after = (ms, fire) =>
+        after(ms, () => {
+          this.#seen.push('timer');
+          fire();
+        });
+      return () => Object.assign(clock, { after });
+    });
+    this.#seen = [];
+    const costs = await this.scheduler.costs.during(run);
+    for (const undo of undos) undo();
+    const names = [...this.#seen, ...costs.map(({ kind, what }) => `${kind} ${what.split(' ')[0]}`)];
+    return new Map([...Map.groupBy(names, name => name)].map(([name, { length }]) => [name, length]));
+  }
+
+  #report(load: DayLoad, counts: ReadonlyMap<string, number>, units: number): void {
+    const sumOf = (kind: WorkKind): number =>
+      [...counts].reduce((sum, [name, count]) => (name.split(' ')[0] === kind ? sum + count : sum), 0);
+    this.work[load] = Object.fromEntries(workKinds.map(kind => [kind, sumOf(kind) / units])) as Work;
+    this.details[load] = [...counts].map(([name, count]) => `${name}: ${count}`).sort();
+  }
+
+  #counters(): Patch[] {
+    const counting =
+      <Parameters extends unknown[]>(kind: WorkKind, what: (...parameters: Parameters) => string | null) =>
+      <Value>(real: (...parameters: Parameters) => Value, ...parameters: Parameters): Value => {
+        const name = what(...parameters);
+        if (name !== null) this.#seen.push(`${kind} ${name}`);
+        return real(...parameters);
+      };
+    const call = counting('call', (_to, op) => op);
+    return [
+      wrap(
+        LogStream.prototype,
+        it => it.append,
+        function (real, entry) {
+          return counting('entry', () => `${entry.kind} in stream ${this.state().stream}`)(real, entry);
+        },
+      ),
+      wrap(
+        NodeLinks.prototype,
+        it => it.send,
+        counting(
+          'paxos',
+          (_to, { tenantId, stream }) => `${tenantId > sysTenantId ? 'user' : 'sys'}:${stream}`,
+        ),
+      ),
+      wrap(NodeLinks.prototype, it => it.request, call),
+      wrap(LoneCalls.prototype, it => it.request, call),
+      wrap(
+        PeerChannel.prototype,
+        it => it.send,
+        counting('siteMessage', frame => {
+          const message = frame.kind === 'carried' ? frame.message : frame;
+          if (message.kind === 'link-ping' || message.kind === 'link-beat') return null;
+          return message.kind === 'control' ? message.op : message.kind;
+        }),
+      ),
+      wrap(
+        WorkerPool.prototype,
+        it => it.attach,
+        (real, ...listeners) => {
+          const channel = real(...listeners);
+          const send = counting('workerRequest', kind => kind);
+          return {
+            ask: (...request) => channel.ask(...request),
+            release: () => channel.release(),
+            send: (...request) => send((...same) => channel.send(...same), ...request),
+          };
+        },
+      ),
+    ];
+  }
+}
