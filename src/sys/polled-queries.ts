@@ -9,7 +9,7 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { SysRow, SysSession } from './sys-session.ts';
 
 /** A query still runs this often, which keeps the database open and shows a worker that has failed. */
-export const reuseMsMax = 10_000;
+export const reuseMsMax = 2_000;
 const resultsMax = 64;
 
 export interface PolledQueriesOptions {

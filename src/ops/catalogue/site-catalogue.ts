@@ -136,6 +136,11 @@ export class SiteCatalogue {
     return this.#ports.store.number;
   }
 
+  /** Changes with the records, and with this site's tenants, standbys included. */
+  get revision(): string {
+    return `${this.changes} ${this.#ports.store.revision}`;
+  }
+
   get findings(): SiteFinding[] {
     const { store, siteId } = this.#ports;
     const missing =

@@ -6,6 +6,10 @@
  */
 export const reconcileMs = 2_000;
 export const reconcileMsPerTenant = { min: 2.5, max: 20 };
+/** While neither site reports a change, the interval doubles from `reconcileMs` up to this. */
+export const reconcileRestMsMax = 30_000;
+/** How long a request for the site's status waits for a comparison that was skipped. */
+export const reconcileRefreshMs = 1_000;
 /** Tenants set up concurrently. A source serves four snapshots at once, and one is left for other uses. */
 export const reconcileParallel = 3;
 /** The pause after a tenant's setup has failed doubles from `reconcileMs` up to this. */
@@ -19,6 +23,8 @@ export const listingPageMax = 2_000;
 export const listingMax = 100_000;
 /** A login to a paired site, or one request to it. */
 export const siteCallMs = 5_000;
+/** A connection to a paired site that has had no response this long is tested before a long request. */
+export const connectionTrustedMs = 3_000;
 /** A request for its tenants. For the first page, it collects the status of them all. */
 export const listingCallMs = 30_000;
 /** How long a failover of many tenants relies on one probe of their primary's site. */

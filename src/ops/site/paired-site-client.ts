@@ -6,10 +6,7 @@
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
-import { siteCallMs } from './limits.ts';
-
-/** A connection that has had no response this long is tested before a long request. */
-export const connectionTrustedMs = 3_000;
+import { connectionTrustedMs, siteCallMs } from './limits.ts';
 
 export interface SiteRoute {
   readonly from: string;

@@ -8,7 +8,13 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { userOf } from './credential.ts';
-import { reconcileMs, reconcileMsPerTenant, reconcileParallel, reconcileRetryMsMax } from './limits.ts';
+import {
+  reconcileMs,
+  reconcileMsPerTenant,
+  reconcileParallel,
+  reconcileRestMsMax,
+  reconcileRetryMsMax,
+} from './limits.ts';
 import type { Pairing, SiteState } from './site-store.ts';
 
 export interface RemoteTenant {
@@ -243,6 +249,39 @@ export class ComparisonPace {
     const isSame = changes === this.#last.changes && listed === this.#last.listed;
     this.#msPerTenant = isSame ? Math.min(max, 2 * this.#msPerTenant) : min;
     this.#last = { at: now, tenants: local.length, changes, listed };
+  }
+}
+
+/**
+ * Skips comparisons while the tenants of all sites are unchanged. A revision leaves out the state of the running
+ * tenants, such as a standby's lag, so the skipped time is bounded, and grows slowly after each change.
+ */
+export class ComparisonRest {
+  #revision: string | null = null;
+  #restMs = 0;
+  #until = 0;
+
+  /** Whether a comparison may be skipped if the revision is still the same. */
+  lasts(now: number): boolean {
+    return now < this.#until;
+  }
+
+  isUnchanged(revision: string | null): boolean {
+    return revision !== null && revision === this.#revision;
+  }
+
+  /** `revision` is null if a site has reported none, or if the comparison has found something to do or report. */
+  compared(revision: string | null, now: number): void {
+    this.#restMs = this.isUnchanged(revision)
+      ? Math.min(reconcileRestMsMax, Math.max(reconcileMs, 2 * this.#restMs))
+      : 0;
+    this.#revision = revision;
+    this.#until = now + this.#restMs;
+  }
+
+  /** The next comparison is not skipped. */
+  interrupt(): void {
+    this.#until = 0;
   }
 }
 

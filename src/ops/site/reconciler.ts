@@ -1,14 +1,19 @@
-/** Drives `reconcile-core.ts` on the root service's leader: polls both sites and runs the tasks. */
+/**
+ * Drives `reconcile-core.ts` on the root service's leader: polls both sites and runs the tasks. At rest, most
+ * polls ask only for a revision. They must go on, because the other site takes them for signs of life (W13).
+ */
 import type { ServerOperations } from '../../api/operations.ts';
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
-import type { Timer } from '../../platform/clock.ts';
+import { type Timer, within } from '../../platform/clock.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
+import { reconcileRefreshMs } from './limits.ts';
 import {
   ComparisonPace,
+  ComparisonRest,
   hasDestination,
   type Handovers,
   type Observation,
@@ -20,11 +25,19 @@ import {
 } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
 
+export interface SiteListing {
+  readonly tenants: readonly RemoteTenant[];
+  /** It changes with the site's tenants. An archive has none, nor has a site before release 0.5.0. */
+  readonly revision?: string | undefined;
+}
+
 export interface ReconcilerOptions extends ServicePorts {
   readonly store: SiteStore;
   readonly operations: ServerOperations;
   readonly local: () => Promise<Observation['local']>;
-  readonly list: (pairing: Pairing) => Promise<readonly RemoteTenant[]>;
+  readonly list: (pairing: Pairing, omitsTenants: boolean) => Promise<SiteListing>;
+  /** The revision of this site's tenants. */
+  readonly ownRevision: () => string;
   /** The number of the catalogue's last change. */
   readonly changes: () => number;
   readonly handovers: () => Handovers;
@@ -39,8 +52,12 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #queue = new TaskQueue();
   #pace = new ComparisonPace();
+  #rest = new ComparisonRest();
   #findings: readonly SiteFinding[] = [];
+  /** Null while a poll runs. */
   #timer: Timer | null = null;
+  /** Set while comparisons are skipped. It resolves with the next one. */
+  #skipped: PromiseWithResolvers<void> | null = null;
   /** Counts changes of the settings. An observation that began before one is discarded. */
   #revision = 0;
   #isStopped = false;
@@ -64,7 +81,17 @@ export class Reconciler {
     this.unready = [];
     this.#queue.plan([]);
     this.#pace = new ComparisonPace();
+    this.#rest = new ComparisonRest();
+    this.#endSkipping();
     this.#schedule(0);
+  }
+
+  /** Makes up for skipped comparisons before the findings are read, unless that takes long. */
+  async refresh(): Promise<void> {
+    this.#rest.interrupt();
+    if (this.#skipped === null) return;
+    if (this.#timer !== null) this.#schedule(0);
+    await within(this.#options.clock, reconcileRefreshMs, this.#skipped.promise);
   }
 
   stop(): void {
@@ -76,25 +103,68 @@ export class Reconciler {
     const { store, clock, onFatal } = this.#options;
     this.#timer?.cancel();
     if (this.#isStopped || (store.state.pairings.length === 0 && store.state.defaultArchive === null)) return;
-    this.#timer = clock.after(delayMs, () => void this.#reconcile().catch(onFatal));
+    this.#timer = clock.after(delayMs, () => {
+      this.#timer = null;
+      this.#poll().catch(onFatal);
+    });
+  }
+
+  get #reachable(): Pairing[] {
+    return this.#options.store.state.pairings.filter(({ from, isFollower }) => isFollower || from !== null);
+  }
+
+  /** False if a site does not respond. The comparison that follows reports why. */
+  async #isUnchanged(): Promise<boolean> {
+    const { list, ownRevision } = this.#options;
+    try {
+      const listings = await Promise.all(this.#reachable.map(pairing => list(pairing, true)));
+      return this.#rest.isUnchanged(jointRevision(ownRevision(), listings));
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      return false;
+    }
+  }
+
+  async #poll(): Promise<void> {
+    const { clock } = this.#options;
+    const revision = this.#revision;
+    if (this.#pace.isDue(this.#options.changes(), clock.now())) {
+      const askedAt = clock.now();
+      const isUnchanged = this.#rest.lasts(askedAt) && (await this.#isUnchanged());
+      if (revision !== this.#revision) return;
+      // A refresh may have ended the rest meanwhile.
+      if (isUnchanged && this.#rest.lasts(askedAt)) this.#skipped ??= Promise.withResolvers();
+      else {
+        await this.#reconcile();
+        this.#endSkipping();
+      }
+    }
+    if (revision === this.#revision) this.#schedule(this.#pace.pollMs);
+  }
+
+  #endSkipping(): void {
+    this.#skipped?.resolve();
+    this.#skipped = null;
   }
 
   async #reconcile(): Promise<void> {
     const { store, list, clock, logger } = this.#options;
     const [revision, changes] = [this.#revision, this.#options.changes()];
-    if (!this.#pace.isDue(changes, clock.now())) return this.#schedule(this.#pace.pollMs);
+    const ownRevision = this.#options.ownRevision();
     const remote = new Map<string, readonly RemoteTenant[]>();
     const failures: SiteFinding[] = [];
     try {
-      const reachable = store.state.pairings.filter(({ from, isFollower }) => isFollower || from !== null);
-      await Promise.all(
-        reachable.map(async pairing => {
+      const listings = await Promise.all(
+        this.#reachable.map(async pairing => {
           try {
-            remote.set(pairing.site, await list(pairing));
+            const listing = await list(pairing, false);
+            remote.set(pairing.site, listing.tenants);
+            return listing;
           } catch (error) {
             if (!isSurvivable(error)) throw error;
             const finding = findingOf(pairing.site, 'its tenants cannot be listed', error);
             failures.push(isSilence(error) ? { ...finding, nextStep: `${error.hint} ${ifMoved}` } : finding);
+            return null;
           }
         }),
       );
@@ -109,14 +179,16 @@ export class Reconciler {
       this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));
       this.#findings = [...failures, ...findings];
       this.unready = unreadyOf({ local, remote });
+      const isSettled = tasks.length + busy.size + this.#findings.length + this.unready.length === 0;
+      this.#rest.compared(isSettled ? jointRevision(ownRevision, listings) : null, clock.now());
       this.#startTasks();
       if (!this.#isStopped) await this.#options.onObserved?.({ state: store.state, local, remote });
     } catch (error) {
       if (!isSurvivable(error)) throw error;
+      this.#rest.interrupt();
       if (!this.#isStopped)
         logger.warn({ code: error.code }, 'cannot compare this site with its paired sites');
     }
-    if (revision === this.#revision) this.#schedule(this.#pace.pollMs);
   }
 
   #startTasks(): void {
@@ -168,6 +240,11 @@ export class Reconciler {
     await operations.backup(name, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});
     await store.update(({ archiving }) => ({ archiving: others(archiving) }));
   }
+}
+
+function jointRevision(own: string, listings: readonly (SiteListing | null)[]): string | null {
+  const revisions = listings.map(listing => listing?.revision);
+  return revisions.includes(undefined) ? null : JSON.stringify([own, ...revisions]);
 }
 
 const findingOf = (subject: string, what: string, { code, message, hint }: ObError): SiteFinding => ({

@@ -34,7 +34,7 @@ import { type InvitationPorts, Invitations } from './invitations.ts';
 import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
 import { PolicyKeeper, sharedPolicy } from './protection-policy.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
-import { Reconciler } from './reconciler.ts';
+import { Reconciler, type SiteListing } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
 import { type OpenArchive, SiteRestore } from './site-restore.ts';
@@ -96,6 +96,8 @@ const listingRequest = z.object({
   from: addresses.nullable(),
   pattern: z.string().max(128),
   after: z.string(),
+  /** A release before 0.5.0 ignores this. */
+  omitsTenants: z.boolean().optional(),
   protection: sharedPolicy.optional(),
 });
 /** A full page of tenants with obstacles must fit one message, so only the first ones have their text. */
@@ -113,6 +115,8 @@ const listing = z.object({
   archive: word.nullable(),
   /** Absent before release 0.4.0. */
   pin: pinSchema.optional(),
+  /** Absent before release 0.5.0. */
+  revision: z.string().max(128).optional(),
   protection: sharedPolicy.optional(),
   tenants: z.array(
     z.object({
@@ -144,7 +148,8 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#policies = new PolicyKeeper(options);
     this.#reconciler = new Reconciler({
       ...options,
-      list: async pairing => this.catalogue.withHistory(await this.#observe(pairing)),
+      list: (pairing, omitsTenants) => this.#observe(pairing, omitsTenants),
+      ownRevision: () => this.catalogue.revision,
       local: options.ports.tenants,
       changes: () => this.catalogue.changes,
       handovers: () => this.catalogue.sites.handovers,
@@ -211,6 +216,7 @@ export class SiteControl extends Invitations implements SiteOperations {
   }
 
   async site(): Promise<SiteInfo> {
+    await this.#reconciler.refresh();
     const autoFailover = await this.#options.ports.autoFailover?.().info();
     const { pairings, defaultArchive } = this.#options.store.state;
     return {
@@ -393,7 +399,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       throw new ObError('OBS_PEER_BAD_REQUEST', {
         what: 'the request for a list of tenants is malformed, or its credential was revoked',
       });
-    const { from, pattern, after, protection } = request.data;
+    const { from, pattern, after, protection, omitsTenants } = request.data;
     if (await this.#policies.adopt(pairing.site, protection)) this.#reconciler.restart();
     if (!pairing.isFollower && from !== null && (from !== pairing.from || pattern !== pairing.pattern)) {
       await this.#amend(pairing, { ...movedTo(pairing, from), pattern });
@@ -403,18 +409,26 @@ export class SiteControl extends Invitations implements SiteOperations {
       this.#announced.set(pairing.site, from);
       if (isNewAddress(pairing, from)) this.#reconciler.restart();
     }
-    const all = (after === '' ? undefined : this.#listings.get(user)) ?? listed(await ports.tenants());
-    const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
-    if (tenants.length < listingPageMax) this.#listings.delete(user);
-    else this.#listings.set(user, all);
+    const { revision } = this.catalogue;
+    const tenants = omitsTenants === true ? [] : await this.#pageFor(user, after);
     return {
       id: this.#options.siteId,
       site: ports.name,
       pin: ports.pin,
       protection: pairing.protection,
       archive: withoutKeys(store.state.defaultArchive),
+      revision,
       tenants,
     };
+  }
+
+  async #pageFor(user: string, after: string): Promise<RemoteTenant[]> {
+    const all =
+      (after === '' ? undefined : this.#listings.get(user)) ?? listed(await this.#options.ports.tenants());
+    const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
+    if (tenants.length < listingPageMax) this.#listings.delete(user);
+    else this.#listings.set(user, all);
+    return tenants;
   }
 
   #pairingOf(user: string): Pairing | undefined {
@@ -433,10 +447,10 @@ export class SiteControl extends Invitations implements SiteOperations {
   }
 
   /** An announced address replaces the operator's only if the old address fails and the new one works. */
-  async #observe(pairing: Pairing): Promise<readonly RemoteTenant[]> {
+  async #observe(pairing: Pairing, omitsTenants: boolean): Promise<SiteListing> {
     const { ports, logger } = this.#options;
     const announced = this.#announced.get(pairing.site);
-    const listAt = async (place: Pick<Pairing, 'from' | 'advertised'>): Promise<readonly RemoteTenant[]> => {
+    const listAt = async (place: Pick<Pairing, 'from' | 'advertised'>): Promise<SiteListing> => {
       const {
         id = '',
         site,
@@ -444,19 +458,21 @@ export class SiteControl extends Invitations implements SiteOperations {
         archive,
         pin = pairing.pin,
         protection,
-      } = await this.#list({ ...pairing, ...place }, ports.advertise());
+        revision,
+      } = await this.#list({ ...pairing, ...place }, ports.advertise(), omitsTenants);
       await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
       await this.#policies.adopt(pairing.site, protection);
-      return tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
+      const placed = tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
+      return { tenants: omitsTenants ? [] : this.catalogue.withHistory(placed), revision };
     };
     try {
       return await listAt({ from: pairing.from, advertised: pairing.advertised ?? announced });
     } catch (error) {
       if (!isSurvivable(error) || announced === undefined || !isNewAddress(pairing, announced)) throw error;
-      const tenants = await listAt(movedTo(pairing, announced));
+      const found = await listAt(movedTo(pairing, announced));
       logger.info({ site: pairing.site, from: pairing.from, to: announced }, 'a paired site has moved');
       ports.publishMoves();
-      return tenants;
+      return found;
     }
   }
 
@@ -469,6 +485,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       protection,
     }: Pick<Pairing, 'from' | 'secret' | 'pattern' | 'archive' | 'protection'>,
     ownAddresses: string | null,
+    omitsTenants = false,
   ): Promise<Listing> {
     const { ports } = this.#options;
     if (from === null || secret === null) {
@@ -477,16 +494,25 @@ export class SiteControl extends Invitations implements SiteOperations {
       return { site: publicLocation(archive ?? ''), archive: null, tenants };
     }
     const tenants: RemoteTenant[] = [];
+    // Later pages are cut from the list that was made for the first.
+    let revision: string | undefined;
     for (;;) {
-      const request = { from: ownAddresses, pattern, protection, after: tenants.at(-1)?.name ?? '' };
+      const request = {
+        from: ownAddresses,
+        pattern,
+        protection,
+        omitsTenants,
+        after: tenants.at(-1)?.name ?? '',
+      };
       const page = listing.safeParse(await ports.requestListing(from, secret, request));
       if (!page.success || tenants.length >= listingMax)
         throw new ObError('OBS_PEER_PROTOCOL', {
           address: from,
           what: 'its list of tenants is malformed or too long',
         });
+      revision ??= page.data.revision;
       tenants.push(...page.data.tenants);
-      if (page.data.tenants.length < listingPageMax) return { ...page.data, tenants };
+      if (page.data.tenants.length < listingPageMax) return { ...page.data, revision, tenants };
     }
   }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
-import { listingCallMs, siteCallMs } from '../../../../src/ops/site/limits.ts';
-import { connectionTrustedMs, PairedSiteClient } from '../../../../src/ops/site/paired-site-client.ts';
+import { connectionTrustedMs, listingCallMs, siteCallMs } from '../../../../src/ops/site/limits.ts';
+import { PairedSiteClient } from '../../../../src/ops/site/paired-site-client.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const route = { from: 'b:1', secret: 'secret' };

@@ -46,6 +46,7 @@ test('a full page of tenants with long names and obstacles fits one response', a
   const control = new SiteControl({
     store: { state: { pairings: [{ site: 'b', secret }], defaultArchive: null } },
     ports: { tenants: async () => tenants },
+    catalogue: { revision: '1 1' },
   });
   const page = await control.serveListing(userOf(secret), { from: null, pattern: '*', after: '' });
   expect(page.tenants.filter(({ obstacle }) => obstacle?.kind === 'refused')).toHaveLength(listingPageMax);

@@ -1,0 +1,82 @@
+import { expect, test } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
+import { reconcileMs, reconcileRestMsMax } from '../../../../src/ops/site/limits.ts';
+import { Reconciler } from '../../../../src/ops/site/reconciler.ts';
+import { silentLogger } from '../../../../src/platform/logger.ts';
+import { VirtualTime } from '../../../support/sim/virtual-time.ts';
+
+/** Returns a reconciler that has been at rest for a while, and has just compared. */
+async function atRest() {
+  const clock = new VirtualTime();
+  const sites = { own: '1', remote: '1' as string | undefined, isSilent: false };
+  const requests: string[] = [];
+  const pairing = {
+    site: 'b',
+    from: 'b:1',
+    secret: null,
+    pattern: '*',
+    archive: null,
+    reportedArchive: null,
+  };
+  const reconciler = new Reconciler({
+    clock,
+    logger: silentLogger,
+    onFatal: expect.unreachable,
+    store: { state: { pairings: [pairing], defaultArchive: null, archiving: [] } },
+    local: async () => [],
+    list: async (_pairing, omitsTenants) => {
+      requests.push(omitsTenants ? 'revision' : 'tenants');
+      if (sites.isSilent) throw new ObError('OBS_PEER_UNREACHABLE', { address: 'b:1', why: 'it is down' });
+      return { tenants: [], revision: sites.remote };
+    },
+    ownRevision: () => sites.own,
+    changes: () => 0,
+    handovers: () => ({ archiveFrom: new Set(), tenantsTo: new Set() }),
+  });
+  const during = async (ms: number) => (await clock.run(ms), requests.splice(0));
+  reconciler.restart();
+  await during(2 * reconcileRestMsMax);
+  while (!(await during(reconcileMs)).includes('tenants'));
+  return { sites, reconciler, during };
+}
+
+test('at rest, the tenants are listed rarely, and the other site still hears from this one at every poll', async () => {
+  const { during } = await atRest();
+  const revisions = Array.from({ length: reconcileRestMsMax / reconcileMs - 1 }, () => 'revision');
+  expect(await during(reconcileRestMsMax)).toEqual([...revisions, 'tenants']);
+});
+
+test.for<[string, (world: Awaited<ReturnType<typeof atRest>>) => unknown]>([
+  ['a change here', ({ sites }) => (sites.own = '2')],
+  ['a change at the other site', ({ sites }) => (sites.remote = '2')],
+])('the next poll compares after %s', async ([, change]) => {
+  const world = await atRest();
+  change(world);
+  expect(await world.during(reconcileMs)).toContain('tenants');
+});
+
+test('a request for the status gets a comparison at once if the last one was skipped', async () => {
+  const { sites, reconciler, during } = await atRest();
+  expect(await during(reconcileMs)).toEqual(['revision']);
+  sites.isSilent = true;
+  const findings = reconciler.refresh().then(() => reconciler.findings);
+  expect(await during(1)).toEqual(['tenants']);
+  expect(await findings).toMatchObject([{ subject: 'b' }]);
+});
+
+test('a site that falls silent is reported at the next poll, and so is its return', async () => {
+  const { sites, reconciler, during } = await atRest();
+  sites.isSilent = true;
+  await during(reconcileMs);
+  expect(reconciler.findings).toMatchObject([{ subject: 'b' }]);
+  sites.isSilent = false;
+  await during(reconcileMs);
+  expect(reconciler.findings).toEqual([]);
+});
+
+test('a site of an earlier release is compared at every poll', async () => {
+  const { sites, during } = await atRest();
+  sites.remote = undefined;
+  await during(reconcileMs);
+  expect(await during(3 * reconcileMs)).toEqual(['tenants', 'tenants', 'tenants']);
+});
