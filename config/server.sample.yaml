@@ -118,7 +118,7 @@ http:
 log:
   # Size of one clog block file. (262144 … 1073741824)
   blockBytes: 16777216
-  # Maximum clog size per tenant; writes are rejected above it. With less than 1 GiB of free disk space, unneeded log is recycled earlier. Reserve this much for each tenant whose standby or archive may lag for long. (1048576 … 1099511627776; reloadable)
+  # Maximum clog size per tenant; writes are rejected above it. Log that every replica, standby and archive has is recycled after each checkpoint. Log for one that is away is kept up to 80 % of this size, while 1 GiB of disk space is free. Reserve this much for each tenant whose standby or archive may lag for long. (1048576 … 1099511627776; reloadable)
   diskBytesMax: 8589934592
   # Interval between the keep-alive entries that follow a write. (10 … 60000)
   keepAliveMs: 500

@@ -1,7 +1,7 @@
 /**
  * Manages the disk quota of one stream's log. Rejects writes that would exceed it. Recycles the oldest blocks
- * below the base and all holds when the quota is nearly used, the disk is full, or the server reports low
- * disk space.
+ * below the base and all holds when its owner reports that no reader needs them, and otherwise when the quota
+ * is nearly used, the disk is full, or the server reports low disk space.
  *
  * Must never remove log that is not yet in the database, log under a hold, or the log's last block (L7).
  */
@@ -29,7 +29,9 @@ export interface LogRoomOptions {
 export class LogRoom {
   readonly holds = new LogHolds(() => this.recycle());
   readonly #options: LogRoomOptions;
-  #isRecycling = false;
+  /** The pass that is running. */
+  #pass: Promise<void> | null = null;
+  #neededFrom = 0;
   #isClosed = false;
 
   constructor(options: LogRoomOptions) {
@@ -59,14 +61,21 @@ export class LogRoom {
    * @param isDiskShort recycles all that it can, however little of its quota the log uses
    */
   recycle(isDiskShort = false): void {
-    if (this.#isRecycling || this.#isClosed) return;
-    this.#isRecycling = true;
-    this.#removeBlocks(isDiskShort).then(
+    if (this.#pass !== null || this.#isClosed) return;
+    this.#pass = this.#removeBlocks(isDiskShort).then(
       () => {
-        this.#isRecycling = false;
+        this.#pass = null;
       },
       (error: unknown) => this.#options.onFailed(error),
     );
+  }
+
+  /** No reader without a hold needs the log below `lsn`. Resolves when the blocks that can go now are gone. */
+  async recycleBelow(lsn: Lsn): Promise<void> {
+    this.#neededFrom = Math.max(this.#neededFrom, lsn);
+    await this.#pass;
+    this.recycle();
+    await this.#pass;
   }
 
   /** Stops recycling. */
@@ -103,10 +112,11 @@ export class LogRoom {
       const end = blockStart(blockIdOf(begin, blockBytes) + 1, blockBytes);
       const isNeeded = end > this.holds.lowest(base.lsn) || end >= committed.lsn;
       const isShort = isDiskShort || files.isFull;
-      const isEnough = !isShort && maxLsn - begin <= recycleAtShare * this.#bytesMax;
+      const isUnread = end <= this.#neededFrom;
+      const isEnough = !isShort && !isUnread && maxLsn - begin <= recycleAtShare * this.#bytesMax;
       if (isNeeded || isEnough || this.#isClosed) return;
       const blockId = await files.removeFirst();
-      logger.info({ blockId, beginLsn: end }, 'a block was recycled');
+      logger[isUnread ? 'debug' : 'info']({ blockId, beginLsn: end }, 'a block was recycled');
     }
   }
 }

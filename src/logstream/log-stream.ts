@@ -479,6 +479,11 @@ export class LogStream implements LogAccess, ReplicatedLog {
     this.#room.recycle(true);
   }
 
+  /** `LogRoom.recycleBelow`. */
+  recycleBelow(neededFrom: Lsn): Promise<void> {
+    return this.#room.recycleBelow(neededFrom);
+  }
+
   // --- members ---
 
   /** One step of membership, compare-and-set on the version. Resolves when a majority has taken it. */

@@ -62,3 +62,5 @@ export const protectionEffectMs = 12_000;
 
 /** `status` waits this long for a server to report its condition. */
 export const conditionCallMs = 500;
+/** `status` advises below this free disk space, which is before the alert at 2 GiB. */
+export const lowDiskBytes = 3_221_225_472;

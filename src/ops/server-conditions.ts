@@ -5,16 +5,16 @@ import { sharedSettingsSchema } from '../archive/catalogue/records.ts';
 import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { clockCheckMs, rootCallMs } from '../base/limits.ts';
-import { secondsText } from '../base/quantities.ts';
+import { bytesText, secondsText } from '../base/quantities.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { type HeldStep, othersAgree } from '../base/steady-time.ts';
-import { type Clock, systemWall } from '../platform/clock.ts';
+import { type Clock, systemWall, within } from '../platform/clock.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { configDifferences } from './catalogue/differences.ts';
-import { conditionCallMs } from './limits.ts';
+import { conditionCallMs, lowDiskBytes } from './limits.ts';
 
 const conditionSchema = z.object({
   wall: z.number(),
@@ -22,6 +22,8 @@ const conditionSchema = z.object({
   shortage: z.string().nullable(),
   /** Absent before release 0.5.0. */
   configuration: z.object({ compared: sharedSettingsSchema, unapplied: z.string().nullable() }).optional(),
+  /** Absent before release 0.5.0, and if the disk does not respond. */
+  freeBytes: z.number().optional(),
 });
 type Condition = z.output<typeof conditionSchema>;
 
@@ -49,6 +51,7 @@ export interface ServerConditionsOptions {
   readonly servers: () => readonly Server[];
   readonly clock: Clock;
   readonly budget?: Pick<ResourceBudget, 'shortage'> | undefined;
+  readonly freeBytes?: () => Promise<number>;
   readonly configuration: NonNullable<Condition['configuration']>;
   readonly onFatal: (error: unknown) => void;
 }
@@ -67,6 +70,7 @@ export class ServerConditions {
         wall: clock.wall(),
         step: clock.steady?.time().step ?? null,
         shortage: options.budget?.shortage ?? null,
+        freeBytes: await this.#freeBytes(),
         configuration: {
           compared: options.configuration.compared,
           unapplied: options.configuration.unapplied,
@@ -96,13 +100,14 @@ export class ServerConditions {
     });
   }
 
-  /** The servers whose configuration is not in force, or differs from that of this one. */
+  /** The servers whose disk is filling up, or whose configuration is not in force or differs from this one's. */
   async advice(): Promise<SiteFinding[]> {
     const servers = this.#options.servers();
     const advice: SiteFinding[] = [];
-    for (const { address, configuration } of await this.#ask(servers)) {
+    for (const { address, configuration, freeBytes = lowDiskBytes } of await this.#ask(servers)) {
       const subject = servers.length > 1 ? `server ${address}` : 'server';
       const keys = configDifferences(configuration?.compared, this.#options.configuration.compared);
+      if (freeBytes < lowDiskBytes) advice.push(diskFinding(subject, freeBytes));
       if (configuration?.unapplied)
         advice.push({
           subject,
@@ -125,6 +130,13 @@ export class ServerConditions {
     const node = address === null ? self : servers().find(server => server.address === address)?.nodeId;
     if (node === undefined) throw new ObError('OBS_CLUSTER_NO_SUCH_SERVER', { address });
     await calls.request(node, 'node.accept-clock', {}, { timeoutMs: rootCallMs });
+  }
+
+  async #freeBytes(): Promise<number | undefined> {
+    const { clock, freeBytes } = this.#options;
+    // A disk that fails or hangs is reported by the logs that write to it.
+    const reading = freeBytes?.().catch(() => undefined);
+    return reading && within(clock, conditionCallMs / 2, reading);
   }
 
   async #compare(): Promise<void> {
@@ -163,6 +175,13 @@ const stepFinding = (name: string, { ms, acceptedInMs }: HeldStep): SiteFinding 
     `its system clock jumped ${secondsText(Math.abs(ms) / 1_000)} ${ms > 0 ? 'forward' : 'back'}, and the ` +
     `server keeps its own time for another ${secondsText(acceptedInMs / 1_000)}`,
   nextStep: `If the system clock is wrong, correct it. If it is right: obstandby cluster accept-clock${name}`,
+});
+
+const diskFinding = (subject: string, freeBytes: number): SiteFinding => ({
+  subject,
+  problem: `its disk has only ${bytesText(freeBytes)} free; below 1 GiB, adoptions and restore tests are refused`,
+  nextStep:
+    'Free some space or enlarge the disk. Log is kept for a standby or an archive that is behind: bring it back, or run obstandby standby forget for a standby that is gone.',
 });
 
 const shortageFinding = (name: string, lack: string): SiteFinding => ({

@@ -3,7 +3,7 @@
  * await that the term has not ended.
  */
 import { ObError } from '../base/errors.ts';
-import type { Scn } from '../base/scalars.ts';
+import type { Lsn, Scn } from '../base/scalars.ts';
 import type { ApplyBound } from '../role/group/membership.ts';
 
 /** The services that exist while a replica leads. */
@@ -31,6 +31,8 @@ export interface Leadership {
   readonly outdated: ObError | null;
   /** The closed SCN of the committed end, if it differs from the log's. It may be below that end's SCN. */
   closedScn?(): Scn;
+  /** The oldest log that another site or an archive may still ask for. Absent if the tenant has neither. */
+  neededFrom?(): Promise<Lsn>;
   /** Called when the term ends or the replica closes. The engine is demoted afterwards. */
   close(): Promise<void>;
 }

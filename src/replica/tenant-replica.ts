@@ -24,6 +24,7 @@ import { askLastServed, type Guidance, type LeaderPolicy, LeaderPoll } from './f
 import { type Leadership, LeaderTerm, type Led } from './leader-term.ts';
 import { heardLeaderMs, wantedMs } from './limits.ts';
 import { ageMs, type Moment, momentOf } from './moment.ts';
+import { LogRecycler } from './storage/log-recycler.ts';
 import type { ReplayTap } from './storage/replay-tap.ts';
 import { ReplicaEngine } from './storage/replica-engine.ts';
 import { ReplicaRecovery } from './storage/replica-recovery.ts';
@@ -57,6 +58,7 @@ export class TenantReplica {
   readonly tap: ReplayTap;
   readonly scns: ReplicaScns;
   readonly waits: ReplicaWaits;
+  readonly recycler: LogRecycler;
   /** Each leader term sets this before promoting the engine. It remains for commits that outlive the term. */
   replyHold: ReplyHold | null = null;
   readonly #options: ReplicaOptions;
@@ -84,6 +86,7 @@ export class TenantReplica {
     this.#options = options;
     this.tenant = tenant;
     this.waits = new ReplicaWaits(host.clock);
+    this.recycler = new LogRecycler(this, host);
     this.#engine = new ReplicaEngine(this, options, {
       onDamage: error => this.#recovery.noteDamage(error),
       onFailed: error => {
@@ -353,6 +356,7 @@ export class TenantReplica {
     this.#closed = true;
     this.waits.close();
     this.#recovery.close();
+    this.recycler.close();
     this.#holdLog();
     this.#leaderPoll?.close();
     this.#term?.end();
@@ -494,6 +498,7 @@ export class TenantReplica {
     this.#recovery.problem = null;
     if (term.over) return;
     this.#releaseLog();
+    this.recycler.review();
     this.#reviewTakeover();
     this.#options.host.logger.info({ tenant: this.tenant.name }, 'replica became leader');
   }

@@ -211,6 +211,7 @@ export class Cooler {
     const request = { id, end, proposalId: tenant.log.state().proposalId };
     const draft = { tenant, leader: tenant.lead(), request, peer, registered: [], changeScn: end.scn };
     if (this.#judge(draft) === null) return null;
+    await tenant.replica.recycler.run();
     const registered = (await this.#options.host.store.followers(id)).map(({ site }) => site);
     const attempt = { ...draft, registered, changeScn: await lastChangeScn(tenant.log, changeSearchBytes) };
     return this.#judge(attempt) !== null && (await this.#askReplicas(tenant, request)) ? attempt : null;

@@ -9,6 +9,7 @@ import type { PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import { forkPagesOp } from '../rejoin/fork-state.ts';
 import { isOfOwnHistory, type TenantLeaderOptions } from './leader-services.ts';
+import { neededLogOp } from './needed-log.ts';
 import { archiveBefore } from './next-step.ts';
 import { addressesOf } from './peer-link.ts';
 import { protectionOp } from './protection-messages.ts';
@@ -83,6 +84,7 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
     closedAt: (peer, position) => connections.closedAt(peer, position),
     control: async (op, body, peer) => {
       if (op === protectionOp) return connections.poll(peer, body);
+      if (op === neededLogOp) return leader.neededLog.find();
       if (op === forkPagesOp) return options.forkState.serve(body, pageBytes);
       // A standby forwards the notice with its pull credential. Only a switchover may originate a notice.
       const isForwarded = op === 'heir-notice' && !wroteHistory(role.view().row);

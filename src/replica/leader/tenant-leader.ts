@@ -11,7 +11,7 @@ import type { ProtectionInfo } from '../../api/site/protection-types.ts';
 import { addressText } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
-import { type Scn, scn } from '../../base/scalars.ts';
+import { type Lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { type ApplyBound, applyBoundOf, type Membership } from '../../role/group/membership.ts';
 import { isSynchronous } from '../../role/protection/record.ts';
@@ -26,6 +26,7 @@ import type { Leadership } from '../leader-term.ts';
 import { KeepAwake } from './keep-awake.ts';
 import { LeaderServices, type TenantLeaderOptions } from './leader-services.ts';
 import { LeaseHold } from './lease-hold.ts';
+import { NeededLog } from './needed-log.ts';
 import { isConfirming, isUnanswered } from './next-step.ts';
 import { peerAdapter } from './peer-adapter.ts';
 import { momentOf } from '../moment.ts';
@@ -37,6 +38,7 @@ const olderCopyCodes: ReadonlySet<string> = new Set(['OBS_ROLE_DATA_OLDER', 'OBS
 
 export class TenantLeader extends LeaderServices implements Leadership {
   readonly keepAwake: KeepAwake;
+  readonly neededLog: NeededLog;
   isClosed = false;
   applyBound: ApplyBound | undefined;
   /** What a reply waits for, apart from the order of a group. */
@@ -61,6 +63,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     super(options, stored);
     this.#options = options;
     this.#floor = stored.thaw?.floor ?? scn(0);
+    this.neededLog = new NeededLog(this, options);
     this.keepAwake = new KeepAwake(options.replica, this.pull);
   }
 
@@ -209,6 +212,10 @@ export class TenantLeader extends LeaderServices implements Leadership {
   async markOpened(): Promise<void> {
     const { log } = this.#options.replica;
     await log.committed(log.append({ kind: 'keep-alive', body: [] }).endLsn);
+  }
+
+  async neededFrom(): Promise<Lsn> {
+    return (await this.neededLog.find()).from;
   }
 
   protectionInfo(): ProtectionInfo {

@@ -159,10 +159,13 @@ export class ReplicaEngine {
         },
         onCheckpoint: position => {
           if (this.isTruncated) return;
-          log.advanceBase(position.lsn).catch((error: unknown) => {
-            // A log that is closing no longer recycles.
-            if (!isSurvivable(error)) host.onFatal(error);
-          });
+          log
+            .advanceBase(position.lsn)
+            .then(() => replica.recycler.review())
+            .catch((error: unknown) => {
+              // A log that is closing no longer recycles.
+              if (!isSurvivable(error)) host.onFatal(error);
+            });
         },
       });
     } catch (error) {

@@ -188,8 +188,9 @@ export const configSchema = z.strictObject({
         1_048_576,
         1_099_511_627_776,
         8_589_934_592,
-        'Maximum clog size per tenant; writes are rejected above it. With less than 1 GiB of free disk space, unneeded ' +
-          'log is recycled earlier. Reserve this much for each tenant whose standby or archive may lag for long.',
+        'Maximum clog size per tenant; writes are rejected above it. Log that every replica, standby and archive has is ' +
+          'recycled after each checkpoint. Log for one that is away is kept up to 80 % of this size, while 1 GiB of disk ' +
+          'space is free. Reserve this much for each tenant whose standby or archive may lag for long.',
         true,
       ),
       keepAliveMs: whole(10, 60_000, 500, 'Interval between the keep-alive entries that follow a write.'),

@@ -38,6 +38,8 @@ import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
 import { RetryQueue } from '../../replica/leader/retry-queue.ts';
 import { guideOp, serveGuide } from '../../replica/follower/leader-poll.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
+import { reclaimColdLog } from '../../replica/storage/cold-log.ts';
+import { recycleOp, serveRecycle } from '../../replica/storage/log-recycler.ts';
 import { checkpointInMinority } from '../../replica/storage/minority-checkpoints.ts';
 import { PollScheduler } from '../../replica/follower/poll-scheduler.ts';
 import { LocalProvisioner, type TenantDefaults } from '../../replica/creation/local-provisioner.ts';
@@ -299,6 +301,7 @@ export class TenantComponents {
     calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
     calls.onRequest(protectionProbeOp, () => Promise.resolve({}));
     calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body)));
+    calls.onRequest(recycleOp, body => serveRecycle(id => this.#replica(id), body));
     calls.onRequest(closedEndsOp, body => Promise.resolve(serveClosedEnds(this.registry, body)));
     this.#stops.push(
       calls.onRequest(verifyReplicaOp, body =>
@@ -338,6 +341,7 @@ export class TenantComponents {
     this.#opened.resolve();
     this.control.start();
     this.#rejoin.start();
+    this.#stops.push(reclaimColdLog(this.host, this.registry));
     const coldRead = this.cold.start().catch(this.host.onFatal);
     // A starting standalone server waits for the root service, so that it reports no tenant as missing.
     if (cluster === null)

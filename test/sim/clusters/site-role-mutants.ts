@@ -4,12 +4,14 @@
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
 import { ObError } from '../../../src/base/errors.ts';
+import { lsn } from '../../../src/base/scalars.ts';
 import { Vouching } from '../../../src/ops/cold/vouching.ts';
 import { ColdWatermarks } from '../../../src/ops/cold/watermarks.ts';
 import { ColdArchives } from '../../../src/ops/site/cold-archives.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { TenantHandlers } from '../../../src/ops/tenant-handlers.ts';
 import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
+import { NeededLog } from '../../../src/replica/leader/needed-log.ts';
 import { OptionalArchive } from '../../../src/replica/leader/optional-archive.ts';
 import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { RepairCase } from '../../../src/replica/repair/repair-core.ts';
@@ -302,6 +304,19 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^W18/,
     seed: 20,
+    seedsMax,
+  },
+  {
+    mistake: 'log is recycled without regard to a standby that is away',
+    patches: [
+      wrap(
+        NeededLog.prototype,
+        it => it.find,
+        async () => ({ from: lsn(2 ** 40), sites: [] }),
+      ),
+    ],
+    caughtBy: /^L12/,
+    seed: 21,
     seedsMax,
   },
 ];

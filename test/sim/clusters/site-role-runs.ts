@@ -12,6 +12,7 @@ import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';
 import { damagedPrimaries } from './damage-runs.ts';
 import { Violation } from './history.ts';
+import { absentStandby } from './recycling-runs.ts';
 import type { Site } from './server.ts';
 import { SiteRoles, unlessRefused } from './site-roles.ts';
 
@@ -498,6 +499,7 @@ const scripts = [
   damagedPrimaries,
   passedCluster,
   ownAddress,
+  absentStandby,
 ];
 
 /** The first seeds run each script once on the fewest servers. Later ones give every second run a cluster. */
@@ -509,7 +511,8 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
   // Without an archive, nothing but the two sites keeps a second primary out.
   const mayLackArchive = [handovers, earlyReturn, interruptedOrder].includes(script) && seed > scripts.length;
   const hasArchive =
-    script !== staleOrder && script !== damagedPrimaries && !(mayLackArchive && random.chance(0.5));
+    ![staleOrder, damagedPrimaries, absentStandby].includes(script) &&
+    !(mayLackArchive && random.chance(0.5));
   const options = {
     hasArchive,
     tenants: 4,

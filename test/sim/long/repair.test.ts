@@ -77,3 +77,15 @@ test('standbys are repaired from the archive while their primary is down', { tag
     for (const name of world.names) await mustServeAll(world, b, name);
   }).run(),
 );
+
+test('the only replicas of tenants in a cluster are repaired', { tags: 'shard1' }, () =>
+  new SiteRoles({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
+    const { a, b } = world;
+    for (const name of world.names)
+      for (const locality of ['F@zone1,F@zone2', 'F@zone1'])
+        await world.call(a, 'tenant-alter', { name, locality });
+    await world.untilCold();
+    await damageAll(world, a);
+    for (const name of world.names) await mustBeWhole(world, a, b, name);
+  }).run(),
+);

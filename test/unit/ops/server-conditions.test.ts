@@ -12,6 +12,7 @@ async function cluster(errorsMs: number[], shortage: string | null = null) {
   const machines = errorsMs.map(errorMs => Object.assign(new MachineClock(), { errorMs }));
   const clocks = await Promise.all(machines.map(machine => machine.startServer()));
   const configurations = clocks.map(() => ({ compared: { 'jobs.retentionMs': hourMs }, unapplied: null }));
+  const freeBytes = clocks.map(() => 2 ** 40);
   const all = clocks.map((clock, index) => {
     const self = servers[index].nodeId;
     const calls = {
@@ -23,6 +24,7 @@ async function cluster(errorsMs: number[], shortage: string | null = null) {
       calls,
       clock,
       budget: { shortage },
+      freeBytes: async () => freeBytes[index],
       configuration: configurations[index],
       servers: () => servers,
       onFatal: expect.unreachable,
@@ -30,7 +32,7 @@ async function cluster(errorsMs: number[], shortage: string | null = null) {
   });
   for (const each of all) each.start();
   const pass = () => Promise.all(machines.toReversed().map(machine => machine.pass(1_000)));
-  return { machines, configurations, conditions: all.at(-1), pass };
+  return { machines, configurations, freeBytes, conditions: all.at(-1), pass };
 }
 
 test('advice names a server with other settings, and one with an edit that is not in force', async () => {
@@ -42,6 +44,15 @@ test('advice names a server with other settings, and one with an edit that is no
     { subject: 'server a:1', problem: expect.stringContaining('jobs.retentionMs (2d there, 1h here)') },
     { subject: 'server b:1', problem: expect.stringContaining('archive.location') },
   ]);
+});
+
+test('advice names a server whose disk is filling up, and no finding does', async () => {
+  const { freeBytes, conditions } = await cluster([0, 0]);
+  freeBytes[0] = 2.5 * 2 ** 30;
+  expect(await conditions.advice()).toMatchObject([
+    { subject: 'server a:1', problem: expect.stringContaining('only 2.5 GiB free') },
+  ]);
+  expect(await conditions.findings()).toEqual([]);
 });
 
 test('a step is reported at every server, until the operator accepts it', async () => {

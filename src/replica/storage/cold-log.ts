@@ -1,0 +1,37 @@
+/**
+ * Wakes the cold replicas that have whole log blocks below their checkpoint, so that their leaders recycle
+ * them. Releases before 0.5.0 left such blocks. A server looks at each replica once after its start, and wakes
+ * one at a time.
+ */
+import { blockIdOf } from '../../codec/block-header.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import type { ReplicaHost } from '../host.ts';
+import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
+
+/** The first wake waits until a recovery is likely to be over. */
+const firstWakeMs = 30_000;
+const wakeGapMs = 2_000;
+/** The replicas whose marks are parsed in one turn. */
+const inspectedMax = 500;
+
+/** Call once the registry has found its replicas. Returns the function that stops it. */
+export function reclaimColdLog({ clock }: ReplicaHost, registry: TenantRegistry): () => void {
+  const waiting = registry.replicas.flatMap(({ id, cold }) => (cold === undefined ? [] : { id, cold }));
+  const wakeNext = (): number | null => {
+    for (let count = 0; count < inspectedMax; count++) {
+      const next = waiting.pop();
+      if (next === undefined) return null;
+      const replica = registry.replica(next.id);
+      const log = replica?.cold === next.cold ? replica.snapshot?.log : undefined;
+      if (replica === undefined || log === undefined) continue;
+      const { blockBytes } = replica.file;
+      if (blockIdOf(log.beginLsn, blockBytes) >= blockIdOf(log.baseLsn, blockBytes)) continue;
+      registry.want(next.id, 'owed');
+      break;
+    }
+    return wakeGapMs;
+  };
+  const wakes = new Periodic(clock, firstWakeMs, wakeNext);
+  if (waiting.length > 0) wakes.start();
+  return () => wakes.stop();
+}

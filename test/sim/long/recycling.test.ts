@@ -1,0 +1,90 @@
+/** Log is recycled as soon as no replica, standby or archive needs it (L12, H5). */
+import { expect, onTestFinished, test } from 'vitest';
+import { must } from '../../../src/base/assert.ts';
+import { LogStream } from '../../../src/logstream/log-stream.ts';
+import { SysSession } from '../../../src/sys/sys-session.ts';
+import { blocksAt, fillLog, mustKeep, untilRecycled } from '../clusters/recycling-runs.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+import { applyPatches, wrap } from '../patch.ts';
+
+test(
+  'a cluster keeps log for a server that is down, and recycles it everywhere afterwards',
+  { tags: 'shard1' },
+  () =>
+    new SiteRoles({ tenants: 1, sizes: [3, 1], cools: true }, async world => {
+      const { a, scheduler } = world;
+      const [first, , absent] = a.servers;
+      absent.kill();
+      await fillLog(world, a, 't0');
+      await scheduler.sleep(70_000);
+      mustKeep(a, 't0', absent.name);
+      absent.start();
+      await world.require('it serves', () => absent.serving !== null);
+      await untilRecycled(world, 't0');
+
+      const sys = a.servers.map(({ serving }) => serving?.parts.replicas.sys).find(each => each?.store);
+      const session = new SysSession(must(sys, 'the leader of sys').replica.engine);
+      await session.run('CREATE TABLE pad (id INTEGER PRIMARY KEY, body BLOB)');
+      for (let round = 0; round < 10; round++)
+        await session.run('REPLACE INTO pad VALUES (1, randomblob(100000))');
+      expect(blocksAt(first, 'sys')).toBeGreaterThan(2);
+      await untilRecycled(world, 'sys');
+    }).run(),
+);
+
+test(
+  'a standby keeps the log that the archive lacks, and archives it after a failover',
+  { tags: 'shard2' },
+  () =>
+    new SiteRoles({ tenants: 1, cools: true }, async world => {
+      const { a, b, archive, scheduler } = world;
+      await world.untilCold();
+      await world.mustWrite(a, 't0');
+      scheduler.block(archive.become('unmounted'));
+      await fillLog(world, a, 't0');
+      await scheduler.sleep(70_000);
+      for (const site of world.sites) mustKeep(site, 't0', 'the archive');
+      world.kill(a);
+      scheduler.block(archive.become('available'));
+      await scheduler.sleep(15_000);
+      await world.changeRoles(b, { kind: 'failover' });
+      await fillLog(world, b, 't0');
+      await scheduler.sleep(70_000);
+      mustKeep(b, 't0', 'the old primary');
+      expect(await world.call(b, 'archive-verify', { name: 't0' })).toMatchObject({
+        problems: [],
+        holes: [],
+      });
+      await world.start(a);
+      await world.eventually(
+        'the old primary follows',
+        async () => (await world.missing(a, 't0')).length === 0,
+      );
+      await untilRecycled(world, 't0');
+    }).run(),
+);
+
+test('a site frees the log with which an earlier release left its tenants cold', { tags: 'shard3' }, () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    const { a } = world;
+    let isEarlier = true;
+    const keepsAll = wrap(
+      LogStream.prototype,
+      it => it.recycleBelow,
+      async () => {},
+    );
+    onTestFinished(applyPatches([keepsAll], () => isEarlier));
+    await fillLog(world, a, 't0');
+    await world.untilCold();
+    for (const site of world.sites) {
+      expect(blocksAt(site.servers[0], 't0')).toBeGreaterThan(3);
+      world.kill(site);
+    }
+    isEarlier = false;
+    for (const site of world.sites) await world.start(site);
+    const isOfIdle = await world.concerns(['t1']);
+    const costs = await world.scheduler.costs.during(() => untilRecycled(world, 't0'));
+    expect(costs.filter(cost => cost.kind === 'open' && isOfIdle(cost))).toEqual([]);
+    await world.untilCold();
+  }).run(),
+);
