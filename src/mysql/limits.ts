@@ -11,3 +11,5 @@ export const longDataBytesMax = 67_108_864;
 export const longDataPieceBytes = 256;
 /** The encoded state of one session. JSON may take six bytes for each character of its variables. */
 export const sessionStateBytesMax = 134_217_728;
+/** The tenants that one probe connection of a proxy may watch. It is far above what a server can host. */
+export const watchedTenantsMax = 262_144;

@@ -1,6 +1,6 @@
 /**
  * What a server and an authenticated proxy exchange after the login. The proxy sends ordinary command
- * packets, and the three commands below. The server wraps each response in a frame, so the proxy counts bytes
+ * packets, and the commands below. The server wraps each response in a frame, so the proxy counts bytes
  * and never parses a result:
  *
  *     u32 note length, u32 body length, u8 flags, u8 next sequence number, f64 SCN, counters, note, body
@@ -20,6 +20,11 @@ export const proxyCommand = {
   define: 0xf1,
   /** A JSON array of tenant names. The response's body is a JSON array of as many `ReplicaReport`s. */
   probe: 0xf2,
+  /**
+   * A `WatchProbe`. The response's body is a JSON array of `[name, ReplicaReport]`. Only for a server that
+   * has answered the probe's login with `watchOffer`, which releases before 0.5.0 do not.
+   */
+  watch: 0xf3,
 } as const;
 
 export const frameFlag = {
@@ -179,11 +184,29 @@ export const replicaReportSchema = z.object({
   term: z.number(),
   /** The SCN that a weak read sees. */
   scn: z.number(),
-  /** How long the query of an earlier probe has been running. */
+  /** How long a read would have waited for the replica's worker thread by now. */
   stalledMs: z.number(),
   leader: refusalSchema.shape.leader,
 });
 export type ReplicaReport = z.infer<typeof replicaReportSchema>;
+
+export const watchOffer = 'watch';
+
+/**
+ * The server reports on the tenants in `ask`, and watches them from then on. It reports on another watched
+ * tenant only if something besides its SCN has changed.
+ */
+export const watchProbeSchema = z.object({
+  /** These tenants are in demand, and their reports need a current SCN. */
+  ask: z.array(z.string()),
+  /** The tenants to watch no longer. */
+  forget: z.array(z.string()),
+  /** False skips the other watched tenants, in the extra probes while a request waits for a leader. */
+  wantsChanges: z.boolean(),
+  /** A change of `stalledMs` counts when it crosses this value. */
+  stalledMsMax: z.number(),
+});
+export type WatchProbe = z.infer<typeof watchProbeSchema>;
 
 export const noReplica = (leader: string | null): ReplicaReport => ({
   identity: null,

@@ -52,7 +52,7 @@ export interface ConnectionHost {
   unwatch(watch: TenantWatch): void;
   loggedIn(connection: ClientConnection): void;
   closed(connection: ClientConnection): void;
-  show(what: Shown, session: RoutedSession): ShownRows;
+  show(what: Shown, session: RoutedSession): Promise<ShownRows>;
 }
 
 const protocolCommand = ofKind('protocol');
@@ -309,7 +309,7 @@ export class ClientConnection {
   }
 
   #query(session: RoutedSession, payload: Buffer): Promise<void> | undefined {
-    const { counters, writer } = this.#host.options;
+    const { counters } = this.#host.options;
     const text = textOf(payload);
     const shown = shownBy(text);
     counters.statements++;
@@ -317,7 +317,13 @@ export class ClientConnection {
       this.#hasSetOption || (session.login.capabilities & capability.multiStatements) !== 0;
     if (shown === undefined)
       return session.run({ bytes: this.#framed(payload), classification: classify(text, mayBeSeveral) });
-    encodeResultSet(writer.start(session.sequence), this.#host.show(shown, session), 'text', {
+    return this.#show(shown, session);
+  }
+
+  async #show(what: Shown, session: RoutedSession): Promise<void> {
+    const { writer } = this.#host.options;
+    const rows = await this.#host.show(what, session);
+    encodeResultSet(writer.start(session.sequence), rows, 'text', {
       capabilities: session.login.capabilities,
       schema: '',
       status: session.statusFlags,

@@ -18,6 +18,14 @@ export const unknownTenantWaitMs = 1_000;
 export const unknownTenantPollMs = 100;
 /** How long a tenant's servers are still probed after its last session has ended. */
 export const watchLingerMs = 60_000;
+/**
+ * How long the lag of a tenant's replicas is measured after a read that a replica may serve, and after its
+ * first login or a SHOW statement.
+ */
+export const lagAfterReadMs = 60_000;
+export const lagAfterLookMs = 5_000;
+/** The time for each of two probes that measure the lag again. At the first, followers ask their leader. */
+export const lagProbeMs = 50;
 /** How long a session reads from the leader after it could not log in to a replica. */
 export const replicaRetryMs = 1_000;
 /**

@@ -334,13 +334,12 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
 
   /** A write is given up only when waiting for the hung server has no point: its outcome is unknown then. */
   checkLinks(): void {
-    const { watch } = this;
     const why = 'the server does not respond';
-    if (this.#replica !== undefined && watch.hungMs(this.#replica.member) !== undefined)
+    if (this.#replica !== undefined && this.watch.hungMs(this.#replica.member) !== undefined)
       this.#replica.close(why);
-    const hungMs = this.#leader === undefined ? undefined : watch.hungMs(this.#leader.member);
+    const hungMs = this.#leader === undefined ? undefined : this.watch.hungMs(this.#leader.member);
     if (hungMs === undefined) return;
-    const isReplaced = leaderFor(watch.routing, this.login.target) !== null;
+    const isReplaced = leaderFor(this.watch.routing, this.login.target) !== null;
     if (isReplaced || hungMs > this.#options.settings.holdMs) this.#leader?.close(why);
   }
 
@@ -551,11 +550,12 @@ export class RoutedSession implements LinkOwner, WatchingSession, RecordedSessio
 
   /** False: the leader must serve the read. */
   async #readOnReplica(request: Command): Promise<boolean> {
+    const isWeak = this.#isWeak(request.classification);
+    if (!(await this.watch.knowsLag(this, isWeak))) return false;
     const isChosen = this.#replica?.isClosed === false && this.#replicaRouting === this.watch.routing;
     const link = isChosen ? this.#replica : await this.#connectReplica();
     if (link === undefined || link.isClosed) return false;
-    const scnMin = this.#isWeak(request.classification) ? 0 : this.#writtenScn;
-    const outcome = await this.#exchange(link, request, request.bytes, scnMin);
+    const outcome = await this.#exchange(link, request, request.bytes, isWeak ? 0 : this.#writtenScn);
     this.#takeResponse();
     if (outcome.kind === 'answered') this.#options.counters.replicaReads++;
     else if (outcome.kind === 'closed' && (outcome.isInBody || outcome.isPartial)) this.#abort(outcome.why);

@@ -2,11 +2,14 @@
  * Probes one server for all watched tenants that have a replica on it. Each server has its own connection and
  * deadline, so a hung server delays no other. Probes continue while a server is blocklisted: no client's
  * request is spent on re-admission.
+ *
+ * A probe names only the tenants that need a report. The server adds those whose state has changed, so an
+ * idle tenant costs no message. A server before release 0.5.0 cannot do that, and is asked for all.
  */
 import { z } from 'zod';
 import { isObError } from '../base/errors.ts';
 import type { Member, Observation } from '../client/routing.ts';
-import { proxyCommand, replicaReportSchema } from '../mysql/proxy-frames.ts';
+import { proxyCommand, replicaReportSchema, type WatchProbe, watchOffer } from '../mysql/proxy-frames.ts';
 import { decodeJson } from '../mysql/proxy-login.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
@@ -20,10 +23,15 @@ export interface ProbeOptions extends LinkOptions {
   readonly logger: Logger;
 }
 
-/** `why` explains `dead` and `hung`. */
-export type ProbeListener = (observation: Observation, why: string) => void;
+export interface ProbeListener {
+  /** `why` explains `dead` and `hung`. */
+  observe(observation: Observation, why: string): void;
+  /** True if the tenant is in demand or needs a current SCN. Otherwise it may be told of changes only. */
+  needsReport(): boolean;
+}
 
 const reportsSchema = z.array(replicaReportSchema);
+const changesSchema = z.array(z.tuple([z.string(), replicaReportSchema]));
 const probeLogin = { name: '', schema: null, capabilities: 0 };
 
 export class ServerProbe implements LinkOwner {
@@ -35,6 +43,11 @@ export class ServerProbe implements LinkOwner {
   readonly #hurried = new Set<ProbeListener>();
   /** The listeners whose replicas were not open, in the order of their last reports. */
   readonly #unopened = new Set<ProbeListener>();
+  /** The listeners that have had a report over this link, and no failure since. */
+  readonly #informed = new Set<ProbeListener>();
+  /** The tenants that have lost a listener since the last probe. */
+  readonly #left = new Set<string>();
+  #reportsChanges = false;
   #allDueAt = 0;
   #link: ServerLink | undefined;
   #response: Buffer[] = [];
@@ -56,7 +69,10 @@ export class ServerProbe implements LinkOwner {
 
   /** Returns true if this was the last listener; the probe has stopped then. */
   unlisten(listener: ProbeListener): boolean {
+    const tenant = this.#listeners.get(listener);
+    if (tenant !== undefined && this.#reportsChanges) this.#left.add(tenant);
     this.#listeners.delete(listener);
+    this.#informed.delete(listener);
     this.#unopened.delete(listener);
     if (this.#listeners.size > 0) return false;
     this.#isStopped = true;
@@ -90,16 +106,14 @@ export class ServerProbe implements LinkOwner {
     while (!this.#isStopped) {
       this.#wake = Promise.withResolvers();
       const isForAll = this.#failure !== null || clock.now() >= this.#allDueAt;
-      const isDue = (listener: ProbeListener): boolean => isForAll || this.#hurried.has(listener);
-      const postponed = new Set([...this.#unopened].filter(isDue).slice(probedUnopenedMax));
-      const asked = [...this.#listeners].filter(([listener]) => isDue(listener) && !postponed.has(listener));
-      this.#hurried.clear();
       if (isForAll) this.#allDueAt = Number.POSITIVE_INFINITY;
       const timers = [
         clock.after(settings.probeTimeoutMs, () => this.#failed('hung', 'the server does not respond')),
         clock.after(settings.probeTimeoutMs * hungReconnectTimeouts, () => this.#link?.close('timed out')),
       ];
-      const why = await this.#probe(asked);
+      let why = await this.#connect();
+      const asked = this.#takeDue(isForAll);
+      why ??= await this.#probe(asked, isForAll);
       for (const timer of timers) timer.cancel();
       if (why !== null) {
         this.#link?.close(why);
@@ -115,20 +129,38 @@ export class ServerProbe implements LinkOwner {
   }
 
   /** Returns why it failed, or null. */
-  async #probe(asked: readonly (readonly [ProbeListener, string])[]): Promise<string | null> {
-    if (this.#link?.isClosed !== false) {
-      this.#link = new ServerLink(this.#member, this);
-      const opened = await this.#link.open(this.#options, probeLogin, { purpose: 'probe' });
-      if (opened.kind !== 'answered') return opened.why;
-      if (this.#link.isClosed) return 'the server closed the connection';
-    }
-    const names = JSON.stringify(asked.map(([, tenant]) => tenant));
-    const request = this.#options.writer.start(0).begin().u8(proxyCommand.probe).text(names).end().take();
-    const outcome = await this.#link.exchange(request);
+  async #connect(): Promise<string | null> {
+    if (this.#link?.isClosed === false) return null;
+    this.#link = new ServerLink(this.#member, this);
+    this.#informed.clear();
+    this.#left.clear();
+    const opened = await this.#link.open(this.#options, probeLogin, { purpose: 'probe' });
+    if (opened.kind !== 'answered') return opened.why;
+    this.#reportsChanges = Buffer.concat(this.#response).toString() === watchOffer;
+    return null;
+  }
+
+  /** Returns the names of the tenants that the next probe asks for. */
+  #takeDue(isForAll: boolean): string[] {
+    const isCovered = (listener: ProbeListener): boolean =>
+      this.#reportsChanges && this.#informed.has(listener) && !listener.needsReport();
+    const isDue = (listener: ProbeListener): boolean =>
+      this.#hurried.has(listener) || (isForAll && !isCovered(listener));
+    const postponed = new Set([...this.#unopened].filter(isDue).slice(probedUnopenedMax));
+    const asked = [...this.#listeners].filter(([listener]) => isDue(listener) && !postponed.has(listener));
+    this.#hurried.clear();
+    for (const listener of postponed) this.#informed.delete(listener);
+    return asked.map(([, tenant]) => tenant);
+  }
+
+  /** Returns why it failed, or null. */
+  async #probe(asked: string[], isForAll: boolean): Promise<string | null> {
+    if (this.#link?.isClosed !== false) return 'the server closed the connection';
+    const outcome = await this.#link.exchange(this.#request(asked, isForAll));
     if (outcome.kind !== 'answered') return outcome.why;
-    let reports: z.infer<typeof reportsSchema>;
+    let reports: ReadonlyMap<string, Observation>;
     try {
-      reports = decodeJson(reportsSchema, Buffer.concat(this.#response), 'probe response');
+      reports = this.#reports(asked);
     } catch (error) {
       if (!isObError(error)) throw error;
       return error.message;
@@ -137,13 +169,35 @@ export class ServerProbe implements LinkOwner {
       this.#options.logger.info({ server: this.#member.address }, 'server re-admitted');
     if (this.#failure !== null && asked.length < this.#listeners.size) this.hurry();
     this.#failure = null;
-    for (const [index, [listener]] of asked.entries()) {
-      if (!this.#listeners.has(listener)) continue;
+    for (const [listener, tenant] of reports.size > 0 ? [...this.#listeners] : []) {
+      const report = reports.get(tenant);
+      if (report === undefined || !this.#listeners.has(listener)) continue;
+      this.#informed.add(listener);
       this.#unopened.delete(listener);
-      if (reports[index]?.identity === null) this.#unopened.add(listener);
-      listener(reports[index] ?? 'dead', '');
+      if (typeof report === 'object' && report.identity === null) this.#unopened.add(listener);
+      listener.observe(report, '');
     }
     return null;
+  }
+
+  #request(ask: string[], wantsChanges: boolean): Buffer {
+    const { settings, writer } = this.#options;
+    const encoded = (command: number, body: string[] | WatchProbe): Buffer =>
+      writer.start(0).begin().u8(command).text(JSON.stringify(body)).end().take();
+    if (!this.#reportsChanges) return encoded(proxyCommand.probe, ask);
+    // A dropped tenant and its successor may share a name.
+    if (this.#left.size > 0) for (const tenant of this.#listeners.values()) this.#left.delete(tenant);
+    const forget = [...this.#left];
+    this.#left.clear();
+    return encoded(proxyCommand.watch, { ask, forget, wantsChanges, stalledMsMax: settings.probeTimeoutMs });
+  }
+
+  /** Decodes the response, by tenant name. Throws OBS_SQL_MALFORMED_PACKET. */
+  #reports(asked: readonly string[]): ReadonlyMap<string, Observation> {
+    const body = Buffer.concat(this.#response);
+    if (this.#reportsChanges) return new Map(decodeJson(changesSchema, body, 'probe response'));
+    const reports = decodeJson(reportsSchema, body, 'probe response');
+    return new Map(asked.map((tenant, index) => [tenant, reports[index] ?? 'dead']));
   }
 
   #failed(failure: 'dead' | 'hung', why: string): void {
@@ -152,6 +206,7 @@ export class ServerProbe implements LinkOwner {
       this.#options.logger.warn({ server: this.#member.address, reason: failure, why }, 'server blocklisted');
     this.#failure = failure;
     this.#unopened.clear();
-    for (const listener of this.#listeners.keys()) listener(failure, why);
+    this.#informed.clear();
+    for (const listener of this.#listeners.keys()) listener.observe(failure, why);
   }
 }

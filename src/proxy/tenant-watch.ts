@@ -1,6 +1,9 @@
 /**
  * Follows one tenant, at all its sites, while sessions use it. Feeds the route table, probe results and
  * refusals to the routing core, and holds requests in a bounded FIFO queue until the core names a leader.
+ *
+ * While the tenant has a primary, its servers report only changes. The SCNs in their reports then grow old,
+ * so a read must call `knowsLag` before it chooses a replica.
  */
 import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
@@ -19,8 +22,14 @@ import {
   routesOf,
   type Target,
 } from '../client/routing.ts';
-import type { Timer } from '../platform/clock.ts';
-import { twoPrimariesIntervals, unknownTenantWaitMs } from './limits.ts';
+import { sleep, type Timer } from '../platform/clock.ts';
+import {
+  lagAfterLookMs,
+  lagAfterReadMs,
+  lagProbeMs,
+  twoPrimariesIntervals,
+  unknownTenantWaitMs,
+} from './limits.ts';
 import { type ProbeListener, type ProbeOptions, ServerProbe } from './server-probe.ts';
 import type { ProxyCounters } from './settings.ts';
 
@@ -96,10 +105,16 @@ export class TenantWatch {
   #records: readonly object[] = [];
   #conflictSince: MonoMs | undefined;
   #lastFailure: string | undefined;
+  /** Until then, every probe asks for the SCNs. */
+  #measuresUntil: number;
+  #measuring: Promise<void> | undefined;
+  /** The primary has not reported its SCN since measuring began again, so lag would be underestimated. */
+  #isHeadOld = false;
 
   constructor(options: WatchOptions, identity: string) {
     this.#options = options;
     this.identity = identity;
+    this.#measuresUntil = options.clock.now() + lagAfterLookMs;
     this.routing = decideRouting([], this.#observations, options.settings, 0);
     this.readTable();
   }
@@ -112,6 +127,46 @@ export class TenantWatch {
     return this.#waiters.has(session);
   }
 
+  /** Keeps the replicas' lag current for `ms`. If it was not, resolves when the reports should be in. */
+  measureLag(ms: number): Promise<void> | undefined {
+    const now = this.#options.clock.now();
+    if (now >= this.#measuresUntil) {
+      this.#isHeadOld = true;
+      this.#measuring = this.#measureAgain();
+    }
+    this.#measuresUntil = Math.max(this.#measuresUntil, now + ms);
+    return this.#measuring;
+  }
+
+  /**
+   * Call before each read that a replica may serve. Resolves with false if `routing.readers` may lag more
+   * than they seem to, or if the session has ended. Unless `waits`, it does not wait for a new measurement.
+   */
+  async knowsLag(session: WatchingSession, waits: boolean): Promise<boolean> {
+    const measuring = this.measureLag(lagAfterReadMs);
+    if (measuring !== undefined && waits) await measuring;
+    return (!this.#isHeadOld || this.routing.primary === null) && this.sessions.has(session);
+  }
+
+  async #measureAgain(): Promise<void> {
+    for (let probes = 0; probes < 2; probes++) {
+      this.#hurry();
+      await sleep(this.#options.clock, lagProbeMs);
+    }
+    this.#measuring = undefined;
+  }
+
+  get #measuresLag(): boolean {
+    return this.#options.clock.now() < this.#measuresUntil;
+  }
+
+  /** Reports signal demand, which speeds up an election or a promotion. A conflict is timed by them. */
+  #needsReports(): boolean {
+    const { primary, twoPrimaries } = this.routing;
+    if (twoPrimaries || this.#waiters.size > 0 || this.#measuresLag) return true;
+    return this.sessions.size > 0 && primary?.answersWrites !== true;
+  }
+
   /** The route table changed. */
   readTable(): void {
     const table = this.#options.routes.table();
@@ -120,7 +175,8 @@ export class TenantWatch {
     if (records.length === before.length && records.every((each, index) => each === before[index])) return;
     this.#records = records;
     this.#setMembers(membersOf(table, this.identity, this.#hints));
-    this.#hurry();
+    // A tenant without sessions may have become cold, and a probe that names it would wake it.
+    if (this.sessions.size > 0) this.#hurry();
     this.#decide();
     const listed = copiesOf(table, this.identity);
     for (const copy of listed) this.#copies.add(copy);
@@ -220,7 +276,7 @@ export class TenantWatch {
   blocklist(): BlockedServer[] {
     return this.members.flatMap(({ key, cluster, zone, address, tenant }) => {
       const reason = this.routing.blocked.get(key);
-      if (reason === undefined) return [];
+      if (reason === undefined || (reason === 'lagging' && !this.#measuresLag)) return [];
       const isWhole = reason === 'stopped' || typeof this.#observations.get(key) === 'string';
       const sinceMs = this.#blockedSince.get(key)?.wallMs ?? 0;
       return [{ cluster, zone, address, tenant: isWhole ? null : tenant, reason, sinceMs }];
@@ -249,7 +305,10 @@ export class TenantWatch {
     for (const member of members) {
       if (this.#listeners.has(member.key)) continue;
       const probe = probes.get(this.#serverOf(member)) ?? new ServerProbe(this.#options, member);
-      const listener: ProbeListener = (observation, why) => this.#observed(member, observation, why);
+      const listener: ProbeListener = {
+        observe: (observation, why) => this.#observed(member, observation, why),
+        needsReport: () => this.#needsReports(),
+      };
       probes.set(this.#serverOf(member), probe);
       this.#listeners.set(member.key, { member, listener });
       probe.listen(member.tenant, listener);
@@ -269,6 +328,7 @@ export class TenantWatch {
     }
     const before = this.#leaderKeys();
     this.#decide();
+    if (this.routing.primary?.member.key === member.key) this.#isHeadOld = false;
     const hasChanged = this.#leaderKeys() !== before;
     if (observation === 'hung' || hasChanged) for (const session of this.sessions) session.checkLinks();
     if (hasChanged) void this.attach(this.sessions);

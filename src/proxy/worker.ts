@@ -23,6 +23,7 @@ import {
   checkMs,
   connectionIdMin,
   handOverPollMs,
+  lagAfterLookMs,
   probeGapMs,
   unknownTenantPollMs,
   unknownTenantWaitMs,
@@ -242,11 +243,14 @@ class Worker implements ProxyWorker, ConnectionHost {
     if (this.#connections.size === 0) this.#whenEmpty?.();
   }
 
-  show(what: Shown, { login, watch: own }: RoutedSession): ShownRows {
+  async show(what: Shown, { login, watch: own }: RoutedSession): Promise<ShownRows> {
     const isVisible = (watch: TenantWatch | undefined): boolean => watch === own || login.tenant === 'sys';
+    const watches = [...this.#watches.values()].filter(isVisible);
+    if (what === 'route' || what === 'congestion')
+      await Promise.all(watches.flatMap(watch => watch.measureLag(lagAfterLookMs) ?? []));
     return showProxy[what]({
       settings: this.options.settings,
-      watches: [...this.#watches.values()].filter(isVisible),
+      watches,
       connections: [...this.#connections].filter(({ session }) => isVisible(session?.watch)),
     });
   }

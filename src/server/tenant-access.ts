@@ -21,7 +21,7 @@ import type { NodeEndpoints, TenantHost } from '../replica/host.ts';
 import type { SysTenant } from '../replica/sys-tenant.ts';
 import { logInfo, tenantInfo } from '../replica/tenant-info.ts';
 import type { TenantReplica } from '../replica/tenant-replica.ts';
-import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
+import type { TenantAccess, TenantDirectory, TenantInterest } from '../sql/directory.ts';
 import { verifierFor } from '../sql/users.ts';
 import type { PeerDirectory } from '../standby/network/peer-tenant.ts';
 import { remoteSysEngine } from '../sys/remote-engine.ts';
@@ -61,7 +61,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
         return topology === null ? null : inheritedRule(topology);
       },
       lacksLease: () => lacksLease(host, replica),
-      status: () => replicaStatus(host, replica, more.writable(), epoch()),
+      status: interest => replicaStatus(host, replica, more.writable(), epoch(), interest),
       entryScn: () => (replica.hasEngine ? replica.engine.state().readableScn : 0),
       ...(columnstores && { queryColumnstore: columnstores.query.bind(columnstores, replica.tenant.name) }),
       ...more,
@@ -77,7 +77,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       if (name !== 'sys' && !isOpenSession && !isQueued) await host.load?.admit('logins');
       await registry.whenAwake(name);
     },
-    find(name) {
+    find(name, interest = 'use') {
       if (name === 'sys') {
         const { sys } = replicas;
         if (sys === null) return away;
@@ -92,11 +92,10 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
           () => 1,
         );
       }
-      // A proxy probes only the tenants that its clients use.
-      registry.want(name, 'client');
+      if (interest === 'use') registry.want(name, 'client');
       const userTenant = registry.find(name);
       if (userTenant !== undefined) {
-        demand?.ask(name);
+        if (interest === 'use') demand?.ask(name);
         return accessOf(
           userTenant,
           userTenant.record.id,
@@ -126,6 +125,7 @@ function replicaStatus(
   replica: TenantReplica,
   writable: boolean,
   epoch: number,
+  interest: TenantInterest = 'use',
 ): ReturnType<TenantAccess['status']> {
   const { accessMode, isActive, leader, proposalId } = replica.log.state();
   const address = endpointsOf(host, leader)?.sql ?? null;
@@ -138,7 +138,7 @@ function replicaStatus(
     writable: writable && !lacksLease(host, replica),
     epoch,
     term: proposalId,
-    scn: replica.scns.probe(),
+    scn: interest === 'use' ? replica.scns.probe() : replica.scns.readable,
     leader: address,
   };
 }

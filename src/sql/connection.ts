@@ -206,7 +206,7 @@ export class Connection {
 
   /** A probe connection is served here until it closes. */
   async #loginProxy(attempt: LoginAttempt, sequence: number, timer: Timer): Promise<boolean> {
-    const { clock, limits, login, writer } = this.#host;
+    const { limits, login, writer } = this.#host;
     const claim = verifyClaim(
       must(login.proxyKey, 'the proxy key'),
       attempt.challenge.bytes,
@@ -221,7 +221,7 @@ export class Connection {
     if (claim.purpose === 'probe') {
       timer.cancel();
       this.#host.trust(this);
-      await serveProbes(this.#channel, this.#proxy, claim, login.directory, clock);
+      await serveProbes(this.#channel, this.#proxy, claim, login.directory);
       return false;
     }
     const loggedIn = await authenticateProxied(login, this.#channel, attempt, claim);

@@ -11,13 +11,16 @@ import type { TenantEngine } from '../tenant/engine.ts';
 import type { RowsAnswer } from './plan.ts';
 import type { WholeDoubles } from './whole-doubles.ts';
 
+/** To `use` a tenant, which is the default, puts it in demand. To `watch` it has no effect on it. */
+export type TenantInterest = 'use' | 'watch';
+
 export interface TenantAccess {
   readonly id: TenantId;
   readonly name: string;
   readonly engine: TenantEngine;
   info(): TenantInfo;
-  /** Returns the status that a proxy uses for routing. */
-  status(): Omit<ReplicaReport, 'stalledMs'>;
+  /** Returns the status that a proxy uses for routing. To `use` it also has a follower renew its SCN. */
+  status(interest?: TenantInterest): Omit<ReplicaReport, 'stalledMs'>;
   /** The SCN of the last entry visible to readers, or 0 without a database. `status` has a closed SCN. */
   entryScn?(): number;
   /** True for a primary in APPEND that is not draining. Otherwise transactions start as read-only. */
@@ -45,7 +48,7 @@ export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() 
 
 export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */
-  find(tenantName: string): TenantAccess | undefined;
+  find(tenantName: string, interest?: TenantInterest): TenantAccess | undefined;
   /**
    * Call before a login. Opens a dormant tenant and waits for the end of its wake. Throws
    * OBS_SERVER_OVERLOADED for a new session of a tenant that is already open.

@@ -336,7 +336,7 @@ export class ColdTable {
     );
   }
 
-  /** Numbers the changes from `#nextNumber` on. SQL does that, so changes of different tenants never conflict. */
+  /** Numbers the changes from `#nextNumber` on. SQL does that, so different tenants do not conflict. */
   #put({ write }: Draft, rows: readonly { id: number; record?: ColdRecord; note?: Woken | null }[]): void {
     write(
       `INSERT OR REPLACE INTO __obs_cold

@@ -1,6 +1,6 @@
 /**
- * A change of the sys tenant that reads, decides, and only then writes. Its writes travel to the worker as one
- * message, together with the rows that it read. The worker commits them only if those rows are unchanged.
+ * A change of the sys tenant that reads, decides, and only then writes. Its writes travel to the worker as
+ * one message, together with the rows that it read. The worker commits only if those are unchanged.
  */
 import { assert } from '../base/assert.ts';
 import type { Cell } from '../base/cell.ts';

@@ -3,8 +3,8 @@
  * resolves. Those that wait during a commit share the next one. Queries do not queue behind them. The session
  * closes when the leadership ends, so work that comes later is told to go to the next leader.
  *
- * A group of plans (`sys-plan.ts`) and single statements is sent to the worker whole. If that fails, or if the
- * group has a `transaction`, the session holds the writer and runs each change under a savepoint. Every
+ * A group of plans (`sys-plan.ts`) and single statements is sent to the worker whole. If that fails, or if
+ * the group has a `transaction`, the session holds the writer and runs each change under a savepoint. Every
  * statement then takes a turn of the event loop, so frequent changes should be plans.
  *
  * Must never report the outcome of a change, even a refusal, before its group has committed: it may rest on
@@ -111,8 +111,8 @@ export class SysSession {
 
   /**
    * As `change`, but one call of `work` takes all the items that wait for it, and returns a result for each.
-   * An item may overtake other changes that have not resolved. Of the rows that `rowsOf` reads, it must change
-   * only those of `tenant`, or none if that is null.
+   * An item may overtake other changes that have not resolved. Of the rows that `rowsOf` reads, it must
+   * change only those of `tenant`, or none if that is null.
    */
   async batched<Item, Result>(
     work: (draft: Draft, items: readonly Item[]) => Result[] | Promise<Result[]>,

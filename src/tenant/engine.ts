@@ -279,6 +279,8 @@ export interface PageCheckOptions {
 }
 
 export interface TenantEngine {
+  /** How long a read would have waited for the worker thread by now. Absent in an engine without one. */
+  readonly stalledMs?: number;
   state(): EngineState;
   /** True while the engine believes that it leads, so that its strong reads are current. */
   readonly leads: boolean;

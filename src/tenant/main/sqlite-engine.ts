@@ -422,6 +422,10 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
     if (this.#refusal !== undefined) throw this.#refusal;
   }
 
+  get stalledMs(): number {
+    return this.channel.stalledMs();
+  }
+
   get leads(): boolean {
     return this.#mode === 'leader' && !this.pipeline.lost;
   }

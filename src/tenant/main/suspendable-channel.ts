@@ -101,6 +101,10 @@ export class SuspendableChannel implements WorkerChannel {
     this.#worker?.release();
   }
 
+  stalledMs(): number {
+    return this.#worker?.stalledMs?.() ?? 0;
+  }
+
   /** Closes the database, unless it is in use or has changes that no checkpoint holds. */
   suspend(): Promise<'suspended' | SuspendRefusal> {
     const worker = this.#worker;

@@ -95,6 +95,8 @@ export interface WorkerChannel {
     request: WorkerOperations[Name]['request'],
   ): Promise<WorkerOperations[Name]['answer']>;
   release(): void;
+  /** How long the worker has been busy with a message that a read would have to wait for. */
+  stalledMs?(): number;
 }
 
 interface Line extends PlacedWorker {
@@ -186,6 +188,10 @@ export class WorkerPool {
             },
           });
         }),
+      stalledMs: () =>
+        line.busySinceMs === undefined || line.longTenant === tenant
+          ? 0
+          : this.#clock.now() - line.busySinceMs,
       release: () => {
         this.#corrupt.delete(tenant);
         if (this.#captured.delete(tenant)) this.#placement.remove(line, tenant);

@@ -1,8 +1,14 @@
+/** Which tenants a proxy names in its probes, and what it learns about the others. */
 import { expect, onTestFinished, test } from 'vitest';
-import { probedUnopenedMax } from '../../../src/proxy/limits.ts';
+import { watchOffer } from '../../../src/mysql/proxy-frames.ts';
+import { nodeClock } from '../../../src/platform/clock.ts';
+import { lagAfterReadMs, probedUnopenedMax } from '../../../src/proxy/limits.ts';
+import { relayTo } from '../../support/client-rig.ts';
+import { serverOf, startServer } from '../../support/leader-and-replica.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { TcpProxy } from '../../support/tcp-proxy.ts';
-import { startTestProxy, tableOf } from '../../support/test-proxy.ts';
+import { rowOf, startTestProxy, tableOf } from '../../support/test-proxy.ts';
+import { until } from '../../support/wait.ts';
 import { startWholeFrontEnd } from '../../support/whole-front-end.ts';
 
 test('while a login waits for one tenant, the extra probes do not ask for the others', async () => {
@@ -48,4 +54,90 @@ test('tenants without an open replica take turns in the probes', async () => {
       Math.max(...probes.slice(-4).map(each => each.length)),
     ])
     .toEqual([names.length, probedUnopenedMax]);
+});
+
+/** A session that has been idle for a while, at a primary `a` with a standby `b`. */
+async function idleSession(hidesOffer = false) {
+  const [a, b] = await Promise.all([startServer('a'), startServer('b')]);
+  onTestFinished(async () => void (await Promise.all([a.stop(), b.stop()])));
+  Object.assign(b.report, { primary: false, writable: false });
+  const relay = await relayTo(b.port);
+  const [probes, responses]: string[][] = [[], []];
+  relay.alter = (bytes, direction) => {
+    const text = Buffer.from(bytes).toString('latin1');
+    const json =
+      direction === 'to server' ? /[\xf2\xf3]([[{].*[\]}])$/.exec(text)?.[1] : /\[[[{\]].*$/.exec(text)?.[0];
+    if (json !== undefined) (direction === 'to server' ? probes : responses).push(json);
+    return hidesOffer && text.endsWith(watchOffer)
+      ? Buffer.from(text.replace(/watch$/, 'other'), 'latin1')
+      : bytes;
+  };
+  const tenants = { acme: 'acme' };
+  const table = tableOf(
+    { cluster: 'a', addresses: [`127.0.0.1:${a.port}`], tenants },
+    { cluster: 'b', addresses: [`127.0.0.1:${relay.address.port}`], tenants },
+  );
+  let skippedMs = 0;
+  const clock = { ...nodeClock, now: () => nodeClock.now() + skippedMs };
+  const settings = { probeIntervalMs: 10, readLagMsMax: 3_600_000 };
+  const proxy = await startTestProxy(table, { a: 'the key', b: 'the key' }, settings, { clock });
+  onTestFinished(() => proxy.stop());
+  const client = await proxy.connect('root@acme', rootPassword);
+  const moreProbes = async () => {
+    const count = probes.length;
+    await until(() => expect(probes.length).toBeGreaterThan(count + 3));
+    return probes.at(-1);
+  };
+  const idle = () => {
+    skippedMs += lagAfterReadMs;
+    return moreProbes();
+  };
+  await moreProbes();
+  await idle();
+  return { a, b, client, relay, responses, moreProbes, idle };
+}
+
+const promote = ({ report }) => Object.assign(report, { primary: true, writable: true, epoch: 2 });
+
+test('no probe names an idle tenant, but the next one reports that its primary was replaced', async () => {
+  const { b, client, responses, moreProbes } = await idleSession();
+  expect([await moreProbes(), responses.at(-1)]).toEqual([expect.stringContaining('"ask":[]'), '[]']);
+  promote(b);
+  await moreProbes();
+  expect(await serverOf(client)).toBe('b');
+});
+
+test('a connected tenant without a primary is named, which puts it in demand', async () => {
+  const { a, moreProbes } = await idleSession();
+  a.report.leads = false;
+  await until(async () => expect(await moreProbes()).toContain('"ask":["acme"]'));
+});
+
+test('a new connection to a server watches the idle tenants again', async () => {
+  const { b, client, relay, moreProbes } = await idleSession();
+  relay.cut();
+  await moreProbes();
+  promote(b);
+  await moreProbes();
+  expect(await serverOf(client)).toBe('b');
+});
+
+test('a server that does not offer to watch is asked for every tenant with the old command', async () => {
+  const { b, client, moreProbes } = await idleSession(true);
+  expect(await moreProbes()).toBe('["acme"]');
+  promote(b);
+  await moreProbes();
+  expect(await serverOf(client)).toBe('b');
+});
+
+test('a weak read after an idle time avoids a replica that has fallen behind meanwhile', async () => {
+  const { a, client, idle } = await idleSession();
+  const read = async () =>
+    (await rowOf(client, 'SELECT /*+ READ_CONSISTENCY(WEAK) */ name FROM server'))?.[0];
+  await until(async () => expect(await read()).toBe('b'));
+  await idle();
+  const ahead = { ...a.report, scn: a.report.scn + 7_200_000_000 };
+  a.tenant.status = () => ahead;
+  await idle();
+  expect(await read()).toBe('a');
 });
