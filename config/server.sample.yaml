@@ -136,9 +136,9 @@ tenant:
   # WAL size that triggers a checkpoint. (65536 … 1073741824)
   checkpointWalBytes: 4194304
   # Maximum time between checkpoints, if anything was written. (100 … 3600000)
-  checkpointIntervalMs: 30000
+  checkpointIntervalMs: 300000
   # Idle time after which a database is closed until it is needed again. 0: never. (0 … 86400000)
-  closeAfterMs: 60000
+  closeAfterMs: 240000
   # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 86400000)
   coolAfterMs: 0
   # Size beyond which a database refuses to grow, unless obstandby tenant limit gave it its own. 0: no limit. (0 … 17592186044416)

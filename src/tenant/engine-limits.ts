@@ -38,6 +38,8 @@ export interface EngineLimits {
   readonly readersWaitMs: number;
   /** Page caches and readers are released after this long without a statement. Refilling them is cheap. */
   readonly restAfterMs: number;
+  /** A smaller database has small caches, and keeps them until it closes. */
+  readonly restFromBytes: number;
   /** The database is closed after this long without a statement or new log; 0 means never. */
   readonly closeAfterMs: number;
   /** Clients cannot grow the database beyond this, unless it has a limit of its own; 0 means no limit. */
@@ -51,13 +53,14 @@ export const engineLimitsDefault: EngineLimits = {
   quiesceAfterMs: 1_000,
   checkpointWalBytes: 4_194_304,
   checkpointSpacingMs: 30_000,
-  checkpointIntervalMs: 60_000,
+  checkpointIntervalMs: 300_000,
   checkpointLogBytes: 4_194_304,
   copyWalBytes: 4_194_304,
   copySpacingMs: 200,
   walBytesMax: 134_217_728,
   readersWaitMs: 20,
   restAfterMs: 2_000,
-  closeAfterMs: 60_000,
+  restFromBytes: 2_097_152,
+  closeAfterMs: 240_000,
   sizeBytesMax: 0,
 };

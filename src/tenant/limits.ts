@@ -31,9 +31,11 @@ export const failedOpenCheckBytesMax = 67_108_864;
 export const leadCheckWaitMs = 500;
 /** A database up to this size is verified again before every promotion. */
 export const leadCheckBytesMax = 16_777_216;
-/** A server's total background scrub rate, and the pause between two passes over one tenant. */
+/** A server's total background scrub rate, and the least pause between two passes over one tenant. */
 export const scrubBytesPerSecond = 4_194_304;
 export const scrubPauseMs = 10_000;
+/** A server starts one background pass in this time, however many databases are open. */
+export const scrubTurnMs = 2_000;
 /** The scrub reopens a suspended database after this long, at most one per server per `scrubPauseMs`. */
 export const suspendedScrubMs = 3_600_000;
 /** Bytes verified when a suspended database reopens, before it serves. */
@@ -108,6 +110,8 @@ export const applyChunkBytesMax = 4_194_304;
 export const openDatabasesMax = 1_024;
 /** The same limit for databases opened only for recovery, with no client use and no new log. */
 export const recoveredDatabasesMax = 64;
+/** How long a database must be idle to close beyond those limits. */
+export const crowdedCloseAfterMs = 2_000;
 /** Worker threads per process. */
 export const workersMax = 64;
 /**

@@ -95,8 +95,9 @@ test('tenants behind a proxy cost little while they commit now and then, and not
       names.map(name => serving.sql.find(name, 'watch').engine),
     );
     // Each period has 12 replicas, and the first has 24 commits.
-    expectWithin(committing, { reports: 0, requests: 138, scrubs: 48, checkpoints: 12, timers: 1_121 });
-    expectWithin(open, { reports: 0, requests: 42, scrubs: 48, checkpoints: 12, timers: 1_065 });
+    // The scrubs and timers belong to the two servers, and do not grow with their tenants.
+    expectWithin(committing, { reports: 0, requests: 72, scrubs: 40, checkpoints: 0, timers: 200 });
+    expectWithin(open, { reports: 0, requests: 0, scrubs: 40, checkpoints: 0, timers: 200 });
     expectWithin(closed, { reports: 0, requests: 0, scrubs: 0, checkpoints: 0, timers: 0 });
     expect(engines.map(engine => engine.state().isSuspended)).not.toContain(false);
 

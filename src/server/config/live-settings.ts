@@ -41,7 +41,8 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
     // Only a closed database cools.
     closeAfterMs: Math.min(config.tenant.closeAfterMs, config.tenant.coolAfterMs || Number.POSITIVE_INFINITY),
     sizeBytesMax: config.tenant.sizeBytesMax,
-    checkpointWalBytes: config.tenant.checkpointWalBytes,
+    // Only a checkpoint lets a small log be recycled before it is full.
+    checkpointWalBytes: Math.min(config.tenant.checkpointWalBytes, config.log.diskBytesMax / 4),
     checkpointIntervalMs: config.tenant.checkpointIntervalMs,
     lockWaitMs: config.sql.lockWaitMs,
     idleInTransactionMs: config.sql.idleInTransactionMs,

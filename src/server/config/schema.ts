@@ -224,13 +224,14 @@ export const configSchema = z.strictObject({
       checkpointIntervalMs: whole(
         100,
         3_600_000,
-        30_000,
+        300_000,
         'Maximum time between checkpoints, if anything was written.',
       ),
+      // Only a closed database cools, so the default is below the `coolAfterMs` that `init` writes.
       closeAfterMs: whole(
         0,
         86_400_000,
-        60_000,
+        240_000,
         'Idle time after which a database is closed until it is needed again. 0: never.',
       ),
       coolAfterMs: whole(

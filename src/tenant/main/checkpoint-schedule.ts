@@ -47,6 +47,7 @@ export interface CheckpointScheduleOptions {
   readonly limits: EngineLimits;
   /** Returns the LSN that the database has reached. */
   readonly end: () => Lsn;
+  readonly isLogFull: () => boolean;
   readonly quiesce: (lockWaitMs: number) => Promise<Quiet>;
   /** The file may receive pages up to `to` once this resolves. */
   readonly beforeCopy: (to: Lsn) => Promise<void>;
@@ -65,6 +66,8 @@ export class CheckpointSchedule {
   /** The start times of the last attempt and of the last flushing attempt. */
   #copiedMs: number;
   #checkpointMs: number;
+  /** When `tick` last looked for a reason not to wait for the interval. */
+  #lookedMs = Number.NEGATIVE_INFINITY;
   /** The LSN of the database at the last flushing attempt. */
   #checkpointEnd = lsn(0);
   /** The database has changes that no checkpoint contains. */
@@ -115,8 +118,19 @@ export class CheckpointSchedule {
   /** Starts a checkpoint if the last one is old and there are pages to copy or much log to release. */
   tick(): void {
     const { clock, end, limits } = this.#options;
-    if (this.#deferrals > 0 || clock.now() - this.#checkpointMs < limits.checkpointIntervalMs) return;
+    if (this.#deferrals > 0) return;
+    const now = clock.now();
+    if (now - this.#checkpointMs < limits.checkpointIntervalMs && !this.#isDueEarly(now)) return;
     if (this.#dirty || end() - this.#position.lsn >= limits.checkpointLogBytes) this.#background(checkpoint);
+  }
+
+  /** `grown` sees no write after a burst that ended within the spacing, or that has filled the log. */
+  #isDueEarly(now: number): boolean {
+    const { end, isLogFull, limits } = this.#options;
+    if (!this.#dirty || now - Math.max(this.#checkpointMs, this.#lookedMs) < limits.checkpointSpacingMs)
+      return false;
+    this.#lookedMs = now;
+    return end() - this.#position.lsn >= limits.checkpointWalBytes || isLogFull();
   }
 
   /** Takes a checkpoint now. Throws OBS_TENANT_CHECKPOINT_HELD if readers keep it from finishing. */

@@ -1,23 +1,19 @@
 /**
  * The periodic work of an engine that is in use. It appends keep-alive entries for a while after the last
- * write, starts a checkpoint when the last one is old, releases memory when no statement has run for a
- * moment, and at last closes the database. Then it stops: an idle tenant has no timer until a statement comes
- * or its log grows.
+ * write, starts a checkpoint when the last one is old, releases the caches of a large database after a
+ * moment, and at last closes the database. It has no timer: the server's sweep (`idle-sweep.ts`) ticks it,
+ * from a statement or new log until the database is closed. Most ticks only count time.
  */
 import { ObError } from '../../base/errors.ts';
 import type { LogAppender } from '../../base/log-access.ts';
 import type { Lsn } from '../../base/scalars.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { OpenDatabase } from '../../platform/resource-budget.ts';
 import type { CheckpointSchedule } from './checkpoint-schedule.ts';
 import type { EngineLimits } from '../engine-limits.ts';
-import { openDatabasesMax, recoveredDatabasesMax } from '../limits.ts';
+import { type IdleSweep, idleSweepOf, type Swept } from './idle-sweep.ts';
+import { crowdedCloseAfterMs, openDatabasesMax, recoveredDatabasesMax } from '../limits.ts';
 import type { SuspendableChannel } from './suspendable-channel.ts';
-
-/** A tick that is this late is put off, by a multiple of its delay. */
-const lateTickMs = 100;
-const backoffPerLateMs = 10;
-const backoffMsMax = 3_000;
 
 export interface IdleTickerOptions {
   readonly clock: Clock;
@@ -25,6 +21,7 @@ export interface IdleTickerOptions {
   readonly log: LogAppender;
   readonly channel: SuspendableChannel;
   readonly checkpoints: CheckpointSchedule;
+  readonly databaseBytes: () => number;
   /** True while the log accepts entries from this engine. */
   readonly leads: () => boolean;
   /** True if no commit is in flight and no page check is running. */
@@ -33,9 +30,11 @@ export interface IdleTickerOptions {
   readonly onFailure: (error: unknown) => void;
 }
 
-export class IdleTicker implements OpenDatabase {
+export class IdleTicker implements OpenDatabase, Swept {
   readonly #options: IdleTickerOptions;
-  #timer: Timer | undefined;
+  readonly #sweep: IdleSweep;
+  /** The log may have grown since the last tick. */
+  #isStirred = false;
   #isRunning = false;
   #isSuspending = false;
   /** The appended end at the last tick, or after its keep-alive. */
@@ -53,6 +52,7 @@ export class IdleTicker implements OpenDatabase {
 
   constructor(options: IdleTickerOptions) {
     this.#options = options;
+    this.#sweep = idleSweepOf(options.clock, options.limits.keepAliveMs);
   }
 
   start(): void {
@@ -63,8 +63,8 @@ export class IdleTicker implements OpenDatabase {
 
   stop(): void {
     this.#isRunning = false;
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#isStirred = false;
+    this.#sweep.remove(this);
   }
 
   busy(isClient = false): void {
@@ -74,15 +74,13 @@ export class IdleTicker implements OpenDatabase {
   }
 
   wake(): void {
-    if (this.#timer !== undefined || !this.#isRunning) return;
-    const { clock, limits } = this.#options;
-    const dueAt = clock.now() + limits.keepAliveMs;
-    this.#timer = clock.after(limits.keepAliveMs, () => {
-      // A keep-alive costs as much as a commit, and on an overloaded server every tenant seems to pause.
-      const lateMs = clock.now() - dueAt;
-      if (lateMs < lateTickMs || this.#holds > 0) this.#tick();
-      else this.#timer = clock.after(Math.min(lateMs * backoffPerLateMs, backoffMsMax), () => this.#tick());
-    });
+    if (this.#isStirred || !this.#isRunning) return;
+    this.#isStirred = true;
+    this.#sweep.add(this);
+  }
+
+  get isHeldAwake(): boolean {
+    return this.#holds > 0;
   }
 
   /** Keep-alives continue until the returned function is called. */
@@ -115,12 +113,12 @@ export class IdleTicker implements OpenDatabase {
     return this.#holds > 0 || quiesceAfterMs === 0 || this.#quietMs < quiesceAfterMs;
   }
 
-  #tick(): void {
+  tick(): void {
     const { channel, checkpoints, leads, limits, log } = this.#options;
-    this.#timer = undefined;
-    const { end, maxLsn } = log.state();
-    const hasGrown = this.#lastEnd !== maxLsn;
-    this.#lastEnd = maxLsn;
+    const state = this.#isStirred || this.#wantsKeepAlives ? log.state() : undefined;
+    const hasGrown = state !== undefined && this.#lastEnd !== state.maxLsn;
+    this.#lastEnd = state?.maxLsn ?? this.#lastEnd;
+    this.#isStirred = false;
     this.#isInUse ||= hasGrown;
     const wasIdleMs = this.#idleMs;
     this.#quietMs = hasGrown ? 0 : this.#quietMs + limits.keepAliveMs;
@@ -130,18 +128,24 @@ export class IdleTicker implements OpenDatabase {
 
     checkpoints.tick();
     // Otherwise the last keep-alive is still in flight, or real entries advance the SCN.
-    if (this.#wantsKeepAlives && !hasGrown && end.lsn === maxLsn && leads()) this.#keepAlive();
-    if (wasIdleMs < limits.restAfterMs && this.#idleMs >= limits.restAfterMs)
+    const isLevel = state !== undefined && !hasGrown && state.end.lsn === state.maxLsn;
+    if (this.#wantsKeepAlives && isLevel && leads()) this.#keepAlive();
+    if (wasIdleMs < limits.restAfterMs && this.#idleMs >= limits.restAfterMs && this.#restsEarly)
       channel.ask('rest', {}).catch(this.#options.onFailure);
     if (this.#isDueToSuspend()) this.#suspend().catch(this.#options.onFailure);
-    if (!channel.isSuspended || this.#wantsKeepAlives) this.wake();
+    if (channel.isSuspended && !this.#wantsKeepAlives && !this.#isStirred) this.#sweep.remove(this);
+  }
+
+  get #restsEarly(): boolean {
+    const { databaseBytes, limits } = this.#options;
+    return limits.closeAfterMs === 0 || databaseBytes() >= limits.restFromBytes;
   }
 
   #isDueToSuspend(): boolean {
     const { channel, limits, maySuspend } = this.#options;
     if (this.#isSuspending || channel.isSuspended || limits.closeAfterMs === 0) return false;
     const isCrowded = channel.openDatabases > (this.#isInUse ? openDatabasesMax : recoveredDatabasesMax);
-    const afterMs = isCrowded ? Math.min(limits.restAfterMs, limits.closeAfterMs) : limits.closeAfterMs;
+    const afterMs = isCrowded ? Math.min(crowdedCloseAfterMs, limits.closeAfterMs) : limits.closeAfterMs;
     return Math.min(this.#idleMs, this.#quietMs, this.#refusedMs) >= afterMs && maySuspend();
   }
 

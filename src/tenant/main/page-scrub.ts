@@ -3,11 +3,11 @@
  * the background, and on request. SQLite's own reads cannot be checked, so these passes are what finds damage
  * in pages that are only read.
  *
- * A pass asks the worker for one slice at a time, so statements and replay run in between. Suspended
- * databases take turns, much more rarely, on one timer.
+ * A pass asks the worker for one slice at a time, so statements and replay run in between. The databases
+ * of a server take turns in one rotation, in which a suspended one is due much more rarely.
  */
 import { isObError, ObError } from '../../base/errors.ts';
-import { type Clock, Sleepers } from '../../platform/clock.ts';
+import { type Clock, Sleepers, type Timer } from '../../platform/clock.ts';
 import type { PageCheckOptions } from '../engine.ts';
 import {
   leadCheckBytesMax,
@@ -15,6 +15,7 @@ import {
   openingCheckBytesPerSecond,
   scrubBytesPerSecond,
   scrubPauseMs,
+  scrubTurnMs,
   suspendedScrubMs,
 } from '../limits.ts';
 import type { SuspendableChannel } from './suspendable-channel.ts';
@@ -35,35 +36,53 @@ class Pace {
   }
 }
 
-/** A server's background scrub: the rate that all tenants share, and the queue of suspended databases. */
+/** A server's background scrub: the rate that all tenants share, and their rotation. */
 class ServerScrub {
   readonly pace = new Pace(scrubBytesPerSecond);
   readonly #clock: Clock;
-  /** Maps each suspended database to the time it began to wait, oldest first. */
-  readonly #suspended = new Map<PageScrub, number>();
-  #hasTimer = false;
+  /** Maps each database that waits for its turn to the end of its last pass, oldest first. */
+  readonly #waiting = new Map<PageScrub, number>();
+  #next: { readonly at: number; readonly timer: Timer } | undefined;
+  #reopenedAt = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   add(scrub: PageScrub): void {
-    this.#suspended.set(scrub, this.#clock.now());
-    if (!this.#hasTimer) this.#takeTurn();
+    const now = this.#clock.now();
+    this.#waiting.set(scrub, now);
+    this.#turnBy(now + scrubPauseMs);
   }
 
   remove(scrub: PageScrub): boolean {
-    return this.#suspended.delete(scrub);
+    return this.#waiting.delete(scrub);
+  }
+
+  #turnBy(at: number): void {
+    if (at >= (this.#next?.at ?? Number.POSITIVE_INFINITY)) return;
+    this.#next?.timer.cancel();
+    this.#next = { at, timer: this.#clock.after(at - this.#clock.now(), () => this.#takeTurn()) };
   }
 
   #takeTurn(): void {
-    const [first] = this.#suspended;
-    this.#hasTimer = first !== undefined;
-    if (first === undefined) return;
-    const [scrub, since] = first;
-    const leftMs = since + suspendedScrubMs - this.#clock.now();
-    this.#clock.after(Math.max(leftMs, scrubPauseMs), () => this.#takeTurn());
-    if (leftMs <= 0) scrub.resume();
+    const now = this.#clock.now();
+    const due = [...this.#waiting].flatMap(([scrub, since]) =>
+      this.#dueAt(scrub, since) <= now ? scrub : [],
+    );
+    // Suspended databases get few turns, which the open ones must not take from them.
+    const chosen = due.find(scrub => scrub.isSuspended) ?? due[0];
+    if (chosen?.isSuspended === true) this.#reopenedAt = now;
+    chosen?.resume();
+    let nextAt = Number.POSITIVE_INFINITY;
+    for (const [scrub, since] of this.#waiting) nextAt = Math.min(nextAt, this.#dueAt(scrub, since));
+    this.#next = undefined;
+    this.#turnBy(Math.max(nextAt, now + scrubTurnMs));
+  }
+
+  #dueAt({ isSuspended }: PageScrub, since: number): number {
+    if (!isSuspended) return since + scrubPauseMs;
+    return Math.max(since + suspendedScrubMs, this.#reopenedAt + scrubPauseMs);
   }
 }
 
@@ -96,13 +115,15 @@ export class PageScrub {
     return this.#passes > 0;
   }
 
-  start(): void {
-    void this.checkSoon()
-      .then(() => this.#scrub())
-      .catch((error: unknown) => this.#failed(error));
+  get isSuspended(): boolean {
+    return this.#options.channel.isSuspended;
   }
 
-  /** Continues the background scrub of a database that was suspended, with a pass at once. */
+  start(): void {
+    void this.checkSoon().then(() => this.#awaitTurn());
+  }
+
+  /** Runs the next background pass now, unless one is running. Also call it when the database has reopened. */
   resume(): void {
     if (!this.#server.remove(this)) return;
     void this.#pass(this.#server.pace)
@@ -111,7 +132,7 @@ export class PageScrub {
         if (!isObError(error, 'OBS_TENANT_FILE_IN_USE') && !isObError(error, 'OBS_SERVER_EXHAUSTED'))
           throw error;
       })
-      .then(() => this.#scrub())
+      .then(() => this.#awaitTurn())
       .catch((error: unknown) => this.#failed(error));
   }
 
@@ -136,7 +157,7 @@ export class PageScrub {
    * suspended one is verified when it reopens.
    */
   async beforeLeading(databaseBytes: number): Promise<void> {
-    if (this.#options.channel.isSuspended) return;
+    if (this.isSuspended) return;
     const pass = databaseBytes <= leadCheckBytesMax ? this.checkSoon() : this.#urgent;
     if (pass !== undefined) await this.#wait(leadCheckWaitMs, pass);
   }
@@ -145,14 +166,8 @@ export class PageScrub {
     return this.#pass(new Pace(bytesPerSecond), signal);
   }
 
-  async #scrub(): Promise<void> {
-    for (;;) {
-      await this.#wait(scrubPauseMs);
-      if (this.#isStopped) return;
-      if (this.#options.channel.isSuspended) break;
-      await this.#pass(this.#server.pace);
-    }
-    this.#server.add(this);
+  #awaitTurn(): void {
+    if (!this.#isStopped) this.#server.add(this);
   }
 
   async #pass(pace: Pace, signal?: AbortSignal): Promise<{ readonly pages: number }> {

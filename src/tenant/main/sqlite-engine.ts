@@ -158,6 +158,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       limits: this.limits,
       // This runs at every commit. Reading the log state is expensive, and the schedule may lag by a commit.
       end: () => (this.#mode === 'leader' ? this.pipeline.resume : this.#applied).lsn,
+      isLogFull: () => log.state().noRoom !== null,
       quiesce: lockWaitMs => this.#quiesce(lockWaitMs),
       onStorage: storage => {
         this.#storage = storage;
@@ -171,6 +172,7 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       limits: this.limits,
       log,
       channel: this.channel,
+      databaseBytes: () => this.#storage.databasePages * this.#storage.pageBytes,
       leads: () => this.#mode === 'leader' && this.#refusal === undefined,
       checkpoints: this.#checkpoints,
       maySuspend: () => this.pipeline.quiet && !this.#scrub.isRunning,

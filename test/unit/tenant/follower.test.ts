@@ -213,7 +213,8 @@ test('an idle leader takes a checkpoint when its log has grown by keep-alives, s
 
 test('a follower takes a checkpoint for pages, and none for keep-alives', async () => {
   const clock = new ManualClock();
-  const follower = await site({ mode: 'follower', directory: directory(), engine: { clock } });
+  const limits = { checkpointIntervalMs: 60_000 };
+  const follower = await site({ mode: 'follower', directory: directory(), engine: { clock, limits } });
   await follower.follow(leader);
   await follower.engine.checkpoint();
   const { length } = follower.checkpoints;
@@ -557,7 +558,7 @@ test('a follower gives its readers back after each time it was read from', async
   const follower = await site({
     mode: 'follower',
     directory: directory(),
-    engine: { limits: { keepAliveMs: 5, restAfterMs: 10 } },
+    engine: { limits: { keepAliveMs: 5, restAfterMs: 10, restFromBytes: 0 } },
   });
   await follower.follow(leader);
   const reader = follower.engine.openSession();
@@ -582,7 +583,7 @@ test('a follower gives its readers back after each time it was read from', async
 });
 
 test('an engine rests when nobody uses it, and serves again', async () => {
-  const resting = await site({ engine: { limits: { keepAliveMs: 5, restAfterMs: 10 } } });
+  const resting = await site({ engine: { limits: { keepAliveMs: 5, restAfterMs: 10, restFromBytes: 0 } } });
   const user = resting.engine.openSession();
   await run(user, 'CREATE TABLE t(a)');
   await new Promise<void>(resolve => {

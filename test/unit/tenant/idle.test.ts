@@ -128,7 +128,7 @@ test('an idle database has no descriptor, worker or timer, and serves its old se
 });
 
 test('among many open databases, one that only recovery has used closes early', async () => {
-  const patient = { clock, limits: { ...limits, restAfterMs: 1_000, closeAfterMs: 600_000 } };
+  const patient = { clock, limits: { ...limits, closeAfterMs: 600_000 } };
   const sites = [];
   for (const name of ['used', 'recovered']) {
     sites.push(await TenantSite.open({ mode: 'leader', directory: join(directory, name), engine: patient }));
@@ -228,6 +228,21 @@ test('the scrub finds damage in a suspended database that nobody uses', async ()
   closeSync(fd);
   clock.advance(suspendedScrubMs);
   await until(() => expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']));
+});
+
+test('the scrub reaches every open database in turn', async () => {
+  const patient = { clock, limits: { ...limits, closeAfterMs: 0 } };
+  const others = [];
+  for (let n = 0; n < 8; n++) {
+    const options = { pool: leader.pool, directory: join(directory, `other${n}`), engine: patient };
+    others.push(await TenantSite.open(options));
+  }
+  open.unshift(...others);
+  const asks = others.map(({ engine }) => vi.spyOn(engine.channel, 'ask'));
+  await until(async () => {
+    await tick(4);
+    expect(asks.filter(({ mock }) => mock.calls.some(([kind]) => kind === 'verifyPages'))).toHaveLength(8);
+  });
 });
 
 test('cell expiry reopens a database only if something in it may have expired', async () => {

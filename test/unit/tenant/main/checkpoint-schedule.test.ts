@@ -1,6 +1,7 @@
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import type { Movable } from '../../../../src/tenant/isolation/placement.ts';
 import { moveLockWaitMs } from '../../../../src/tenant/isolation/limits.ts';
+import { engineLimitsDefault } from '../../../../src/tenant/engine-limits.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { outcomeOf, run, runOnce, TenantSite } from '../../../support/tenant-site.ts';
 
@@ -36,4 +37,25 @@ test('a checkpoint that is due waits while checkpoints are deferred', async () =
   resume();
   await runOnce(site, 'INSERT INTO t VALUES (2)');
   await expect.poll(() => site.engine.state().checkpointLsn).toBeGreaterThan(checkpointLsn);
+});
+
+test.for([
+  { what: 'a small write', bytes: 10, noRoom: null, isEarly: false },
+  { what: 'a large write', bytes: 100_000, noRoom: null, isEarly: true },
+  { what: 'a write that filled the log', bytes: 10, noRoom: 'no space', isEarly: true },
+])('after $what, a checkpoint before the interval: $isEarly', async ({ bytes, noRoom, isEarly }) => {
+  const clock = new ManualClock();
+  site = await TenantSite.open({
+    engine: { clock, limits: { checkpointWalBytes: 65_536, quiesceAfterMs: 1 } },
+  });
+  await site.engine.checkpoint();
+  await runOnce(site, `CREATE TABLE t AS SELECT randomblob(${bytes}) AS a`);
+  const state = { ...site.log.state(), noRoom };
+  const full = vi.spyOn(site.log, 'state').mockReturnValue(state);
+  const before = site.checkpoints.length;
+  clock.advance(engineLimitsDefault.checkpointSpacingMs + 1_000);
+  full.mockRestore();
+  // This one follows any that has started.
+  await site.engine.checkpoint();
+  expect(site.checkpoints.length - before).toBe(isEarly ? 2 : 1);
 });
