@@ -123,7 +123,7 @@ export class PageScrub {
     void this.checkSoon().then(() => this.#awaitTurn());
   }
 
-  /** Runs the next background pass now, unless one is running. Also call it when the database has reopened. */
+  /** Runs the next background pass now, unless one is running. Also call it after a reopening. */
   resume(): void {
     if (!this.#server.remove(this)) return;
     void this.#pass(this.#server.pace)

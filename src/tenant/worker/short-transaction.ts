@@ -9,12 +9,12 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { isObError, ObError } from '../../base/errors.ts';
-import type { StatementResult, WholeStatement } from '../engine.ts';
+import type { StatementResult } from '../engine.ts';
 import { withDeadline } from '../isolation/interrupt-check.ts';
 import { readSetCompareMsMax, shortTransactionMsMax } from '../limits.ts';
 import { statementError } from '../sqlite-errors.ts';
 import type { StatementKind } from '../statement-guard.ts';
-import type { Statement } from '../worker-messages.ts';
+import type { Statement, WorkerOperations } from '../worker-messages.ts';
 import { deferForeignKeysBit } from '../write-pragmas.ts';
 import { bindable, resultBytes, rowBytes } from './cells.ts';
 import type { SqlConnection } from './sql-connection.ts';
@@ -33,10 +33,23 @@ const takenKinds: ReadonlySet<StatementKind> = new Set(['read', 'with', 'write',
 export const conflict = (why = 'data that it used has changed'): ObError =>
   new ObError('OBS_TENANT_SERIALIZATION', { why });
 
-/** Throws OBS_TENANT_SERIALIZATION if rows are expected, and the result has others. */
-export function mustHaveRows(result: StatementResult, expected: WholeStatement['expectedRows']): void {
-  if (expected === undefined) return;
-  if (result.kind !== 'rows' || !isDeepStrictEqual(result.rows, expected)) throw conflict();
+/** Runs a transaction that arrived whole. Throws if it needs an ordinary one, or finds unexpected rows. */
+export function runWhole(
+  writer: SqlConnection,
+  { statements, expectedRows, bytesMax }: NonNullable<WorkerOperations['transaction']['request']['whole']>,
+  kindOf: (statement: Statement) => StatementKind,
+): StatementResult[] {
+  // The server's own statements would take no less time in an ordinary transaction.
+  const isTimed = statements.some(({ internal }) => !internal);
+  const steps = new ShortTransaction(writer, bytesMax, isTimed);
+  return statements.map((statement, index) => {
+    const result = steps.add(statement, kindOf(statement));
+    if (result === null) throw new ObError('OBS_TENANT_TRANSACTION_STATE', { wanted: 'the writer' });
+    const expected = expectedRows[index];
+    if (expected === undefined || (result.kind === 'rows' && isDeepStrictEqual(result.rows, expected)))
+      return result;
+    throw conflict();
+  });
 }
 
 /** The writer must be in a transaction during every call, and the caller rolls back after a failure. */

@@ -22,7 +22,7 @@ import {
 } from '../limits.ts';
 import { ReadSet } from './read-set.ts';
 import { type RowCursor, sampleValues } from './row-cursor.ts';
-import { conflict, mustHaveRows, ShortTransaction } from './short-transaction.ts';
+import { conflict, runWhole, ShortTransaction } from './short-transaction.ts';
 import type { SqlConnection } from './sql-connection.ts';
 import { isSqliteError, statementError } from '../sqlite-errors.ts';
 import { GuardCache } from './statement-cache.ts';
@@ -251,15 +251,7 @@ export class StatementRunner {
       if (optimistic.hasSnapshot) this.#mustHoldReads(session, sequence);
       return optimistic.steps.repeat();
     }
-    // The server's own statements would take no less time in an ordinary transaction.
-    const isTimed = whole.statements.some(({ internal }) => !internal);
-    const steps = new ShortTransaction(this.#writer, whole.bytesMax, isTimed);
-    return whole.statements.map((statement, index) => {
-      const result = steps.add(statement, this.guard(statement.sql, statement.internal));
-      if (result === null) throw new ObError('OBS_TENANT_TRANSACTION_STATE', { wanted: 'the writer' });
-      mustHaveRows(result, whole.expectedRows[index]);
-      return result;
-    });
+    return runWhole(this.#writer, whole, ({ sql, internal }) => this.guard(sql, internal));
   }
 
   /**
