@@ -1,6 +1,6 @@
 /**
- * Answers the queries that every server repeats at a short interval. While the sys tenant's log has not grown,
- * the last result is still current, so no worker is asked.
+ * Answers the queries that every server repeats at a short interval. While the sys tenant's log has not
+ * grown, the last result is still current, so no worker is asked.
  *
  * Must never reuse a result outside the lease, because its callers take a response for proof of that (Z5).
  */

@@ -13,7 +13,8 @@ function sysTrips(requests: readonly WorkerRequest[]): Record<'reads' | 'whole' 
   return {
     // Periodic queries name no tenants.
     reads: ofSys.filter(({ kind, sql }) => kind === 'read' && sql?.includes('json_each')).length,
-    whole: count(/^(write|transaction)$/),
+    // Lone statements are left out, because background work of the site sends them at any time.
+    whole: count(/^transaction$/),
     holding: count(/^(begin|step|commit|rollback)$/),
   };
 }
