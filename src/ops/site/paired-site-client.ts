@@ -1,11 +1,10 @@
 /**
  * Sends requests to paired sites, on one connection for each pairing. The other site checks the credential
- * with every request, so a connection does not outlast a revocation. Must never return another site's response
- * to a caller that has named the site.
+ * with every request, so a connection does not outlast a revocation. Must never return another site's
+ * response to a caller that has named the site.
  */
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
-import type { PeerConnection } from '../../standby/network/peer-connection.ts';
 import { connectionTrustedMs, siteCallMs } from './limits.ts';
 
 export interface SiteRoute {
@@ -21,9 +20,14 @@ export interface SiteRequest {
   readonly site?: string;
 }
 
-export type SiteConnection = Pick<PeerConnection, 'open' | 'control' | 'describe' | 'close'> & {
+/** A login at a paired site. */
+interface SiteConnection {
   readonly peer: { readonly site: string };
-};
+  readonly open: boolean;
+  control(op: string, body: unknown, timeoutMs: number): Promise<unknown>;
+  describe(timeoutMs: number): Promise<unknown>;
+  close(): void;
+}
 
 export interface PairedSiteClientOptions {
   readonly clock: Clock;

@@ -253,8 +253,9 @@ export class ComparisonPace {
 }
 
 /**
- * Skips comparisons while the tenants of all sites are unchanged. A revision leaves out the state of the running
- * tenants, such as a standby's lag, so the skipped time is bounded, and grows slowly after each change.
+ * Skips comparisons while the tenants of all sites are unchanged. A revision leaves out the state of the
+ * running tenants, such as a standby's lag, so the skipped time is bounded, and grows slowly after each
+ * change.
  */
 export class ComparisonRest {
   #revision: string | null = null;
@@ -270,7 +271,9 @@ export class ComparisonRest {
     return revision !== null && revision === this.#revision;
   }
 
-  /** `revision` is null if a site has reported none, or if the comparison has found something to do or report. */
+  /**
+   * `revision` is null if a site has reported none, or if the comparison has found something to do or report.
+   */
   compared(revision: string | null, now: number): void {
     this.#restMs = this.isUnchanged(revision)
       ? Math.min(reconcileRestMsMax, Math.max(reconcileMs, 2 * this.#restMs))

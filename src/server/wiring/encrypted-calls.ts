@@ -1,7 +1,7 @@
 /**
- * The table of the calls about the site that servers encrypt, because they carry credentials and the cluster's
- * connections may be plain. Servers of different releases exchange them, so a call's name, its context and the
- * shape of its bodies must never change.
+ * The table of the calls about the site that servers encrypt, because they carry credentials and the
+ * cluster's connections may be plain. Servers of different releases exchange them, so a call's name, its
+ * context and the shape of its bodies must never change.
  */
 import { z } from 'zod';
 import { type NodeId, type RoleEpoch, sysTenantId, type TenantId } from '../../base/scalars.ts';
@@ -107,9 +107,9 @@ const table = {
   },
 };
 
-export type EncryptedOp = keyof typeof table;
-export type RequestOf<Op extends EncryptedOp> = ReturnType<(typeof table)[Op]['request']['read']>;
-export type ResponseOf<Op extends EncryptedOp> = ReturnType<(typeof table)[Op]['response']['read']>;
+type EncryptedOp = keyof typeof table;
+type RequestOf<Op extends EncryptedOp> = ReturnType<(typeof table)[Op]['request']['read']>;
+type ResponseOf<Op extends EncryptedOp> = ReturnType<(typeof table)[Op]['response']['read']>;
 
 /** The compiler relates a call's request to its response only through a mapped type. */
 const rows: { [Op in EncryptedOp]: { request: Body<RequestOf<Op>>; response: Body<ResponseOf<Op>> } } = table;

@@ -3,8 +3,8 @@
  * on.
  *
  * An idle tenant moves to the link that all tenants of this pair of servers share, where its subscription
- * goes quiet. Its next commits arrive there at once, and small ones leave it quiet. It gets a connection of its own again when it has much
- * to send, so that its log does not delay the others.
+ * goes quiet. Its next commits arrive there at once, and small ones leave it quiet. It gets a connection of
+ * its own again when it has much to send, so that its log does not delay the others.
  */
 import { isSurvivable, type ObError } from '../../base/errors.ts';
 import type { LogChunk, LogPosition } from '../../base/log-access.ts';

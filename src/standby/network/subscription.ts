@@ -8,8 +8,9 @@
  * thread pool.
  *
  * On a shared link, the subscription of an idle tenant goes quiet: it has no timer, and the link's beats
- * replace its heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8). A small commit
- * leaves it quiet if the log is sent at once, because the chunk then precedes the next beat on the link.
+ * replace its heartbeats. It wakes with a heartbeat as soon as they can no longer cover it (D8). A small
+ * commit leaves it quiet if the log is sent at once, because the chunk then precedes the next beat on the
+ * link.
  */
 import { compressIfSmaller } from '../../archive/compression.ts';
 import { ObError } from '../../base/errors.ts';

@@ -1,6 +1,6 @@
 /**
- * The recommended layout under an ordinary load: three servers, a standby site and an archive, with tenants that
- * each commit now and then. It counts the work of all servers together.
+ * The recommended layout under an ordinary load: three servers, a standby site and an archive, with tenants
+ * that each commit now and then. It counts the work of all servers together.
  */
 import { must } from '../../../src/base/assert.ts';
 import { sysTenantId } from '../../../src/base/scalars.ts';
@@ -14,8 +14,8 @@ import { applyPatches, type Patch, wrap } from '../patch.ts';
 import { ColdSites } from './cold-sites.ts';
 
 /**
- * `entry` counts each log entry once, and `call` is a request between the servers of a site. `siteMessage` leaves
- * out the beats of the shared link, whose number does not depend on the tenants.
+ * `entry` counts each log entry once, and `call` is a request between the servers of a site. `siteMessage`
+ * leaves out the beats of the shared link, whose number does not depend on the tenants.
  */
 const workKinds = [
   'entry',
@@ -32,7 +32,9 @@ const workKinds = [
 type WorkKind = (typeof workKinds)[number];
 export type Work = Record<WorkKind, number>;
 
-/** `rest` is a second with cold tenants. The others exclude that, and are for one tenant's second or commit. */
+/**
+ * `rest` is a second with cold tenants. The others exclude that, and are for one tenant's second or commit.
+ */
 export type DayLoad = 'rest' | 'idle' | 'commitEvery1s' | 'commitEvery10s';
 
 const tenants = 6;
@@ -43,7 +45,9 @@ const windowMs = 30_000;
 
 export class OrdinaryDay extends ColdSites {
   readonly work = {} as Record<DayLoad, Work>;
-  /** How often each call, message and so on occurred in each window. It explains a budget that is exceeded. */
+  /**
+   * How often each call, message and so on occurred in each window. It explains a budget that is exceeded.
+   */
   readonly details = {} as Record<DayLoad, string[]>;
   #seen: string[] = [];
 

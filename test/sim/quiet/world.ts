@@ -225,7 +225,10 @@ export class QuietWorld {
         throw new Error(`G9: ${name} lacks the first commit after a quiet period`);
   }
 
-  /** G9: a small commit leaves a standby of the primary quiet. D8: a commit that cannot leave at once does not. */
+  /**
+   * G9: a small commit leaves a standby of the primary quiet. D8: a commit that cannot leave at once does
+   * not.
+   */
   async #checkSparseCommits(): Promise<void> {
     const [primary, standby] = this.#sites;
     const [copy, { connection }] = [primary.copies[1], standby.copies[1]];
