@@ -1,11 +1,24 @@
 /** The shipped units, and what real processes send to a notification socket that the test creates. */
 import { spawn, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { dirname, join } from 'node:path';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { installService } from '../../src/cli/systemd-service.ts';
+import { freePort, reservePort } from '../../src/lab/free-port.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
+import { program } from '../../src/lab/local-process.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
+import { readConfig } from '../../src/server/config/server-config.ts';
 import { isPresent } from '../support/requirement.ts';
 
 const programs = ['systemd-analyze', 'systemd-notify', 'systemd-socket-activate'];
@@ -43,6 +56,87 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
       expect(analyze('security', '--offline=true', '--threshold=20').status).toBe(0);
     },
   );
+
+  /** A machine whose administration commands only record their arguments. `obstandby` is the real program. */
+  function machineWithStandIns() {
+    const bin = join(directory, 'bin');
+    for (const path of [bin, join(directory, 'run/systemd/system')]) mkdirSync(path, { recursive: true });
+    const standIns = {
+      id: 'exit 1',
+      useradd: '',
+      install: 'mkdir -p "$5"',
+      setpriv: 'shift 3; exec "$@"',
+      systemctl: 'test "$1" != is-active',
+    };
+    for (const [name, rest] of Object.entries(standIns))
+      writeFileSync(join(bin, name), `#!/bin/sh\necho ${name} "$@" >>${directory}/commands\n${rest}`, {
+        mode: 0o700,
+      });
+    symlinkSync(program, join(bin, 'obstandby'));
+    const searchPath = `${bin}:${dirname(process.execPath)}:/usr/bin:/bin`;
+    return { root: directory, searchPath, isAdministrator: true };
+  }
+
+  /** `--port` also takes the five ports after it. */
+  async function freePorts(): Promise<number> {
+    const first = await freePort();
+    const reserved = await Promise.all([1, 2, 3, 4, 5].map(offset => reservePort(first + offset)));
+    return reserved.every(Boolean) ? first : freePorts();
+  }
+
+  const silent = { note: () => {}, result: () => {} };
+  const read = (path: string) => readFileSync(join(directory, path), 'utf8');
+
+  test('init --systemd installs a valid unit with its configuration, credentials and archive', () => {
+    const machine = machineWithStandIns();
+    const options = { name: 'rome', archive: join(directory, '100% "safe"'), systemd: true };
+    const init = (changes = {}, on = machine) =>
+      installService(silent, { program: 'server', command: 'init', options: { ...options, ...changes } }, on);
+    expect(() => init({}, { ...machine, isAdministrator: false })).toThrow('requires root');
+    expect(() => init({ data: '/data' })).toThrow('--data');
+    expect(() => init({ keep: 'long' })).toThrow('--keep must be a duration');
+    expect(existsSync(join(directory, 'etc'))).toBe(false);
+
+    vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'hunter"2');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    init();
+    init({ name: 'other' });
+    const config = join(directory, 'var/lib/obstandby/obstandby.yaml');
+    expect(readConfig(config)).toMatchObject({ clusterName: 'rome', jobs: { restoreTests: true } });
+    const dropIn = read('etc/systemd/system/obstandby.service.d/installed.conf');
+    expect(dropIn).toContain(`server --config ${config}\nReadWritePaths="-${directory}/100%% \\"safe\\""\n`);
+    expect(read('etc/obstandby/environment')).toContain('AWS_SECRET_ACCESS_KEY="hunter\\"2"\n');
+    expect(statSync(join(directory, 'etc/obstandby/environment')).mode & 0o777).toBe(0o600);
+    expect(read('commands')).toMatch(/daemon-reload\nsystemctl enable --now obstandby\n$/);
+    const unit = join(directory, 'etc/systemd/system/obstandby.service');
+    const { status, stderr } = spawnSync('systemd-analyze', ['verify', unit], { encoding: 'utf8' });
+    expect([status, stderr]).toEqual([0, expect.not.stringContaining('obstandby')]);
+
+    rmSync(`${unit}.d`, { recursive: true });
+    expect(init).toThrow('installed by hand');
+  });
+
+  test('join --systemd returns when the machine has joined', {
+    tags: 'shard1',
+    timeout: 600_000,
+  }, async () => {
+    const machine = machineWithStandIns();
+    const site = new LocalSite('rome', directory);
+    onTestFinished(() => site.kill());
+    await site.start();
+    for (const [kind, own, file] of [
+      ['proxy', 'proxy', 'obstandby-proxy/proxy.yaml'],
+      ['observer', 'observer', 'obstandby-observer/data/invitation.accepted'],
+      ['site', 'server', 'obstandby/data/invitation.accepted'],
+    ]) {
+      const { invitation } = await site.api.call('invitation-create', { kind, invitee: kind });
+      const options = { port: await freePorts(), wait: '2m' };
+      installService(silent, { program: own, command: 'join', options, invitation }, machine);
+      expect(existsSync(join(directory, 'var/lib', file)), file).toBe(true);
+      expect(read('commands')).toMatch(new RegExp(`enable --now ${file.split('/')[0]}\n$`));
+      expect(read('commands')).not.toContain(invitation);
+    }
+  });
 
   test('a server is ready and feeds the watchdog while it waits for bootstrap or for a majority', async () => {
     const socket = await notificationSocket();

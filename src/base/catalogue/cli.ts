@@ -19,6 +19,10 @@ export const cliErrors = {
     message: 'no server was specified',
     hint: 'For a local server, use --config FILE or --data DIR, or set OBSTANDBY_CONFIG or OBSTANDBY_DATA_DIRECTORY. For a remote server, use --server URL with --token-file FILE, or set OBSTANDBY_TOKEN.',
   },
+  OBS_CLI_SERVICE: {
+    message: 'cannot set up the service {unit}: {why}',
+    hint: 'To continue, {next}, and repeat the command.',
+  },
   OBS_CLI_NOT_RUNNING: {
     kind: 'unavailable',
     message: 'no server is running on data directory {path}',

@@ -18,6 +18,7 @@ interface InitOptions {
   readonly archive?: string;
   readonly keep: string;
   readonly libsql?: boolean;
+  readonly systemd?: boolean;
   readonly host: string;
   readonly port: string;
 }
@@ -40,10 +41,19 @@ export function addInit(program: CliCommand): void {
     .option('--host <address>', 'address at which other sites and servers reach this machine', '127.0.0.1')
     .option('--port <port>', 'port for MySQL clients; the other ports keep their distance from it', '2881')
     .option('--libsql', 'also serve libSQL clients, on port 2890')
+    .option(
+      '--systemd',
+      'as root: write the files to /var/lib/obstandby, and install and start a systemd service',
+    )
     .option('--json', 'print the result as one line of JSON')
     .description('Write a production configuration for one server')
     .examples('init --archive s3://backups/rome', 'init oslo --archive /mnt/archive --host 10.0.2.1')
-    .run(async (output, directory: string, options: InitOptions) => init(output, directory, options));
+    .run(async (output, directory: string, options: InitOptions) => {
+      if (options.systemd !== true) return init(output, directory, options);
+      if (directory !== '.') throw usageError('specify only one of a directory and --systemd');
+      const { installService } = await import('../systemd-service.ts');
+      installService(output, { program: 'server', command: 'init', options });
+    });
 }
 
 /** The ports of a server, for the text of `--port`. */

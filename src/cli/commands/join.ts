@@ -42,6 +42,8 @@ interface JoinOptions extends FileOptions {
   readonly config?: string;
   readonly match: string;
   readonly wait: string;
+  readonly exit?: boolean;
+  readonly systemd?: boolean;
 }
 
 interface Joining {
@@ -89,6 +91,8 @@ export function addJoin(program: CliCommand): void {
       '--keep <duration>',
       `for a site: how far back a tenant can be restored (default: as at the inviting site, or ${defaultKeep})`,
     )
+    .option('--exit', 'stop when the machine has joined, for a supervisor to start the program')
+    .option('--systemd', 'as root: join in /var/lib, and install and start a systemd service')
     .option('--json', 'print one line of JSON when ready, and one when joined')
     .description('Accept an invitation, and run the standby site, server, proxy or observer that it is for')
     .addHelpText(
@@ -107,6 +111,12 @@ export function addJoin(program: CliCommand): void {
       const steps = await import('../../server/joining/invited.ts');
       const text = (await readInvitation(output, options)).replaceAll(/\s/g, '');
       const invitation = steps.parseInvitation(text);
+      if (options.systemd === true) {
+        if (directory !== undefined) throw usageError('specify only one of a directory and --systemd');
+        const { installService } = await import('../systemd-service.ts');
+        const own = programOf(invitation.kind);
+        return installService(output, { program: own, command: 'join', options, invitation: text });
+      }
       const found = directory === undefined ? existingConfig(options, invitation.kind) : undefined;
       const path =
         found === undefined ? join(directory ?? '', defaultFiles[programOf(invitation.kind)]) : found;
@@ -179,7 +189,7 @@ async function joinAsSite(joining: Joining): Promise<number> {
     await server?.stop();
     throw error;
   }
-  return server?.ended ?? 0;
+  return server === undefined ? 0 : untilEnd(joining, server);
 }
 
 async function joinAsServer(joining: Joining): Promise<number> {
@@ -224,7 +234,7 @@ async function joinAsServer(joining: Joining): Promise<number> {
       `Joined ${invitation.site} in ${config.zone}. To place replicas here: obstandby tenant alter TENANT --locality LOCALITY`,
     );
   }
-  return server.ended;
+  return untilEnd(joining, server);
 }
 
 async function joinAsProxy(joining: Joining): Promise<undefined> {
@@ -264,6 +274,7 @@ async function joinAsProxy(joining: Joining): Promise<undefined> {
     output.note(
       'The proxy already has a configuration, so the invitation is not used. To use it, join in an empty directory.',
     );
+  if (options.exit === true) return undefined;
   return runProxyCommand(output, path === null ? {} : { config: path });
 }
 
@@ -312,7 +323,16 @@ async function joinAsObserver(joining: Joining): Promise<number> {
     await stop();
     throw error;
   }
-  return ended;
+  return untilEnd(joining, { ended, stop });
+}
+
+async function untilEnd(
+  { options }: Joining,
+  program: { readonly ended: Promise<number>; readonly stop: () => Promise<unknown> },
+): Promise<number> {
+  if (options.exit !== true) return program.ended;
+  await program.stop();
+  return 0;
 }
 
 /** Removes the new files if their ports are in use, so the command can be repeated with another `--port`. */

@@ -35,7 +35,7 @@ const keys: Readonly<Record<Kind, { readonly [Option in keyof FileOptions]?: str
 /** Variables that set one of these describe a whole site. The image sets only its directory and listeners. */
 const siteKeys = ['clusterName', 'peer.host', 'peer.port', 'peer.advertise'];
 
-export const programOf = (kind: Kind): Program => (kind === 'site' ? 'server' : kind);
+export const programOf = (kind: Kind): Exclude<Kind, 'site'> => (kind === 'site' ? 'server' : kind);
 
 const given = (options: FileOptions): (keyof FileOptions)[] =>
   fileOptions.filter(option => options[option] !== undefined);
