@@ -13,8 +13,8 @@ const name = `${manifest.name}-${manifest.version}.tgz`;
 const stage = mkdtempSync(join(tmpdir(), 'obstandby-pack-'));
 
 /**
- * Adds a package and its required dependencies to the bundle. npm would bundle the optional ones too, but only
- * those for this platform, and `npm ci` then refuses the lockfile of a project that installs the tarball.
+ * Adds a package and its required dependencies to the bundle. npm would bundle the optional ones too, but
+ * only this platform's, and `npm ci` then refuses the lockfile of a project that installs the tarball.
  * @param {string} dependency
  */
 function bundleWithoutOptional(dependency) {

@@ -20,7 +20,7 @@ export interface SignUpOperations {
 }
 
 /** The only credentials of a tenant that is made from a template. */
-export interface FirstCredentials {
+interface FirstCredentials {
   readonly rootPassword: string;
   readonly tokenName: string;
   readonly tokenSecret: string;

@@ -128,7 +128,7 @@ export class RootHandlers
     await tenants
       .copyTenant(name, incarnation, pageBytes, placeOf({}), stage, progress)
       .catch((error: unknown) => {
-        // A concurrent call has taken the name. It may be this call's own repetition, which the next one sees.
+        // A concurrent call has taken the name. A retry shows whether it had the same secret.
         if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
         throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, error);
       });

@@ -1,4 +1,4 @@
-/** `signUp`: creates a tenant from a template, at whichever server of the template's primary site responds. */
+/** `signUp`: creates a tenant from a template, at any server of the template's primary site. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
@@ -8,7 +8,7 @@ import { retryMsMax, signUpAttemptMs } from './limits.ts';
 import { checked, milliseconds, sitesSchema } from './options.ts';
 
 export interface SignUpOptions {
-  /** For each site: the API URLs of one or more servers, and a token with the scope `sign-up` or `operate`. */
+  /** For each site: the API URLs of one or more servers, and a `sign-up` or `operate` token. */
   readonly sites: readonly { readonly urls: readonly string[]; readonly token: string }[];
   /** The name of the new tenant. */
   readonly name: string;

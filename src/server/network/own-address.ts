@@ -5,7 +5,7 @@ import { isIP } from 'node:net';
 import { netAddress } from '../../base/address.ts';
 import type { ServerConfig } from '../config/schema.ts';
 
-/** The address that leads to `routeTo`, if this machine no longer has the IP address `old`. Otherwise null. */
+/** The address that leads to `routeTo`, or null unless this machine has lost the IP address `old`. */
 export async function replacementOf(old: string, routeTo: string | null): Promise<string | null> {
   if (routeTo === null || isIP(old) === 0) return null;
   const type = isIP(old) === 4 ? 'udp4' : 'udp6';
