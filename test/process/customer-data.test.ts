@@ -4,10 +4,11 @@ import { readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import Database from 'better-sqlite3';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';
 import { connect, endAll, startSite } from '../support/lone-site.ts';
+import { coolDown, settingsOfInit, type Temperature } from '../support/temperature.ts';
 
 const root = join(import.meta.dirname, '../..');
 let site: LocalSite;
@@ -25,14 +26,24 @@ async function expectStates(words: string[], states: string[], exitCode = 0): Pr
   expect(await obstandby(site, ...words), words.join(' ')).toMatchObject({ exitCode, body });
 }
 
-describe('one server with two archived tenants', { tags: 'shard2' }, () => {
+describe('one server with two warm tenants', { tags: 'shard2' }, () => describeCommands('warm'));
+describe('one server with two cold tenants', { tags: 'shard4' }, () => describeCommands('cold'));
+
+function describeCommands(temperature: Temperature): void {
+  const cool = () => coolDown(temperature, [site]);
+
   beforeAll(async () => {
-    site = await startSite({ name: 'site-a', tenants: ['orders', 'other'] });
+    site = await startSite({
+      name: 'site-a',
+      tenants: ['orders', 'other'],
+      settings: settingsOfInit(temperature),
+    });
     const location = `file://${dirname(site.configFile)}/archive?create=true`;
     await expectStates(['archive', 'dest', '--all', location], ['done', 'done']);
     await site.api.call('archive-start', { name: 'orders' });
     await expectStates(['archive', 'start', '--all'], ['skipped', 'done']);
   });
+  beforeEach(cool);
   afterAll(endAll);
 
   test("the runbook brings a customer's data back, and no revoked credential", async () => {
@@ -44,9 +55,15 @@ describe('one server with two archived tenants', { tags: 'shard2' }, () => {
       `CREATE TABLE note (body TEXT, FULLTEXT (body)); INSERT INTO note VALUES ('first order');
       CREATE USER former IDENTIFIED BY 'leaked'`,
     );
-    const client = await connect(site, 'orders');
+    let client = await connect(site, 'orders');
     const time = new Date().toISOString();
-    const follow = (block: string) => shell(block.replaceAll('2026-12-18T15:13:00Z', time));
+    const follow = async (block: string) => {
+      // A warm tenant's client stays connected, and must notice the rewind.
+      if (temperature === 'cold') await client.end().then(cool);
+      const output = await shell(block.replaceAll('2026-12-18T15:13:00Z', time));
+      if (temperature === 'cold') client = await connect(site, 'orders');
+      return output;
+    };
     const search = async () =>
       (await client.execute("SELECT * FROM note WHERE MATCH (body) AGAINST ('order')"))[0];
     await search();
@@ -71,6 +88,7 @@ describe('one server with two archived tenants', { tags: 'shard2' }, () => {
     expect((await sql('orders', 'SELECT body FROM note')).results).toMatchObject([
       { rows: [['first order']] },
     ]);
+    await cool();
     await shell(undo.replace(/\d{16}/, undoScn));
     await expect(sql('orders', 'SELECT body FROM note')).rejects.toThrow("doesn't exist");
   });
@@ -115,6 +133,7 @@ describe('one server with two archived tenants', { tags: 'shard2' }, () => {
     await expect(client.query("CREATE TABLE big AS SELECT REPEAT('x', 2000000) AS x")).rejects.toMatchObject({
       errno: 1114,
     });
+    await client.end();
     expect(await shell('obstandby tenant list --config site-a.yaml')).toMatch(/other .* \d+\.0 KiB/);
   });
 
@@ -126,4 +145,4 @@ describe('one server with two archived tenants', { tags: 'shard2' }, () => {
       /^other: it is full.*\nAPI token monitor expires.*\norders: token app expires.*exit 4/ms,
     );
   });
-});
+}

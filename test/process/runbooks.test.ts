@@ -1,5 +1,5 @@
 /**
- * Follows the runbooks for the loss of most servers and of all, with their own commands.
+ * Follows the runbooks for the loss of a site, of most servers and of all, with their own commands.
  * `OBS_RESTORE_TENANTS` sets the size of the site that is restored.
  */
 import { exec } from 'node:child_process';
@@ -22,12 +22,13 @@ import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { program } from '../../src/lab/local-process.ts';
 import { LocalSite } from '../../src/lab/local-site.ts';
 import { startMinio } from '../../src/lab/minio.ts';
-import { pairSites, sitePassword as rootPassword } from '../../src/lab/paired-sites.ts';
+import { pairSites, sitePassword as rootPassword, untilFollowing } from '../../src/lab/paired-sites.ts';
 import { nodeClock as clock } from '../../src/platform/clock.ts';
 import { nodeRandom as random } from '../../src/platform/random.ts';
 import { obstandby, runProgram } from '../support/command.ts';
 import { createLockedBucket } from '../support/locked-bucket.ts';
 import { isPresent } from '../support/requirement.ts';
+import { coolDown, settingsOfInit, type Temperature } from '../support/temperature.ts';
 import { until } from '../support/wait.ts';
 
 const page = readFileSync(new URL('../../docs/emergencies/runbooks.md', import.meta.url), 'utf8');
@@ -78,14 +79,63 @@ function rowsIn(file: string): unknown[] {
   return rows;
 }
 
-test('Most servers are gone', { tags: 'shard2' }, async () => {
+test('A site is down, with warm tenants', { tags: 'shard3' }, () => siteIsDown('warm'));
+test('A site is down, with cold tenants', () => siteIsDown('cold'));
+
+async function siteIsDown(temperature: Temperature): Promise<void> {
+  const { directory, blocks, next } = follow('A site is down');
+  const settings = settingsOfInit(temperature);
+  const [a, b] = ['site-a', 'site-b'].map(name => new LocalSite(name, directory, process.env, settings));
+  onTestFinished(async () => void (await Promise.all([a.kill(), b.kill()])));
+  await Promise.all([a.start(), b.start()]);
+  await a.api.call('archive-default', { dest: `file://${directory}/archive?create=true` });
+  await a.api.call('tenant-create', { name: 'orders', rootPassword });
+  const names = ['orders', ...(await pairSites(a, b, 3))];
+  for (const name of names) await sql(a, name, create, insert('first'));
+  for (const name of names) await until(async () => expect(await sql(b, name)).toEqual(['first']));
+  await coolDown(temperature, [a, b]);
+  await a.kill();
+
+  await until('site B has noticed', async () =>
+    (await b.api.call('tenant-list', {})).every(({ standby }) => standby?.syncStatus === 'CHECK NETWORK'),
+  );
+  expect(await next({}, 4)).toContain('CHECK NETWORK');
+  await next();
+  await next();
+  await next();
+  // The other tenants get no client until they are back at site A.
+  expect(await sql(b, 'shop-000', insert('second'))).toEqual(['first', 'second']);
+  await a.start();
+  await until('site A has learnt of the failover', async () =>
+    (await a.api.call('tenant-list', {})).every(({ role, fenced }) => role === 'STANDBY' || fenced),
+  );
+  await next();
+  await next();
+  await untilFollowing(a, names.length);
+  await coolDown(temperature, [a, b]);
+  await next();
+  // The last block is for a site that has lost its observer too.
+  expect(blocks).toEqual([expect.stringContaining('auto-failover disable')]);
+  for (const name of names)
+    expect(await sql(a, name, insert('third')), name).toEqual(
+      name === 'shop-000' ? ['first', 'second', 'third'] : ['first', 'third'],
+    );
+}
+
+test('Most servers are gone, with warm tenants', { tags: 'shard2' }, () => mostServersAreGone('warm'));
+test('Most servers are gone, with cold tenants', { tags: 'shard1' }, () => mostServersAreGone('cold'));
+
+async function mostServersAreGone(temperature: Temperature): Promise<void> {
   const { directory, blocks, next } = follow('Most servers are gone');
-  const cluster = await LocalCluster.make('server', directory);
+  const cluster = await LocalCluster.make('server', directory, { settings: settingsOfInit(temperature) });
   onTestFinished(() => cluster.kill());
   await cluster.start();
   const [survivor, second, third] = cluster.servers;
   await cluster.call('tenant-create', { name: 'orders', rootPassword, primaryZone: 'zone2' });
   await cluster.call('tenant-create', { name: 'elsewhere', rootPassword, locality: 'F@zone3' });
+  await cluster.call('tenant-create', { name: 'idle', rootPassword });
+  await until(async () => sql(await cluster.leaderOf('idle'), 'idle', create, insert('idle')));
+  await coolDown(temperature, [cluster]);
   await third.kill();
   await until(() => cluster.call('tenant-alter', { name: 'orders', primaryZone: 'zone2' }));
   await until(() => sql(second, 'orders', create, insert('last')));
@@ -115,7 +165,9 @@ test('Most servers are gone', { tags: 'shard2' }, async () => {
   expect(blocks).toEqual([]);
   await survivor.kill();
   expect(await until(async () => sql(await cluster.leaderOf('orders'), 'orders'))).toEqual(['last', 'new']);
-});
+  for (const server of [second, third])
+    expect(await until(() => sql(server, 'idle', 'SET ob_read_consistency = WEAK'))).toEqual(['idle']);
+}
 
 test('a stale survivor continues without its arbiter, and takes a new one', { tags: 'shard4' }, async () => {
   const { directory } = follow('Most servers are gone');
@@ -162,149 +214,161 @@ test('a stale survivor continues without its arbiter, and takes a new one', { ta
 
 const count = Number(process.env['OBS_RESTORE_TENANTS'] ?? 5);
 
-test.skipIf(!isPresent('the restore of a site', ['minio']))(
-  'Only the bucket is left',
-  { tags: 'shard3', timeout: 300_000 + count * 5_000 },
-  async () => {
-    const { directory, blocks, next } = follow('Only the bucket is left');
-    await using minio = await startMinio(directory);
-    writeFileSync(join(directory, 'key'), randomBytes(32).toString('hex'), { mode: 0o600 });
-    const ARCHIVE = `${minio.location('backups/site-a')}&key_file=${join(directory, 'key')}`;
-    const libsql = { port: await freePort() };
-    const [a, b] = ['site-a', 'site-b'].map(name => new LocalSite(name, directory));
-    const c = new LocalSite('site-c', directory, process.env, { libsql });
-    onTestFinished(async () => void (await Promise.all([a, b, c].map(site => site.kill()))));
-    await Promise.all([a.start(), b.start()]);
-    await a.api.call('archive-default', { dest: ARCHIVE });
-    const names = await pairSites(a, b, count);
-    const { token } = await a.api.call('token-create', { name: 'monitor' });
-    const living = new Map<string, { rows: unknown[]; authToken: string }>();
-    const turns = new TaskLimiter(6);
-    const untilArchived = async (name: string): Promise<void> => {
-      await until(async () => Boolean((await a.api.call('tenant-show', { name })).archive?.lastBackupTime));
-    };
-    const live = async (name: string, fate: string): Promise<void> => {
-      await sql(a, name, create, insert(`first of ${name}`));
-      await untilArchived(name);
-      if (fate === 'rewound') {
-        const untilScn = (await a.api.call('tenant-show', { name })).log.endScn;
-        await sql(a, name, insert('mistake'));
-        await a.api.call('tenant-rewind', { name, untilScn });
-      } else if (fate !== 'plain') await a.api.call('tenant-drop', { name, force: true });
-      if (fate === 'dropped') return;
-      if (fate === 'created again') await a.api.call('tenant-create', { name, rootPassword });
-      const { token: authToken } = await a.api.call('tenant-token-create', { tenant: name, name: 'app' });
-      const rows = await sql(a, name, create, insert(`last of ${name}`));
-      expect(rows).toHaveLength(fate === 'created again' ? 1 : 2);
-      living.set(name, { rows, authToken });
-    };
-    const fates = ['dropped', 'rewound', 'created again'];
-    await Promise.all(names.map((name, at) => turns.run(() => live(name, fates[at % 10] ?? 'plain'))));
-    for (const name of living.keys()) await untilArchived(name);
-    // Without a standby, the archive does not lag on purpose.
-    await b.kill();
-    await until('the archive has every commit', async () =>
-      (await a.api.call('tenant-list', {})).every(({ archive, log }) => archive?.archivedLsn === log.endLsn),
-    );
-    await a.kill();
-    for (const site of [a, b]) site.wipe();
+const timeout = 300_000 + count * 5_000;
+const withMinio = test.skipIf(!isPresent('the restore from a bucket', ['minio']));
 
-    expect(await next({ ARCHIVE })).toMatch(/shop-000 .* dropped at /);
-    await next({ ARCHIVE });
-    expect(readdirSync(join(directory, 'files'))).toHaveLength(living.size);
-    for (const [name, { rows }] of living)
-      expect(rowsIn(join(directory, 'files', `${name}.db`))).toEqual(rows);
-    await c.start();
-    await next({ ARCHIVE });
-    await expect(sql(c, 'shop-001', insert('early'))).rejects.toThrow(/read.only/i);
-    // The takeover is also the one command that an empty site needs.
-    await c.kill();
-    c.wipe();
-    await c.start();
-    await next({ ARCHIVE });
-    expect(blocks).toEqual([]);
-    const listed = await new ApiClient({ token, url: `http://${c.addresses.httpAddress}` }).call(
-      'tenant-list',
-      {},
-    );
-    expect(listed.map(({ name }) => name).sort()).toEqual([...living.keys()].sort());
-    for (const [name, { rows, authToken }] of living) {
-      const client = createClient({ url: `http://127.0.0.1:${libsql.port}`, authToken });
-      const [found] = await client.batch([select, insert('new')], 'write');
-      expect(
-        found.rows.map(({ v }) => v),
-        name,
-      ).toEqual(rows);
-      client.close();
-    }
-  },
+withMinio('Only the bucket is left, with warm tenants', { tags: 'shard3', timeout }, () =>
+  onlyBucketIsLeft('warm'),
+);
+withMinio('Only the bucket is left, with cold tenants', { tags: 'shard4', timeout }, () =>
+  onlyBucketIsLeft('cold'),
 );
 
-test.skipIf(!isPresent('the restore from a locked bucket', ['minio']))(
-  'The archive was deleted or overwritten',
-  { tags: 'shard2', timeout: 300_000 },
-  async () => {
-    const { directory, blocks, next } = follow('The archive was deleted or overwritten');
-    await using minio = await startMinio(directory);
-    await createLockedBucket(minio, 'locked');
-    writeFileSync(join(directory, 'key'), randomBytes(32).toString('hex'), { mode: 0o600 });
-    const [old, ARCHIVE] = ['site-a', 'site-c'].map(
-      prefix => `${minio.location(`locked/${prefix}`)}&key_file=${join(directory, 'key')}`,
-    );
-    const settings = { archive: { inlineLog: 'new' }, tenant: { coolAfterMs: 3_000 } };
-    const [a, c] = ['site-a', 'site-c'].map(name => new LocalSite(name, directory, process.env, settings));
-    onTestFinished(async () => void (await Promise.all([a.kill(), c.kill()])));
-    await Promise.all([a.start(), c.start()]);
-    await a.api.call('archive-default', { dest: old });
-    const names = ['erased', 'overwritten'];
-    const untilArchived = (site: LocalSite) =>
-      until('the archive has every commit', async () =>
-        (await site.api.call('tenant-list', {})).every(
-          ({ archive, log }) => archive?.lastBackupTime && archive.archivedLsn === log.endLsn,
-        ),
-      );
-    for (const name of names) {
-      await a.api.call('tenant-create', { name, rootPassword });
-      await sql(a, name, create, insert(name));
-    }
-    await untilArchived(a);
-    await until(
-      'the catalogue has both',
-      async () =>
-        !/catalogue/.test((await runProgram(['archive', 'list', '--from', old], process.env)).output),
-    );
-    const variables = { PAST: `${old}&as_of=${new Date().toISOString()}`, ARCHIVE, T: 'erased' };
+async function onlyBucketIsLeft(temperature: Temperature): Promise<void> {
+  const { directory, blocks, next } = follow('Only the bucket is left');
+  await using minio = await startMinio(directory);
+  writeFileSync(join(directory, 'key'), randomBytes(32).toString('hex'), { mode: 0o600 });
+  const ARCHIVE = `${minio.location('backups/site-a')}&key_file=${join(directory, 'key')}`;
+  const libsql = { port: await freePort() };
+  const settings = settingsOfInit(temperature);
+  const [a, b] = ['site-a', 'site-b'].map(name => new LocalSite(name, directory, process.env, settings));
+  const c = new LocalSite('site-c', directory, process.env, { ...settings, libsql });
+  onTestFinished(async () => void (await Promise.all([a, b, c].map(site => site.kill()))));
+  await Promise.all([a.start(), b.start()]);
+  await a.api.call('archive-default', { dest: ARCHIVE });
+  const names = await pairSites(a, b, count);
+  const { token } = await a.api.call('token-create', { name: 'monitor' });
+  const living = new Map<string, { rows: unknown[]; authToken: string }>();
+  const turns = new TaskLimiter(6);
+  const untilArchived = async (name: string): Promise<void> => {
+    await until(async () => Boolean((await a.api.call('tenant-show', { name })).archive?.lastBackupTime));
+  };
+  const live = async (name: string, fate: string): Promise<void> => {
+    await sql(a, name, create, insert(`first of ${name}`));
+    await untilArchived(name);
+    if (fate === 'rewound') {
+      const untilScn = (await a.api.call('tenant-show', { name })).log.endScn;
+      await sql(a, name, insert('mistake'));
+      await a.api.call('tenant-rewind', { name, untilScn });
+    } else if (fate !== 'plain') await a.api.call('tenant-drop', { name, force: true });
+    if (fate === 'dropped') return;
+    if (fate === 'created again') await a.api.call('tenant-create', { name, rootPassword });
+    const { token: authToken } = await a.api.call('tenant-token-create', { tenant: name, name: 'app' });
+    const rows = await sql(a, name, create, insert(`last of ${name}`));
+    expect(rows).toHaveLength(fate === 'created again' ? 1 : 2);
+    living.set(name, { rows, authToken });
+  };
+  const fates = ['dropped', 'rewound', 'created again'];
+  await Promise.all(names.map((name, at) => turns.run(() => live(name, fates[at % 10] ?? 'plain'))));
+  for (const name of living.keys()) await untilArchived(name);
+  // The standby of a dropped tenant stays warm, and keeps calling a tenant that has taken its name.
+  const neverDropped = names.filter((_, at) => !['dropped', 'created again'].includes(fates[at % 10]));
+  await coolDown(temperature, [a, b], neverDropped);
+  // Without a standby, the archive does not lag on purpose.
+  await b.kill();
+  await until('the archive has every commit', async () =>
+    (await a.api.call('tenant-list', {})).every(({ archive, log }) => archive?.archivedLsn === log.endLsn),
+  );
+  await a.kill();
+  for (const site of [a, b]) site.wipe();
 
-    await a.api.call('tenant-erase', { name: 'erased', planOnly: false });
-    await a.kill();
-    const bucket = await openObjectStore(minio.location('locked/site-a'), {
-      clock,
-      random,
-      variables: {},
-      dataDirectory: null,
-      access: 'write',
-    });
-    for (const [index, key] of (await listAll(bucket, '')).entries())
-      await (index % 2 === 0 ? bucket.delete(key) : bucket.put(key, randomBytes(9)));
-    await bucket.close();
+  expect(await next({ ARCHIVE })).toMatch(/shop-000 .* dropped at /);
+  await next({ ARCHIVE });
+  expect(readdirSync(join(directory, 'files'))).toHaveLength(living.size);
+  for (const [name, { rows }] of living) expect(rowsIn(join(directory, 'files', `${name}.db`))).toEqual(rows);
+  await c.start();
+  await next({ ARCHIVE });
+  await expect(sql(c, 'shop-001', insert('early'))).rejects.toThrow(/read.only/i);
+  // The takeover is also the one command that an empty site needs.
+  await c.kill();
+  c.wipe();
+  await c.start();
+  await next({ ARCHIVE });
+  expect(blocks).toEqual([]);
+  const listed = await new ApiClient({ token, url: `http://${c.addresses.httpAddress}` }).call(
+    'tenant-list',
+    {},
+  );
+  expect(listed.map(({ name }) => name).sort()).toEqual([...living.keys()].sort());
+  for (const [name, { rows, authToken }] of living) {
+    const client = createClient({ url: `http://127.0.0.1:${libsql.port}`, authToken });
+    const [found] = await client.batch([select, insert('new')], 'write');
+    expect(
+      found.rows.map(({ v }) => v),
+      name,
+    ).toEqual(rows);
+    client.close();
+  }
+}
 
-    expect(await next(variables)).toMatch(/erased +done[^]*overwritten +done/);
-    await next(variables);
-    expect(await sql(c, 'erased_copy')).toEqual(['erased']);
-    await c.api.call('tenant-drop', { name: 'erased_copy', force: true });
-    await c.api.call('site-restore', { from: variables.PAST, pattern: 'erased' });
-    await expect(
-      c.api.call('site-restore', { from: `${old}&as_of=2020-01-01T00:00Z` }),
-    ).rejects.toMatchObject({ code: 'OBS_SITE_RESTORE_REFUSED' });
-    await c.api.call('tenant-drop', { name: 'erased', force: true });
-    await next(variables);
-    expect(blocks).toEqual([]);
-    for (const name of names) expect(await sql(c, name, insert('then'))).toEqual([name, 'then']);
-    await untilArchived(c);
-    await runProgram(
-      ['tenant', 'export', '--all', '--from', ARCHIVE, '--to', join(directory, 'files')],
-      process.env,
-    );
-    for (const name of names) expect(rowsIn(join(directory, 'files', `${name}.db`))).toEqual([name, 'then']);
-  },
+withMinio('The archive was deleted or overwritten, with warm tenants', { tags: 'shard1' }, () =>
+  archiveWasDeleted('warm'),
 );
+withMinio('The archive was deleted or overwritten, with cold tenants', { tags: 'shard2' }, () =>
+  archiveWasDeleted('cold'),
+);
+
+async function archiveWasDeleted(temperature: Temperature): Promise<void> {
+  const { directory, blocks, next } = follow('The archive was deleted or overwritten');
+  await using minio = await startMinio(directory);
+  await createLockedBucket(minio, 'locked');
+  writeFileSync(join(directory, 'key'), randomBytes(32).toString('hex'), { mode: 0o600 });
+  const [old, ARCHIVE] = ['site-a', 'site-c'].map(
+    prefix => `${minio.location(`locked/${prefix}`)}&key_file=${join(directory, 'key')}`,
+  );
+  const settings = settingsOfInit(temperature);
+  const [a, c] = ['site-a', 'site-c'].map(name => new LocalSite(name, directory, process.env, settings));
+  onTestFinished(async () => void (await Promise.all([a.kill(), c.kill()])));
+  await Promise.all([a.start(), c.start()]);
+  await a.api.call('archive-default', { dest: old });
+  const names = ['erased', 'overwritten'];
+  const untilArchived = (site: LocalSite) =>
+    until('the archive has every commit', async () =>
+      (await site.api.call('tenant-list', {})).every(
+        ({ archive, log }) => archive?.lastBackupTime && archive.archivedLsn === log.endLsn,
+      ),
+    );
+  for (const name of names) {
+    await a.api.call('tenant-create', { name, rootPassword });
+    await sql(a, name, create, insert(name));
+  }
+  await untilArchived(a);
+  await coolDown(temperature, [a]);
+  await until(
+    'the catalogue has both',
+    async () => !/catalogue/.test((await runProgram(['archive', 'list', '--from', old], process.env)).output),
+  );
+  const variables = { PAST: `${old}&as_of=${new Date().toISOString()}`, ARCHIVE, T: 'erased' };
+
+  await a.api.call('tenant-erase', { name: 'erased', planOnly: false });
+  await a.kill();
+  const bucket = await openObjectStore(minio.location('locked/site-a'), {
+    clock,
+    random,
+    variables: {},
+    dataDirectory: null,
+    access: 'write',
+  });
+  for (const [index, key] of (await listAll(bucket, '')).entries())
+    await (index % 2 === 0 ? bucket.delete(key) : bucket.put(key, randomBytes(9)));
+  await bucket.close();
+
+  expect(await next(variables)).toMatch(/erased +done[^]*overwritten +done/);
+  await next(variables);
+  expect(await sql(c, 'erased_copy')).toEqual(['erased']);
+  await c.api.call('tenant-drop', { name: 'erased_copy', force: true });
+  await c.api.call('site-restore', { from: variables.PAST, pattern: 'erased' });
+  await expect(c.api.call('site-restore', { from: `${old}&as_of=2020-01-01T00:00Z` })).rejects.toMatchObject({
+    code: 'OBS_SITE_RESTORE_REFUSED',
+  });
+  await c.api.call('tenant-drop', { name: 'erased', force: true });
+  await next(variables);
+  expect(blocks).toEqual([]);
+  for (const name of names) expect(await sql(c, name, insert('then'))).toEqual([name, 'then']);
+  await untilArchived(c);
+  await runProgram(
+    ['tenant', 'export', '--all', '--from', ARCHIVE, '--to', join(directory, 'files')],
+    process.env,
+  );
+  for (const name of names) expect(rowsIn(join(directory, 'files', `${name}.db`))).toEqual([name, 'then']);
+}
