@@ -38,7 +38,8 @@ test.for(seeds)('seed %i keeps the guarantees', { timeout: (events + 3) * deadli
       await play(deployment, round);
       await recover(deployment);
     }
-    await deployment.cold.write(`127.0.0.1:${deployment.proxy.sqlPort}`);
+    for (const tenant of [deployment.cold, ...deployment.sleepers])
+      await tenant.write(`127.0.0.1:${deployment.proxy.sqlPort}`);
   } catch (error) {
     deployment.note(`failed: ${error.message}`);
     deployment.note(

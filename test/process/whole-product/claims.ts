@@ -95,6 +95,6 @@ async function undoMistake({ deployment, primary }: Scene): Promise<void> {
 
 export const claims: Record<string, Event> = {
   'lose the primary site': { weight: 3, run: loseSite },
-  'lose a server': { weight: 3, needs: ({ servers }) => servers > 1, run: loseServer },
+  'lose a server': { weight: 3, needs: ({ servers }) => servers[0] > 1, run: loseServer },
   'undo a mistake': { weight: 2, needs: ({ hasArchive }) => hasArchive, run: undoMistake },
 };

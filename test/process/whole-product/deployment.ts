@@ -3,12 +3,13 @@
  * manual.
  */
 import assert from 'node:assert/strict';
-import { appendFileSync, mkdirSync } from 'node:fs';
+import { appendFileSync, mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { LocalObserver } from '../../../src/lab/local-observer.ts';
 import { LocalProxy } from '../../../src/lab/local-proxy.ts';
 import { sitePassword, untilFollowing } from '../../../src/lab/paired-sites.ts';
 import { runProgram } from '../../support/command.ts';
+import { settingsOfInit } from '../../support/temperature.ts';
 import { until } from '../../support/wait.ts';
 import { ColdTenant } from './cold-tenant.ts';
 import { History } from './history.ts';
@@ -17,13 +18,15 @@ import { hostOf, Site } from './site.ts';
 export interface Layout {
   readonly hasObserver: boolean;
   readonly hasArchive: boolean;
-  /** The number of servers at the first site. The second has one. */
-  readonly servers: number;
+  /** The number of servers at each site. */
+  readonly servers: readonly [number, number];
 }
 
 /** `sync` is in maximum availability. `busy` forms the group `pair` with `idle`, which has no writers. */
 export const writtenTenants = ['plain', 'sync', 'busy'];
-export const tenants = [...writtenTenants, 'idle', ColdTenant.tenant];
+/** These get no client for several rounds. */
+export const sleepingTenants = ['unused-1', 'unused-2'];
+export const tenants = [...writtenTenants, 'idle', 'cold', ...sleepingTenants];
 export const thresholdMs = 10_000;
 
 export class Deployment {
@@ -35,12 +38,17 @@ export class Deployment {
   readonly histories: readonly History[];
   /** The site at which each tenant was primary when the deployment was last healthy. */
   readonly primaries = new Map<string, Site>();
-  readonly cold = new ColdTenant();
+  /** Is cold whenever a round begins, and gets one row after each. */
+  readonly cold = new ColdTenant('cold');
+  readonly sleepers = sleepingTenants.map(name => new ColdTenant(name));
   readonly trace: string[] = [];
   /** When a fault last began or ended; null if there was none since the deployment was healthy. */
   faultedAt: number | null = null;
   /** The site that has changed its address since then. */
   moved: Site | null = null;
+  /** Whether a server has lost its disk since then. */
+  hasLostDisk = false;
+  #isArchiveAway = false;
   /** The SQL address of each tenant's leader at each site, as `status` last printed it. */
   readonly #leaders = new Map<string, string>();
 
@@ -58,12 +66,12 @@ export class Deployment {
     const [rome, oslo] = sites;
     const location = join(directory, 'archive');
     mkdirSync(location);
-    const tenant = { coolAfterMs: 1_500 };
-    await rome.configure(directory, layout.servers, {
-      tenant,
-      ...(layout.hasArchive && { archive: { location } }),
+    const settings = settingsOfInit('cold');
+    await rome.configure(directory, layout.servers[0], {
+      ...settings,
+      archive: { ...settings.archive, ...(layout.hasArchive && { location }) },
     });
-    await oslo.configure(directory, 1, { tenant });
+    await oslo.configure(directory, layout.servers[1], settings);
     for (const site of sites) await this.move(site);
     await Promise.all([rome.cluster.start(), oslo.cluster.start(), layout.hasObserver && observer.start()]);
     for (const name of tenants)
@@ -79,6 +87,7 @@ export class Deployment {
       const command = `auto-failover enable --observer ${hostOf('observer')}:${port} ${options} --secret-file`;
       await this.mustRun(rome, command, observer.secretFile);
     }
+    for (const sleeper of this.sleepers) await sleeper.writeAt(rome);
     await this.proxy.start(sites.map(({ cluster }) => cluster));
     for (const { writers } of this.histories) {
       await writers.prepare('proxy');
@@ -128,8 +137,17 @@ export class Deployment {
     return until(`${command} succeeds at ${site.name}`, () => this.run(site, command, ...paths), isDone);
   }
 
+  /** Takes the archive away or brings it back, like a file system that is unmounted and mounted. */
+  setArchiveAway(isAway: boolean): void {
+    if (isAway === this.#isArchiveAway) return;
+    const [here, away] = ['archive', 'archive.away'].map(name => join(this.directory, name));
+    renameSync(isAway ? here : away, isAway ? away : here);
+    this.#isArchiveAway = isAway;
+  }
+
   async heal(): Promise<void> {
     const { observer, layout } = this;
+    this.setArchiveAway(false);
     await Promise.all([
       ...this.sites.map(site => site.heal()),
       layout.hasObserver && !observer.isRunning && observer.start(),

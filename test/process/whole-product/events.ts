@@ -40,6 +40,17 @@ function pause({ site }: Scene): void {
 
 const start = ({ cluster }: Site) => Promise.all(cluster.servers.map(server => server.start()));
 
+/** A server loses its disk and starts empty, as the runbook says. A second loss would take the majority. */
+async function replaceServer({ deployment, site, random }: Scene): Promise<void> {
+  const { cluster } = site.cluster.servers.length > 1 ? site : deployment.otherThan(site);
+  if (deployment.hasLostDisk) return;
+  deployment.hasLostDisk = true;
+  const server = random.pick(cluster.servers);
+  await server.kill();
+  server.wipe();
+  await server.start();
+}
+
 async function stepClock({ site }: Scene, clockStepMs: number): Promise<void> {
   site.setHost({ clockStepMs });
   await sleep(3_000);
@@ -51,6 +62,11 @@ export const faults: Record<string, Event> = {
   kill: { weight: 2, run: ({ site }) => site.cluster.kill() },
   pause: { weight: 2, run: pause },
   restart: { weight: 2, run: ({ site }) => site.cluster.kill().then(() => start(site)) },
+  'replace a server': {
+    weight: 4,
+    needs: ({ servers }) => servers.some(count => count > 1),
+    run: replaceServer,
+  },
   'new address': {
     weight: 2,
     async run({ deployment, site }) {

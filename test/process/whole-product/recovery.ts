@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { coolDown } from '../../support/temperature.ts';
 import { deadlineMs, until } from '../../support/wait.ts';
-import { ColdTenant } from './cold-tenant.ts';
-import { type Deployment, tenants } from './deployment.ts';
+import { type Deployment, sleepingTenants, tenants } from './deployment.ts';
 import type { Site } from './site.ts';
 
 const pauseMs = 2_000;
@@ -57,7 +57,7 @@ async function followStatus(deployment: Deployment) {
 }
 
 export async function recover(deployment: Deployment): Promise<void> {
-  const { sites, primaries, histories } = deployment;
+  const { sites, primaries, histories, cold } = deployment;
   deployment.note('heal');
   await deployment.heal();
   const statuses = await followStatus(deployment);
@@ -83,8 +83,13 @@ export async function recover(deployment: Deployment): Promise<void> {
     () => primaries.get('sync').cluster.call('tenant-show', { name: 'sync' }),
     ({ protection }) => protection?.mode === 'maximum-availability',
   );
-  const holder = primaries.get(ColdTenant.tenant);
-  await deployment.cold.writeAndCool(holder, deployment.otherThan(holder));
+  await cold.writeAt(primaries.get(cold.name));
+  await coolDown(
+    'cold',
+    sites.map(({ cluster }) => cluster),
+    [cold.name, ...sleepingTenants],
+  );
+  deployment.hasLostDisk = false;
   deployment.faultedAt = null;
   deployment.moved = null;
   deployment.note(`healthy: ${tenants.map(name => `${name} at ${primaries.get(name).name}`).join(', ')}`);

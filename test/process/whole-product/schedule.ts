@@ -1,8 +1,9 @@
 /** Draws the layout and the events of a run from its seed. */
 import { SimRandom } from '../../support/sim/random.ts';
 import { claims } from './claims.ts';
-import { type Layout, writtenTenants } from './deployment.ts';
+import { type Layout, sleepingTenants, writtenTenants } from './deployment.ts';
 import { commands, type Event, faults } from './events.ts';
+import { outages } from './sleepers.ts';
 
 export interface Round {
   readonly tenant: string;
@@ -11,11 +12,15 @@ export interface Round {
 
 /**
  * A round starts healthy. It has up to three faults, and then either commands or a test of what `status`
- * claims.
+ * claims. Every third round, and the last one, uses the tenant that has slept longest.
  */
 export function drawSchedule(seed: number, eventsMin: number): { layout: Layout; rounds: Round[] } {
   const random = new SimRandom(seed);
-  const layout = { hasObserver: seed % 3 !== 0, hasArchive: seed % 4 !== 2, servers: seed % 5 === 0 ? 3 : 1 };
+  const layout: Layout = {
+    hasObserver: seed % 3 !== 0,
+    hasArchive: seed % 4 !== 2,
+    servers: [seed % 5 === 0 ? 3 : 1, seed % 20 === 0 ? 3 : 1],
+  };
   const draw = (table: Record<string, Event>, length: number): Round['events'] => {
     const names = Object.entries(table).flatMap(([name, { weight, needs }]) =>
       needs?.(layout) === false ? [] : Array<string>(weight).fill(name),
@@ -26,7 +31,8 @@ export function drawSchedule(seed: number, eventsMin: number): { layout: Layout;
     });
   };
   const rounds: Round[] = [];
-  while (rounds.flatMap(({ events }) => events).length < eventsMin) {
+  const isShort = () => rounds.flatMap(({ events }) => events).length < eventsMin;
+  for (let uses = 0; isShort(); ) {
     const ending = random.chance(1, 3)
       ? draw(claims, 1)
       : [...draw(commands, 1), ...draw(faults, random.between(0, 1)), ...draw(commands, 1)];
@@ -34,6 +40,8 @@ export function drawSchedule(seed: number, eventsMin: number): { layout: Layout;
       tenant: random.pick(writtenTenants),
       events: [...draw(faults, random.between(1, 3)), ...ending],
     });
+    if (rounds.length % 3 === 2 || !isShort())
+      rounds.push({ tenant: sleepingTenants[uses++ % sleepingTenants.length], events: draw(outages, 1) });
   }
   return { layout, rounds };
 }

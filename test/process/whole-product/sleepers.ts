@@ -1,0 +1,53 @@
+/**
+ * Uses a tenant that has been cold through several rounds, during an outage that a warm one would survive.
+ * Each of these events is a round of its own.
+ */
+import assert from 'node:assert/strict';
+import { until } from '../../support/wait.ts';
+import type { Event, Scene } from './events.ts';
+
+/** The scene's tenant is the one that has slept longest. */
+async function useSleeper({ deployment, tenant }: Scene, site: Scene['site']): Promise<void> {
+  const sleeper = deployment.sleepers.find(({ name }) => name === tenant);
+  const { cold, roleEpoch } = await until(() => site.cluster.call('tenant-show', { name: tenant }));
+  deployment.note(`  ${tenant} is ${cold ? 'cold' : 'warm'}, from epoch ${sleeper.epoch} to ${roleEpoch}`);
+  await sleeper.writeAt(site);
+}
+
+export const outages: Record<string, Event> = {
+  'use a sleeper without the archive': {
+    weight: 2,
+    needs: ({ hasArchive }) => hasArchive,
+    async run(scene) {
+      scene.deployment.setArchiveAway(true);
+      await useSleeper(scene, scene.primary);
+    },
+  },
+  'use a sleeper without the standby site': {
+    weight: 2,
+    async run(scene) {
+      await scene.standby.cluster.kill();
+      await useSleeper(scene, scene.primary);
+    },
+  },
+  'use a sleeper after a failover, without the old site and the archive': {
+    weight: 2,
+    async run(scene) {
+      const { deployment, primary, standby } = scene;
+      await primary.cluster.kill();
+      const { code } = await deployment.mustRun(standby, 'failover --all');
+      assert.equal(code, 0);
+      deployment.setArchiveAway(true);
+      await useSleeper(scene, standby);
+    },
+  },
+  'use a sleeper without a server': {
+    weight: 2,
+    needs: ({ servers }) => servers.some(count => count > 1),
+    async run(scene) {
+      const { servers } = scene.primary.cluster;
+      if (servers.length > 1) await scene.random.pick(servers).kill();
+      await useSleeper(scene, scene.primary);
+    },
+  },
+};
