@@ -57,15 +57,16 @@ test('each operation stays within its budget', async () => {
  */
 const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
   entry: { rest: 0.5, idle: 0, commitEvery1s: 2.1, commitEvery10s: 2.1 },
-  paxos: { rest: 16, idle: 0, commitEvery1s: 12.5, commitEvery10s: 13.5 },
+  paxos: { rest: 16, idle: 0, commitEvery1s: 12.5, commitEvery10s: 12.5 },
   siteMessage: { rest: 10.5, idle: 0.02, commitEvery1s: 6.1, commitEvery10s: 6.3 },
-  workerRequest: { rest: 5.5, idle: 0.2, commitEvery1s: 8.2, commitEvery10s: 17 },
-  flush: { rest: 0, idle: 0, commitEvery1s: 9, commitEvery10s: 15 },
+  workerRequest: { rest: 4.5, idle: 0.1, commitEvery1s: 7.3, commitEvery10s: 8.5 },
+  scrub: { rest: 0.5, idle: 0.3, commitEvery1s: 0.3, commitEvery10s: 3 },
+  flush: { rest: 0, idle: 0, commitEvery1s: 8.2, commitEvery10s: 8.5 },
   sysCommit: { rest: 0.25, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.06 },
   login: { rest: 0, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
   archive: { rest: 0.4, idle: 0.05, commitEvery1s: 7, commitEvery10s: 29 },
-  call: { rest: 31, idle: 0.1, commitEvery1s: 0.2, commitEvery10s: 1.5 },
-  timer: { rest: 93, idle: 1.5, commitEvery1s: 19, commitEvery10s: 125 },
+  call: { rest: 31, idle: 0.1, commitEvery1s: 0.1, commitEvery10s: 0.5 },
+  timer: { rest: 93, idle: 1.5, commitEvery1s: 10.5, commitEvery10s: 42 },
 };
 
 test('an ordinary day stays within its budgets', async () => {

@@ -16,12 +16,14 @@ import { ColdSites } from './cold-sites.ts';
 /**
  * `entry` counts each log entry once, and `call` is a request between the servers of a site. `siteMessage`
  * leaves out the beats of the shared link, whose number does not depend on the tenants.
+ * `scrub` has the worker requests of each server's rotation, which has a fixed pace.
  */
 const workKinds = [
   'entry',
   'paxos',
   'siteMessage',
   'workerRequest',
+  'scrub',
   'flush',
   'sysCommit',
   'login',
@@ -170,11 +172,13 @@ export class OrdinaryDay extends ColdSites {
         it => it.attach,
         (real, ...listeners) => {
           const channel = real(...listeners);
-          const send = counting('workerRequest', kind => kind);
           return {
             ask: (...request) => channel.ask(...request),
             release: () => channel.release(),
-            send: (...request) => send((...same) => channel.send(...same), ...request),
+            send: (kind, ...rest) => {
+              this.#seen.push(kind === 'verifyPages' ? 'scrub' : `workerRequest ${kind}`);
+              channel.send(kind, ...rest);
+            },
           };
         },
       ),
