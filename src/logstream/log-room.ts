@@ -70,7 +70,7 @@ export class LogRoom {
     );
   }
 
-  /** No reader without a hold needs the log below `lsn`. Resolves when the blocks that can go now are gone. */
+  /** No reader without a hold needs the log below `lsn`. Resolves when the pass has ended. */
   async recycleBelow(lsn: Lsn): Promise<void> {
     this.#neededFrom = Math.max(this.#neededFrom, lsn);
     await this.#pass;

@@ -100,7 +100,7 @@ export class ServerConditions {
     });
   }
 
-  /** The servers whose disk is filling up, or whose configuration is not in force or differs from this one's. */
+  /** The servers whose disk is filling up, or whose configuration is not in force or differs. */
   async advice(): Promise<SiteFinding[]> {
     const servers = this.#options.servers();
     const advice: SiteFinding[] = [];

@@ -1,4 +1,4 @@
-/** Lists the sites and archives that may have a copy of a tenant, and fetches one into a scratch directory. */
+/** Lists the sites and archives that may have a copy of a tenant, and fetches a scratch copy. */
 import { join } from 'node:path';
 import { addressText } from '../../base/address.ts';
 import { unlessFailed } from '../../base/errors.ts';

@@ -2,8 +2,8 @@
  * Decides whether a copy from another site or an archive may replace the damaged files of a site's only
  * replica. Pure.
  *
- * Must never lose a commit that this site has acknowledged or confirmed, and never gives a primary any log but
- * its own (D9). A repair changes no role row, so it cannot create a primary.
+ * Must never lose a commit that this site has acknowledged or confirmed, and never gives a primary any log
+ * but its own (D9). A repair changes no role row, so it cannot create a primary.
  */
 import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, scnUnlimited } from '../../base/scalars.ts';

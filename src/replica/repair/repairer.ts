@@ -83,7 +83,7 @@ export class Repairer {
       if (sole?.has(replica.id) === true && !this.#isClosed) await this.#attempt(replica);
   }
 
-  /** Lists a replica whose directory is gone as one that has lost its log. False if it must be tried again. */
+  /** Lists a replica whose directory is gone as one that has lost its log. False: try again later. */
   async #findMissing(): Promise<boolean> {
     const { host, registry, soleReplicas } = this.#options;
     const sole = await soleReplicas();

@@ -3,8 +3,8 @@
  * checkpoint the leader finds the oldest log that another replica, a standby or an archive may still ask for,
  * and has every replica recycle the blocks below it. It has a timer only while such log holds a block back.
  *
- * Must never give up log for a reader whose position is unknown (L12). Unlike a hold, this retention yields to
- * the quota and to a full disk, so an absent reader cannot stop the writes.
+ * Must never give up log for a reader whose position is unknown (L12). Unlike a hold, this retention yields
+ * to the quota and to a full disk, so an absent reader cannot stop the writes.
  */
 import { z } from 'zod';
 import { coalesced } from '../../base/coalesced.ts';

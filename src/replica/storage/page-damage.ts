@@ -13,7 +13,7 @@ export type DamageSituation =
   /** The only replica could not open. It may be a primary. */
   | 'closed';
 
-/** Whether a copy could replace what the error reports. An unreadable directory may only lack a permission. */
+/** Whether a copy could replace what the error reports. An unreadable file may only lack a permission. */
 export const isLostFile = ({ code, kind }: ObError): boolean =>
   code === 'OBS_LOG_RECYCLED' || (kind === 'corrupt' && code !== 'OBS_REPLICA_FILE_DAMAGED');
 

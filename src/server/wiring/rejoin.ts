@@ -1,4 +1,4 @@
-/** Wires `reinstate` and the repair of a site's only replica, and records their results and those of drills. */
+/** Wires `reinstate` and the repair of a site's only replica, and records their results and a drill's. */
 import { z } from 'zod';
 import type { TenantId } from '../../base/scalars.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';

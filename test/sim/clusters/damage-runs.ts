@@ -10,7 +10,7 @@ import type { SiteRoles } from './site-roles.ts';
 
 type Damage = (paths: TenantPaths) => void;
 
-const changePage: Damage = ({ databaseFile }) => {
+export const changePage: Damage = ({ databaseFile }) => {
   const { atime, mtime } = statSync(databaseFile);
   const bytes = readFileSync(databaseFile);
   writeFileSync(databaseFile, bytes.fill(7, bytes.length - 2));
@@ -67,7 +67,7 @@ export async function mustBeWhole(
   if (await world.write(standby, name)) throw new Violation(`W1: both sites write ${name}`);
 }
 
-/** Primaries have commits that no copy has. Those with a log are repaired, and the others must stay closed. */
+/** Primaries have commits that no copy has. Those with a log are repaired, and the others stay closed. */
 export async function damagedPrimaries(world: SiteRoles): Promise<void> {
   const { a, b, network, scheduler } = world;
   await world.untilCold();

@@ -1,4 +1,4 @@
-/** Fills a tenant's log, and checks that its blocks stay while a reader needs them, and go afterwards (L12). */
+/** Fills a log, and checks that its blocks stay while a reader needs them, and go afterwards (L12). */
 import { readdirSync } from 'node:fs';
 import { must } from '../../../src/base/assert.ts';
 import { blockIdOfFileName } from '../../../src/codec/block-header.ts';

@@ -2,8 +2,10 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { damageAll, mustBeWhole, mustServeAll, pathsAt } from '../clusters/damage-runs.ts';
+import { must } from '../../../src/base/assert.ts';
+import { changePage, damageAll, mustBeWhole, mustServeAll, pathsAt } from '../clusters/damage-runs.ts';
 import type { Server } from '../clusters/server.ts';
+import { succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
 test('tenants that were handed over cold are repaired from the giver', { tags: 'shard1' }, () =>
@@ -87,5 +89,35 @@ test('the only replicas of tenants in a cluster are repaired', { tags: 'shard1' 
     await world.untilCold();
     await damageAll(world, a);
     for (const name of world.names) await mustBeWhole(world, a, b, name);
+  }).run(),
+);
+
+test('a synchronous tenant is repaired at either site while it runs', { tags: 'shard2' }, () =>
+  new SiteRoles({ tenants: 1 }, async world => {
+    const { a, b } = world;
+    await succeed(a, 'protection t0 maximum-protection');
+    for (const site of [b, a]) {
+      await mustBeWhole(world, a, b, 't0');
+      const { registry } = must(site.servers[0].serving, 'a server').parts;
+      const damaged = registry.get('t0');
+      await damaged.engine.checkpoint();
+      changePage(await pathsAt(world, site, 't0'));
+      await expect(damaged.engine.checkPages({ bytesPerSecond: 2 ** 30 })).rejects.toMatchObject({
+        code: 'OBS_TENANT_PAGE_DAMAGED',
+      });
+      await world.eventually('it is repaired', async () => {
+        await world.write(a, 't0');
+        const now = registry.find('t0');
+        return now !== undefined && now !== damaged;
+      });
+    }
+    await mustBeWhole(world, a, b, 't0');
+    await world.scheduler.sleep(3_000);
+    world.kill(a);
+    await succeed(b, 'failover t0');
+    await mustServeAll(world, b, 't0');
+    expect(await world.call(b, 'certificate', { name: 't0' })).toMatchObject({
+      protection: { verdict: 'certified' },
+    });
   }).run(),
 );
