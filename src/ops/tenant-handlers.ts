@@ -124,7 +124,7 @@ export class TenantHandlers implements LocalOperations {
 
   tenantInfo(id: TenantId, withFollowers = true): TenantInfo | undefined {
     const replica = this.#registry.replica(id);
-    const cold = replica?.cold && this.#host.cold?.().info(id, withFollowers);
+    const cold = replica?.cold && this.#host.cold().info(id, withFollowers);
     if (cold !== undefined) return cold;
     if (replica?.dormant !== undefined)
       return withFollowers
@@ -323,7 +323,7 @@ export class TenantHandlers implements LocalOperations {
       reuse,
       progress,
     });
-    if (dest !== undefined) await this.#host.catalogue?.noteBackup(userTenant.record.incarnation, dest);
+    if (dest !== undefined) await this.#host.catalogue.noteBackup(userTenant.record.incarnation, dest);
     return outcome;
   }
 
@@ -420,7 +420,7 @@ export class TenantHandlers implements LocalOperations {
     const tenant = this.#registry.get(name);
     const { role, sharedProbe } = tenant.lead();
     if (options.automatic === undefined) this.#mustHaveLease(role.view().row);
-    if (!options.force) await this.#host.catalogue?.refresh();
+    if (!options.force) await this.#host.catalogue.refresh();
     const operationId = this.#host.random.uuid();
     const result = await sharedProbe.during(silentSite, () =>
       role.command({ kind: 'activate', operationId, ...options }, progress),
@@ -438,7 +438,7 @@ export class TenantHandlers implements LocalOperations {
 
   /** A standby that was promoted without the site's lease would acknowledge nothing. */
   #mustHaveLease(row: RoleRow): void {
-    if (row.role === 'STANDBY' && !isUnfinished(row) && this.#host.siteLease?.isHeld === false)
+    if (row.role === 'STANDBY' && !isUnfinished(row) && !this.#host.siteLease.isHeld)
       throw new ObError('OBS_FAILOVER_NO_LEASE', { tenant: row.tenant });
   }
 

@@ -119,24 +119,24 @@ export interface ReplicaHost {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly logger: Logger;
-  readonly observer?: ReplicaObserver;
+  readonly observer: ReplicaObserver;
   readonly pool: WorkerPool;
-  /** Optional limits on the work done when a server fails or returns and thousands of leaders move. */
-  readonly takeovers?: TaskLimiter;
-  readonly returns?: TaskLimiter;
-  readonly forkCopies?: TaskLimiter;
-  readonly load?: LoadShedder;
-  readonly checkLogins?: LoginLimiter;
-  readonly roleRetries?: RetryQueue;
-  readonly groups?: () => GroupServices;
-  readonly cold?: () => ColdReports;
+  /** Limits on the work done when a server fails or returns and thousands of leaders move. */
+  readonly takeovers: TaskLimiter;
+  readonly returns: TaskLimiter;
+  readonly forkCopies: TaskLimiter;
+  readonly load: LoadShedder;
+  readonly checkLogins: LoginLimiter;
+  readonly roleRetries: RetryQueue;
+  readonly groups: () => GroupServices;
+  readonly cold: () => ColdReports;
   readonly settings: TenantSettings;
   /** Null on a standalone server. */
   readonly cluster: ClusterPorts | null;
   /** Called when a tenant's engine closes, which ends its clients' sessions. It may be reopened. */
   engineClosed(tenantName: string): void;
   /** `TenantEngineOptions.beforeSuspend` */
-  readonly beforeSuspend?: (engine: TenantEngine) => Promise<void>;
+  readonly beforeSuspend: (engine: TenantEngine) => Promise<void>;
   /** Called on an error after which the process must exit. */
   readonly onFatal: (error: unknown) => void;
 }
@@ -160,14 +160,14 @@ export interface TenantHost extends ReplicaHost {
   readonly random: Random;
   readonly store: SysStore;
   readonly siteNames: SiteNames;
-  readonly catalogue?: CatalogueCalls;
-  readonly siteMoves?: SiteMoves;
-  readonly archiveProbes?: ArchiveProbes;
+  readonly catalogue: CatalogueCalls;
+  readonly siteMoves: SiteMoves;
+  readonly archiveProbes: Pick<ArchiveProbes, 'failureOf'>;
   readonly sourceServers: SourceServers;
-  readonly sightings?: SiteSightings;
-  readonly sourceContacts?: SourceContacts;
-  /** Absent where automatic failover cannot be enabled. */
-  readonly siteLease?: SiteLease;
+  readonly sightings: SiteSightings;
+  readonly sourceContacts: SourceContacts;
+  /** It counts as held until automatic failover requires it. */
+  readonly siteLease: SiteLease;
   /** The environment variables for object stores, such as AWS_*. */
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Returns the standbys that pull from the tenant, or recently did. */
@@ -175,7 +175,7 @@ export interface TenantHost extends ReplicaHost {
   /** Disconnects a tenant's standbys and releases their log, when it is closed, dropped or led elsewhere. */
   forgetFollowers(incarnation: string): void;
   /** Called when the tenant's route may be out of date, after a change of its leader or role. */
-  routeChanged?(tenant: TenantId): void;
+  routeChanged(tenant: TenantId): void;
   /** Called after a step of a role change has durably begun. Tests stop the process here. */
   reached(point: string): void;
   /** Checks whether a user may change the tenant's role (SUPER). The SQL front-end owns the users. */

@@ -62,8 +62,11 @@ export function followSuccessors(replica: Replica, host: ReplicaHost): (node: No
     if (isRunning) return;
     isRunning = true;
     const transfer = (): Promise<void> => transferAfterWrites(replica, node, host, { isOptional: true });
-    (host.returns?.run(transfer) ?? transfer()).catch(ignoreSurvivable).then(() => {
-      isRunning = false;
-    }, host.onFatal);
+    host.returns
+      .run(transfer)
+      .catch(ignoreSurvivable)
+      .then(() => {
+        isRunning = false;
+      }, host.onFatal);
   };
 }

@@ -33,7 +33,7 @@ const withoutLease = {
 } as const;
 
 export const withLease = ({ siteLease }: TenantHost, info: TenantInfo): TenantInfo =>
-  info.role === 'PRIMARY' && info.writesRefused === null && siteLease?.isHeld === false
+  info.role === 'PRIMARY' && info.writesRefused === null && !siteLease.isHeld
     ? { ...info, ...withoutLease }
     : info;
 
@@ -94,7 +94,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       unarchived: unarchivedHere(leadership),
       pairedForMs:
         pull.pairedArchive === null ? undefined : (host.clock.wall() - (row.opening?.time ?? 0)) / 1_000,
-      needsLease: host.siteLease?.isRequired === true,
+      needsLease: host.siteLease.isRequired,
       followers,
     }) ??
     stallStep(row, replica.apply.stalledMember) ??
@@ -175,7 +175,7 @@ function failoverObstacle(host: TenantHost, { replica }: UserTenant, leader: Ten
   if (stalledMember !== null && pull.problem() === null)
     return { kind: 'stopped', problem: `member ${stalledMember} of its group is missing or receives no log` };
   const location = pull.source?.location ?? (archive.dest?.enabled === true ? archive.dest.location : null);
-  const probed = location === null || pull.source === null ? null : host.archiveProbes?.failureOf(location);
+  const probed = location === null || pull.source === null ? null : host.archiveProbes.failureOf(location);
   // A standby that follows only its archive notices a failed read by itself.
   if (!probed || (probed.access === 'read' && !pull.source?.service)) return null;
   return { kind: 'refused', problem: probed.error.message };

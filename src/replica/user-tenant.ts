@@ -70,10 +70,10 @@ export class UserTenant {
           term.mustLast();
           return TenantLeader.begin({ host, record, replica: led, term, forkState });
         };
-        const leading = host.takeovers?.run(begin, record.id) ?? begin();
+        const leading = host.takeovers.run(begin, record.id);
         // An open database has had clients or writes lately.
         if (led.isWanted || (led.hasEngine && !led.engine.state().isSuspended))
-          host.takeovers?.hurry(record.id);
+          host.takeovers.hurry(record.id);
         return leading;
       },
     });
@@ -169,7 +169,7 @@ export class UserTenant {
    */
   want(asker: Asker = 'client'): void {
     this.#usedAt = this.#host.clock.now();
-    if (this.leadership === null && this.replica.leads) this.#host.takeovers?.hurry(this.record.id);
+    if (this.leadership === null && this.replica.leads) this.#host.takeovers.hurry(this.record.id);
     if (asker === 'client') this.leadership?.want();
     this.replica.want(asker);
   }

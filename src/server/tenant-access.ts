@@ -55,7 +55,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       },
       // During a failover of the site, a statement at a standby waits for its promotion.
       admit: () => replica.admit()?.then(() => demand?.wait(access.name)?.then(() => replica.admit())),
-      pace: () => (replica.tenant.name === 'sys' ? undefined : host.load?.pace()),
+      pace: () => (replica.tenant.name === 'sys' ? undefined : host.load.pace()),
       inheritedWholeDoubles() {
         const { topology } = parts.control.node;
         return topology === null ? null : inheritedRule(topology);
@@ -74,7 +74,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
     async wake(name, isOpenSession = false) {
       // The queue of wakes paces the logins of dormant tenants, and refuses none.
       const isQueued = registry.replica(name)?.dormant !== undefined;
-      if (name !== 'sys' && !isOpenSession && !isQueued) await host.load?.admit('logins');
+      if (name !== 'sys' && !isOpenSession && !isQueued) await host.load.admit('logins');
       await registry.whenAwake(name);
     },
     find(name, interest = 'use') {
@@ -118,7 +118,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
 }
 
 const lacksLease = ({ siteLease }: TenantHost, { tenant }: TenantReplica): boolean =>
-  tenant.id !== sysTenantId && siteLease?.isHeld === false;
+  tenant.id !== sysTenantId && !siteLease.isHeld;
 
 function replicaStatus(
   host: TenantHost,

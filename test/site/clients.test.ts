@@ -154,7 +154,7 @@ test('a leader transfer waits for the open transaction, and refuses the write be
   const [open, late] = [await connect(listener), await connect(listener)];
   await open.query('CREATE TABLE t (v INTEGER)');
   await open.query('BEGIN');
-  const host = { clock: leader.host.clock, settings: { drainMs: 60_000 } };
+  const host = { ...leader.host, settings: { drainMs: 60_000 } };
   const transferred = transferAfterWrites(leader.userTenant.replica, other.id, host);
   const refused = late.query('INSERT INTO t VALUES (0)').catch((error: unknown) => error);
   for (let row = 1; row <= 20; row++) await open.query('INSERT INTO t VALUES (1)');

@@ -5,8 +5,9 @@
 import { expect, test } from 'vitest';
 import { nodeClock } from '../../src/platform/clock.ts';
 import { storedSource } from '../../src/replica/leader/restore-source-text.ts';
+import { processDefaults } from '../support/host-defaults.ts';
 
-const host = { clock: nodeClock, variables: {}, dataDirectory: '/data' };
+const host = { ...processDefaults(nodeClock), clock: nodeClock, variables: {}, dataDirectory: '/data' };
 
 test.each([
   's3://bucket/p?access_id=A&secret_access_key=KEY',

@@ -25,6 +25,7 @@ import {
   verifierOf,
 } from '../support/peer-sites.ts';
 import { until } from '../support/wait.ts';
+import { hostDefaults } from '../support/host-defaults.ts';
 
 afterEach(closeSites);
 
@@ -35,6 +36,7 @@ async function lineToMuteSite({ hasRoute }: { readonly hasRoute: boolean }) {
   const { address } = await serve(tenant);
   const { net, clock, random, cluster, site, credential } = connectOptions(address);
   const host = {
+    ...hostDefaults(clock, expect.unreachable),
     net,
     clock,
     random,

@@ -15,6 +15,7 @@ import { FakeS3 } from '../support/fake-s3.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { MemoryClog } from '../support/memory-clog.ts';
 import { run, TenantNodes } from '../support/tenant-nodes.ts';
+import { hostDefaults } from '../support/host-defaults.ts';
 
 test('a standby that shall lead does not wait for an archive that does not answer', async () => {
   const media = new FakeS3();
@@ -24,6 +25,7 @@ test('a standby that shall lead does not wait for an archive that does not answe
     const location = `s3://bucket/shop?endpoint=${endpoint}&access_id=test-key&access_key=secret&s3_region=r`;
     const pull = new StandbyPull({
       host: {
+        ...hostDefaults(new ManualClock(), expect.unreachable),
         clock: new ManualClock(),
         random: nodeRandom,
         variables: {},

@@ -13,6 +13,7 @@ import { makeArchivePlace } from '../support/archive-place.ts';
 import { FakeS3 } from '../support/fake-s3.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { MemoryClog } from '../support/memory-clog.ts';
+import { hostDefaults } from '../support/host-defaults.ts';
 
 const opening = { epoch: roleEpoch(1), operationId: 'birth', cut: null };
 let root: string;
@@ -47,6 +48,7 @@ beforeEach(() => {
     },
   });
   const host = {
+    ...hostDefaults(clock, expect.unreachable),
     siteId: 'site',
     clock: counted,
     random: nodeRandom,

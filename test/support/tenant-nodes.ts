@@ -51,6 +51,7 @@ import type { StatementResult } from '../../src/tenant/engine.ts';
 import { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 import { DirectEngine } from './direct-engine.ts';
 import { verifierOf } from './peer-sites.ts';
+import { hostDefaults } from './host-defaults.ts';
 import { deadlineMs } from './wait.ts';
 import { borrowPool, type BorrowedPool } from './spare-pools.ts';
 
@@ -445,7 +446,11 @@ export class TenantNodes {
   async digests(other: TenantNodes = this): Promise<string[]> {
     await this.settled(other);
     // Keep-alive entries change no page.
-    for (const { userTenant } of this.running) await userTenant.engine.checkpoint();
+    for (const { userTenant } of this.running) {
+      // A former leader may still be stepping down.
+      await userTenant.replica.settled();
+      await userTenant.engine.checkpoint();
+    }
     return this.running.map(({ directory }) =>
       createHash('sha256')
         .update(readFileSync(tenantPaths(directory, this.record.id).databaseFile))
@@ -536,6 +541,7 @@ export class TenantNodes {
       replicasOf: () => this.ids,
     };
     return {
+      ...hostDefaults(nodeClock, error => node.fatal.push(error)),
       self: node.id,
       dataDirectory: node.directory,
       siteId: this.site,

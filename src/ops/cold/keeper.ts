@@ -123,7 +123,7 @@ export class ColdKeeper {
       if (this.#links.get(route.secret) !== link) return;
       const { site } = link.reached;
       const ask = (after: number): Promise<unknown> => this.askSite(site, { kind: 'beat', after });
-      const terms = () => host.siteLease?.terms ?? null;
+      const terms = () => host.siteLease.terms;
       if (link.followed?.site !== site)
         link.followed = { site, beat: new Beat({ clock, table, view, peer: site, ask, terms }) };
       await link.followed.beat.round();
@@ -134,7 +134,7 @@ export class ColdKeeper {
       awaited?.reject(error);
       this.#failures.note('exchange a beat with the paired site', error);
       if (link.reached !== null && isSilence(error)) {
-        host.sightings?.fellSilent(link.reached.site, began);
+        host.sightings.fellSilent(link.reached.site, began);
         client.disconnect(link.reached.route);
       }
       link.reached = null;

@@ -43,7 +43,7 @@ export class LocalColdTenants implements ColdReports {
     const [{ head }, topology] = [view, this.#options.topology()];
     const speaker = topology && speakerOf(topology, id);
     if (head === null || speaker === null) return null;
-    const isAssured = entry.isDoubted !== true && host.siteLease?.held?.isAssured === true;
+    const isAssured = entry.isDoubted !== true && host.siteLease.held?.isAssured === true;
     const isUnconfirmed =
       host.settings.restartFencing === 'strict' && !isAssured && owesStandbyCheck(entry, head);
     return { entry, head, speaker, isUnconfirmed, isHeard: isHeard(head, entry.peer, host.clock.wall()) };
@@ -89,7 +89,7 @@ export class LocalColdTenants implements ColdReports {
           isHeard(head, peer, host.clock.wall()),
         ]),
       head?.run,
-      host.siteLease?.held?.isAssured,
+      host.siteLease.held?.isAssured,
     ]);
     const ids = conditions === this.#conditions ? changed : registry.ids();
     this.#conditions = conditions;

@@ -147,7 +147,7 @@ function progressText({ fileBytes, expectedBytes, interruption }: CopyProgress):
 }
 
 function mustFitGroup(host: TenantHost, name: string, tenant: string, group: string): void {
-  if (host.groups?.().olderServer() !== null)
+  if (host.groups().olderServer() !== null)
     throw new ObError('OBS_GROUP_RELEASE_OLDER', { tenant, group, site: host.clusterName });
   if (name === tenant) return;
   const why = 'a member has the same name at every site';

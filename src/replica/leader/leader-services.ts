@@ -19,8 +19,6 @@ import type { LeaderTerm } from '../leader-term.ts';
 import { ageMs, type Moment, momentOf } from '../moment.ts';
 import { userLogStream } from '../storage/replica-log.ts';
 import type { ForkState } from '../rejoin/fork-state.ts';
-import type { SiteLease } from '../sites/site-lease.ts';
-import { SiteSightings } from '../sites/site-sightings.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
 import { SiteArchives } from './known-archives.ts';
 import { LoginDeadlines } from './login-deadlines.ts';
@@ -100,7 +98,7 @@ export class LeaderServices {
       releases: this.releases,
       role: () => this.#started.promise,
       delayMs: () => this.pull.delayMs,
-      hasGroups: () => host.groups?.().olderServer() === null,
+      hasGroups: () => host.groups().olderServer() === null,
     });
     const pull = this.#createPull();
     this.pull = pull;
@@ -164,15 +162,14 @@ export class LeaderServices {
       row: () => this.role.view().row,
     });
     const { incarnation } = record;
-    const siteLease = (): SiteLease => must(host.siteLease, 'the lease of an enrolled site');
+    const { siteLease, sightings: sites } = host;
     const lease: SiteLeasePort = {
-      waiveEpoch: epoch => term.race(siteLease().waive({ incarnation, epoch, version: wholeEpoch })),
-      revoke: request => term.race(siteLease().revoke(request)),
-      confirm: revocation => term.race(siteLease().confirm(revocation)),
+      waiveEpoch: epoch => term.race(siteLease.waive({ incarnation, epoch, version: wholeEpoch })),
+      revoke: request => term.race(siteLease.revoke(request)),
+      confirm: revocation => term.race(siteLease.confirm(revocation)),
     };
-    const sites = host.sightings ?? new SiteSightings(host.clock);
     const life = new PrimaryWitnesses({ clock: host.clock, sites, pull, peers: this.#peers, archives });
-    const progress = (): GroupProgress => must(host.groups, 'the services of groups')().progress;
+    const progress = (): GroupProgress => host.groups().progress;
     const others = (): GroupMember[] =>
       this.role.view().row.group?.members.filter(({ name }) => name !== record.name) ?? [];
     const members: Members = {
@@ -214,7 +211,7 @@ export class LeaderServices {
       },
       storeSourceEnd: end => term.race(host.store.setSourceEnd(record.id, end)),
       routesTo: address => this.#routesTo(address),
-      onStatus: () => host.routeChanged?.(record.id),
+      onStatus: () => host.routeChanged(record.id),
       onEpoch: epoch => void this.#reportEpoch(epoch),
       isProtecting: () =>
         this.#row !== null &&
@@ -244,8 +241,8 @@ export class LeaderServices {
       knownEpoch: () => (this.#row ?? this.#stored).epoch,
       foundSilent: address => this.sharedProbe.foundSilent(address),
       shareSilence: (address, probe) => this.sharedProbe.shareSilence(address, probe),
-      onFenceNoticed: () => host.roleRetries?.startNext(),
-      redial: (address, login) => host.sightings?.redial(address, login) ?? login(),
+      onFenceNoticed: () => host.roleRetries.startNext(),
+      redial: (address, login) => host.sightings.redial(address, login),
       onLogin: address => this.loginDeadlines.loggedIn(address),
       connectMs: (address, op) => this.loginDeadlines.next(address, op),
       requestMs: () => host.settings.drainMs + host.settings.catchUpMs,
@@ -292,10 +289,10 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
     return services.pull.awaitsSource;
   },
   get isEnrolled() {
-    return host.siteLease?.isRequired === true;
+    return host.siteLease.isRequired;
   },
   get heldLease() {
-    return host.siteLease?.held ?? null;
+    return host.siteLease.held;
   },
   get address() {
     return host.advertise();

@@ -114,7 +114,7 @@ async function rememberPeer(
   credential: PeerRoute['credential'],
 ): Promise<void> {
   leader.sharedProbe.noteLogin();
-  host.sightings?.heard(peer.site, 'login');
+  host.sightings.heard(peer.site, 'login');
   leader.retries.hurry();
   host.siteNames.learn(peer.site, peer.cluster);
   if (peer.address === null) return;

@@ -49,7 +49,7 @@ export class PeerLink {
 
   /** Returns the route with its site's latest addresses. The pairing's own logins establish those. */
   current(stored: PeerRoute): PeerRoute {
-    return stored.tenant === 'sys' ? stored : (this.#options.host.siteMoves?.current(stored) ?? stored);
+    return stored.tenant === 'sys' ? stored : this.#options.host.siteMoves.current(stored);
   }
 
   /** One login at the node of the route that leads the tenant. Throws OBS_PEER_*. */
@@ -143,7 +143,7 @@ export class PeerLink {
       mayWait: () => mayWait === true,
       onPeer: (peer: { readonly site: string; readonly cluster: string }) => {
         host.siteNames.learn(peer.site, peer.cluster, route.addresses);
-        host.sightings?.heard(peer.site, 'login');
+        host.sightings.heard(peer.site, 'login');
       },
     };
   }

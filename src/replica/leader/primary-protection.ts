@@ -75,7 +75,7 @@ export class PrimaryProtection implements ReplyHold {
     if (options.coldStandby !== undefined) this.#core.woke(options.coldStandby, host.clock.now());
     this.#leader = host.random.uuid();
     this.isOpen = this.#core.isOpen;
-    this.#unwatch = host.siteLease?.watch(() => this.#advance());
+    this.#unwatch = host.siteLease.watch(() => this.#advance());
   }
 
   get row(): RoleRow {
@@ -188,7 +188,7 @@ export class PrimaryProtection implements ReplyHold {
   #advance(): void {
     if (this.#closed) return;
     const { host, log } = this.#options;
-    this.#core.terms = host.siteLease?.terms ?? null;
+    this.#core.terms = host.siteLease.terms;
     this.#release();
     this.#storeTransition(core =>
       core.plan(log.state().end, this.waitedMs, host.clock.now(), host.clock.wall()),
@@ -276,7 +276,7 @@ export class PrimaryProtection implements ReplyHold {
     const { siteLease, onFatal } = this.#options.host;
     const core = this.#core;
     const promise = this.#isWaiving || !holdsWrites(this.#row) ? null : core.dueWaiver();
-    if (promise === null || siteLease === undefined) return;
+    if (promise === null) return;
     this.#isWaiving = true;
     siteLease
       .waive({ incarnation: this.#row.incarnation, epoch: promise.epoch, version: promise.version })

@@ -99,8 +99,7 @@ export class StandbyPull implements TenantPull {
     this.#options = options;
     this.#source = options.source;
     options.apply.setDelay(this.delayMs);
-    this.#sourceEnd =
-      options.host.sourceContacts?.latest(options.contactKey, options.sourceEnd) ?? options.sourceEnd;
+    this.#sourceEnd = options.host.sourceContacts.latest(options.contactKey, options.sourceEnd);
     this.#inherited = this.#sourceEnd && { at: null, scn: this.#sourceEnd.scn };
     this.#site = options.sourceEnd?.site ?? null;
     this.#storedSite = this.#site;
@@ -150,9 +149,7 @@ export class StandbyPull implements TenantPull {
   /** Adds this site's credentials to the name of the paired primary's archive. */
   async withKeys(location: string): Promise<string> {
     const { catalogue } = this.#options.host;
-    return catalogue !== undefined && location === this.pairedArchive
-      ? catalogue.withKeys(location)
-      : location;
+    return location === this.pairedArchive ? catalogue.withKeys(location) : location;
   }
 
   /** The pull's open connection, if any, and the number of those that it has had. */
@@ -231,7 +228,7 @@ export class StandbyPull implements TenantPull {
     this.#puller ??= this.#makePuller(this.#openSources());
     this.#puller.start();
     const { host, contactKey } = this.#options;
-    this.#untrack ??= host.sourceContacts?.track(contactKey, () => this.#unstoredContact());
+    this.#untrack ??= host.sourceContacts.track(contactKey, () => this.#unstoredContact());
     return Promise.resolve();
   }
 
@@ -295,7 +292,7 @@ export class StandbyPull implements TenantPull {
   async followMove(): Promise<void> {
     const service = this.#source?.service ?? null;
     if (service === null) return;
-    const current = this.#options.host.siteMoves?.current(service) ?? service;
+    const current = this.#options.host.siteMoves.current(service);
     if (current === service) return;
     try {
       await this.#sourceChanges.run(async () => {
@@ -501,7 +498,7 @@ export class StandbyPull implements TenantPull {
   /** Another server that takes over knows only the stored contact, and an old one may refuse a failover. */
   #storeIntervalMicros({ epoch }: SourceEnd): number {
     const { host, log } = this.#options;
-    const isSaved = host.sourceContacts?.keepsPace === true && epoch === this.#storedEnd?.epoch;
+    const isSaved = host.sourceContacts.keepsPace === true && epoch === this.#storedEnd?.epoch;
     return isSaved && log.state().config.members.length === 1 ? savedEndStoreMicros : sourceEndStoreMicros;
   }
 

@@ -408,7 +408,7 @@ export class TenantArchive implements ArchiveFence {
       },
       inlineLog: host.settings.archiveInlineLog ?? 'inherit',
       newRound,
-      isOverloaded: () => host.load?.wasSaturated === true,
+      isOverloaded: () => host.load.wasSaturated,
       // At most half of the quota, so that an unreachable Optional archive never stops the primary.
       get optionalHoldBytes() {
         return Math.min(optionalHoldBytesDefault, Math.floor(host.settings.logDiskBytesMax / 2));

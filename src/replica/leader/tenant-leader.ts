@@ -82,7 +82,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
       ]),
     );
     const { siteLease } = host;
-    if (stored.needsLease === true) siteLease?.require();
+    if (stored.needsLease === true) siteLease.require();
     const leader = new TenantLeader(options, stored);
     leader.standbyProtection.takeLease(stored.thaw?.lease ?? null, asked);
     await leader.startRole(view => leader.follow(view));
@@ -91,17 +91,14 @@ export class TenantLeader extends LeaderServices implements Leadership {
     const coldStandby = leader.clearance === null ? undefined : stored.thaw?.standby;
     const protection = new PrimaryProtection({ host, log, releases, role, coldStandby });
     leader.#protection = protection;
-    leader.#hold =
-      siteLease === undefined
-        ? protection
-        : new LeaseHold({
-            lease: siteLease,
-            protection,
-            log,
-            row: () => protection.row,
-            isClosed: () => leader.isClosed,
-            isFollower: () => replica.hasEngine && replica.engine.state().mode === 'follower',
-          });
+    leader.#hold = new LeaseHold({
+      lease: siteLease,
+      protection,
+      log,
+      row: () => protection.row,
+      isClosed: () => leader.isClosed,
+      isFollower: () => replica.hasEngine && replica.engine.state().mode === 'follower',
+    });
     if (host.cluster !== null)
       leader.#shipping = new ShippingWatch({
         clock: host.clock,
@@ -236,7 +233,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     this.keepAwake.refresh();
     this.protection.observe(row);
     this.#options.forkState.observe(row, this.#options.replica);
-    this.#options.host.routeChanged?.(this.#options.record.id);
+    this.#options.host.routeChanged(this.#options.record.id);
     this.#stay(running !== null);
     this.retries.setPaced(running === null);
     this.#logRefusal(isUnanswered(view) ? writesRefused : null);
@@ -276,7 +273,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
       replica.replyHold = hold;
       return;
     }
-    const clock = must(host.groups, 'the services of groups')().clock.of(group);
+    const clock = host.groups().clock.of(group);
     log.scnFloor = () => laterScn(clock.floor, group.floorScn);
     const shown = (): Scn => {
       const { accessMode, end } = log.state();
@@ -328,7 +325,7 @@ export class TenantLeader extends LeaderServices implements Leadership {
     const { host, record } = this.#options;
     // Disconnected standbys look for the next leader at once.
     host.forgetFollowers(record.incarnation);
-    host.routeChanged?.(record.id);
+    host.routeChanged(record.id);
     this.#stay(false);
     this.retries.setPaced(false);
     this.#leaveGroup?.();

@@ -228,7 +228,7 @@ function localReplica(hosted: HostedReplica, host: ReplicaHost): LocalReplica {
       dormant.priority = priority;
     };
     const closed = { ...closedReplica(file, null), setPriority };
-    const speaker = host.cold?.().standing(id)?.speaker;
+    const speaker = host.cold().standing(id)?.speaker;
     if (speaker === undefined) return { ...closed, isDormant: true };
     const cold = { speaker, speaks: speaker === host.self };
     return { ...closed, cold, state: () => hosted.coldLog ?? closed.state() };

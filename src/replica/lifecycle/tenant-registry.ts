@@ -139,7 +139,7 @@ export class TenantRegistry {
   want(tenant: string | TenantId, demand: Demand): void {
     const replica = this.replica(tenant);
     if (replica === undefined) return;
-    if (demand === 'peer') this.#host.cold?.().noteProbe(replica.id);
+    if (demand === 'peer') this.#host.cold().noteProbe(replica.id);
     void this.#dormant.want(replica, demand);
     replica.userTenant?.want(askerOf(demand));
   }

@@ -145,7 +145,7 @@ export class Wake {
    */
   #isOnlySlow(): boolean {
     const { cluster, load } = this.#host;
-    if (load?.isBusy !== true || this.#stage === 'replaying') return false;
+    if (!load.isBusy || this.#stage === 'replaying') return false;
     if (this.#stage !== 'electing' || cluster === null) return true;
     const others = this.#replica?.otherMembers ?? [];
     return 2 * others.filter(node => cluster.isConnected(node)).length >= others.length;

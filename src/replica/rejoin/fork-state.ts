@@ -89,7 +89,7 @@ export class ForkState {
       this.#name = name;
     };
     const resumeCheckpoints = engine.deferCheckpoints();
-    void this.#enqueue(() => abortable(forkCopies?.run(copy) ?? copy(), signal)).finally(resumeCheckpoints);
+    void this.#enqueue(() => abortable(forkCopies.run(copy), signal)).finally(resumeCheckpoints);
   }
 
   /** Responds to `fetchForkState` with one chunk's differing pages, or null if that fork is not kept here. */

@@ -22,7 +22,7 @@ export function openHostStore(
   probes.set(host, probedAt);
   const environment = { clock, random, variables, dataDirectory, access, probedAt };
   const opening = openObjectStore(location, timing === undefined ? environment : { ...environment, timing });
-  return observer?.store(opening) ?? opening;
+  return observer.store(opening);
 }
 
 export type PoolHost = StoreHost & Pick<TenantHost, 'logger' | 'onFatal'>;

@@ -5,7 +5,7 @@
  * Must never apply, promote or checkpoint an engine that holds log which a flashback has removed.
  */
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
-import { type Lsn, lsn, scn, sysTenantId } from '../../base/scalars.ts';
+import { type Lsn, lsn, sysTenantId } from '../../base/scalars.ts';
 import { FollowerApply } from '../../standby/follower-apply.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { openTenantEngine } from '../../tenant/main/sqlite-engine.ts';
@@ -56,7 +56,7 @@ export class ReplicaEngine {
         return { lsn: appliedLsn, scn: readableScn };
       },
       delayMs: delayMs ?? (host.cluster === null ? 0 : Number.POSITIVE_INFINITY),
-      completeScn: async member => (await host.groups?.().progress.completeScn(member)) ?? scn(0),
+      completeScn: member => host.groups().progress.completeScn(member),
       clock: host.clock,
       logger: host.logger.child({ tenant: tenant.name }),
       onFailed: error => this.fail(error),

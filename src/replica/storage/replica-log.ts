@@ -80,7 +80,7 @@ export function openReplicaLog(
       : { initialConfig: birth.birth, priority: birth.priority, late: birth.late }),
     onRole: change => {
       // A leader reports its role again with each new proposal.
-      if (change.role === 'leader' && role !== 'leader') host.observer?.electionWon();
+      if (change.role === 'leader' && role !== 'leader') host.observer.electionWon();
       ({ role } = change);
       onRole?.(change);
     },

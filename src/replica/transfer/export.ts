@@ -34,7 +34,7 @@ export async function catchUp(
   { clock, siteLease }: TenantHost,
   { replica }: UserTenant,
 ): Promise<string | null> {
-  if (replica.engine.leads && siteLease?.isHeld === false)
+  if (replica.engine.leads && !siteLease.isHeld)
     return 'this site has no lease, so the other site may be primary, with commits that the export lacks';
   const [asOf, deadline] = [clock.wall(), clock.now() + exportCatchUpMs];
   for (;;) {

@@ -205,7 +205,7 @@ export class ColdComponents {
           ?.from?.replaceAll(',', ';') ?? null,
       fence: (id, claim) => this.#encrypted.ask(this.#leaderOf(id), 'cold.fence', [id, claim]),
       publish: () => site.tellServers(send => this.#encrypted.ask(send, 'cold.poll', null)),
-      hasLease: () => host.siteLease?.isHeld !== false,
+      hasLease: () => host.siteLease.isHeld,
     });
     return async () => {
       this.roles?.stop();

@@ -68,7 +68,7 @@ export class FailoverComponents {
     calls.onRequest(siteLeaseOps.enforce, async body => {
       if (parseBody(enforceBody, body).reset) lease.reset();
     });
-    calls.onRequest(sightingsOp, async body => host.sightings?.report(parseBody(siteBody, body).site));
+    calls.onRequest(sightingsOp, async body => host.sightings.report(parseBody(siteBody, body).site));
     calls.onRequest(failoverRootOp, async body => {
       const { user, request } = parseBody(relayed, body);
       return this.control().servePeer(user, request);

@@ -38,13 +38,13 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
       const info = parts.failover.recentInfo();
       return info && withReadiness(info, parts.site.unready);
     },
-    holdsLease: () => siteLease?.isHeld !== false,
+    holdsLease: () => siteLease.isHeld,
   });
   addServerMetrics(metrics, {
     identity,
     connections,
     freeBytes,
-    isSaturated: () => load?.isSaturated === true,
+    isSaturated: () => load.isSaturated,
     onLoopDelay: listener => load?.onSample(listener),
   });
   const historyPath = join(dataDirectory, 'lag-history');

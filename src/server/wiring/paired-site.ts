@@ -21,7 +21,7 @@ export function pairedSiteClient(host: TenantHost, isKept: (route: SiteRoute) =>
     clock: host.clock,
     login: (route, timeoutMs) => logIn(host, route, timeoutMs),
     isKept,
-    onHeard: site => host.sightings?.heard(site, 'pairing'),
+    onHeard: site => host.sightings.heard(site, 'pairing'),
   });
 }
 

@@ -133,12 +133,12 @@ export class SiteComponents {
     encrypted.serve(calls, 'site.secret', async ({ user }) => ({ secret: this.control().secretOf(user) }));
     calls.onRequest('site.listing', async body => {
       const { user, site, request } = parseBody(ofUser, body);
-      if (site !== undefined) host.sightings?.heard(site, 'pairing');
+      if (site !== undefined) host.sightings.heard(site, 'pairing');
       return this.control().serveListing(user, request);
     });
     calls.onRequest('site.moves', async body => {
       const { moves } = parseBody(movesBody, body);
-      if (host.siteMoves === undefined || isDeepStrictEqual(moves, host.siteMoves.known)) return {};
+      if (isDeepStrictEqual(moves, host.siteMoves.known)) return {};
       host.siteMoves.known = moves;
       for (const { leadership } of registry.userTenants) leadership?.pull.followMove().catch(host.onFatal);
       return {};

@@ -83,6 +83,26 @@ import { BindingRecorder } from '../inherited-binding.ts';
 import { watchForReplacement } from '../survivor/replacement-watch.ts';
 import { templateStager } from '../sqlite/template-copy.ts';
 
+type WiredHere =
+  | 'catalogue'
+  | 'checkLogins'
+  | 'cluster'
+  | 'cold'
+  | 'dataDirectory'
+  | 'forkCopies'
+  | 'groups'
+  | 'returns'
+  | 'roleRetries'
+  | 'self'
+  | 'settings'
+  | 'sightings'
+  | 'siteId'
+  | 'siteLease'
+  | 'siteMoves'
+  | 'sourceContacts'
+  | 'store'
+  | 'takeovers';
+
 export interface TenantComponentsOptions {
   readonly config: ServerConfig;
   readonly directory: DataDirectory;
@@ -91,7 +111,7 @@ export interface TenantComponentsOptions {
   /** Null on a standalone server. */
   readonly cluster: { readonly identity: ClusterIdentity; readonly links: NodeLinks } | null;
   /** The host components that the composition root supplies. */
-  readonly host: Omit<TenantHost, 'store' | 'cluster' | 'self' | 'siteId' | 'settings' | 'dataDirectory'>;
+  readonly host: Omit<TenantHost, WiredHere>;
   /** Returns this server's current description. */
   readonly description: () => Pick<
     ServerDescription,
@@ -334,7 +354,7 @@ export class TenantComponents {
     await this.local.rewinds.removeLeftovers();
     await this.transfers.staging.clear();
     await this.#rejoin.removeLeftovers();
-    await this.host.sourceContacts?.load();
+    await this.host.sourceContacts.load();
     await this.#ceiling.load();
     await this.replicas.openSys(members.includes(nodeId) ? first : null);
     await this.registry.openAll();

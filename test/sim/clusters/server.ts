@@ -26,6 +26,7 @@ import type { TenantDirectory } from '../../../src/sql/directory.ts';
 import { SourceServers } from '../../../src/standby/network/source-servers.ts';
 import { LogServer } from '../../../src/standby/network/log-server.ts';
 import type { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
+import { processDefaults } from '../../support/host-defaults.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import type { Network } from './network.ts';
 import { SimProcess } from './process.ts';
@@ -242,6 +243,7 @@ export class Server {
       version: manifest.version,
       cluster,
       host: {
+        ...processDefaults(clock),
         ...platform,
         clusterName,
         advertise,

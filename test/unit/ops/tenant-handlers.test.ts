@@ -6,6 +6,7 @@ import type { TenantRegistry } from '../../../src/replica/lifecycle/tenant-regis
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { newOperation, newPrimaryRow, newStandbyRow, type RoleRow } from '../../../src/role/row.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { hostDefaults } from '../../support/host-defaults.ts';
 
 const identity = { tenant: 'orders', incarnation: 'i', site: 'here' };
 const standby = newStandbyRow(identity, roleEpoch(1), []);
@@ -29,9 +30,11 @@ function planeOver(row: RoleRow): {
     },
   };
   const leadership = { role, local, markOpened: () => Promise.resolve() };
-  const userTenant = { role, leadership, lead: () => leadership, replica: { leads: true } };
+  const waits = { next: () => Promise.resolve() };
+  const userTenant = { role, leadership, lead: () => leadership, replica: { leads: true, waits } };
   const clock = new ManualClock();
   const host = {
+    ...hostDefaults(clock, expect.unreachable),
     dataDirectory: '/unused',
     clock: { now: () => clock.now(), after: (_: number, call: () => void) => call() },
   };

@@ -6,6 +6,7 @@ import { PrimaryProtection } from '../../../src/replica/leader/primary-protectio
 import { protectionOf } from '../../../src/role/protection/record.ts';
 import { newStandbyRow } from '../../../src/role/row.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
+import { ungrantedLease } from '../../support/host-defaults.ts';
 
 const standby = { site: 'b', tenant: 'shop' };
 
@@ -15,7 +16,12 @@ function protectedPrimary() {
   const row = { ...blank, role: 'PRIMARY', protection };
   const clock = new ManualClock();
   const hold = new PrimaryProtection({
-    host: { clock, random: { uuid: () => 'leader' }, onFatal: error => expect.unreachable(String(error)) },
+    host: {
+      clock,
+      siteLease: ungrantedLease(clock, expect.unreachable),
+      random: { uuid: () => 'leader' },
+      onFatal: error => expect.unreachable(String(error)),
+    },
     log: { state: () => ({ end: { lsn: 100, scn: 1 } }), holdsLease: () => true },
     releases: new MemberReleases({ cluster: null, self: 'n1' }, 'shop'),
     role: { view: () => ({ row }), command: () => new Promise(() => {}) },

@@ -35,6 +35,7 @@ import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.t
 import { SysTables } from '../../../src/sys/sys-tables.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { until } from '../../support/wait.ts';
+import { hostDefaults } from '../../support/host-defaults.ts';
 
 const firstId = 1_002;
 const newest = 40;
@@ -106,6 +107,7 @@ async function restarted(count = eagerReplicasMax + 1, roles = [], priorityOf = 
     return () => handlers.delete(tenantId);
   };
   const host = {
+    ...hostDefaults(new ManualClock(), expect.unreachable),
     cluster: { links: { onMessages }, isConnected: () => false },
     store: { roleSummaries: async after => roles.filter(({ id }) => id > after) },
     pool,

@@ -15,6 +15,7 @@ import {
   testTenant,
   verifierOf,
 } from '../../support/peer-sites.ts';
+import { hostDefaults } from '../../support/host-defaults.ts';
 
 afterEach(closeSites);
 
@@ -31,6 +32,7 @@ async function site(options = { invited: { keys: [key] } }) {
   const net = { connect: (to, given) => (pins.push(given.tls?.pins?.[0]), real.connect(to, given)) };
   const platform = { net, clock, random };
   const host = {
+    ...hostDefaults(clock, expect.unreachable),
     ...platform,
     peerTls: null,
     clusterName: 'rome',

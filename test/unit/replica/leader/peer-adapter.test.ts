@@ -10,7 +10,11 @@ test('the role manager hears of the login of a standby that has not moved', asyn
     retries: { hurry() {} },
     loginDeadlines: { loggedIn() {} },
   };
-  const host = { siteNames: new SiteNames(), store: { async rememberFollower() {} } };
+  const host = {
+    sightings: { heard() {} },
+    siteNames: new SiteNames(),
+    store: { async rememberFollower() {} },
+  };
   const adapter = peerAdapter(leader, { host, record: {}, replica: { engine: { state: () => ({}) } } });
   const standby = { site: 'b', address: 'b:2882' };
   await adapter.peerSeen({ ...standby, cluster: 'site-b' }, {});

@@ -3,6 +3,7 @@ import { ObError } from '../../../../src/base/errors.ts';
 import { PeerLink } from '../../../../src/replica/leader/peer-link.ts';
 import { findDivergence, reportLoss } from '../../../../src/replica/rejoin/divergence.ts';
 import { newStandbyRow } from '../../../../src/role/row.ts';
+import { SiteMoves } from '../../../../src/standby/site-moves.ts';
 
 const at = (lsn, scn) => ({ lsn, scn, checksum: 0 });
 const openedBy = (site, epoch) => ({ epoch, site, cut: at(0, 0) });
@@ -27,7 +28,7 @@ function compareWith({ site, epoch, end, opensAfterMs = 0 }) {
     close: () => {},
   }));
   onTestFinished(() => connect.mockRestore());
-  const host = { clock, settings: {}, store: { followers: async () => [] } };
+  const host = { clock, siteMoves: new SiteMoves(), settings: {}, store: { followers: async () => [] } };
   const tenant = {
     record: { name: 'shop', incarnation: 'one' },
     local: { writable: false },
@@ -68,7 +69,8 @@ test("a fenced site's loss count goes to the site that fenced it, and a failure 
   const fenced = { by: { site: 'b', epoch: 2 }, ownEpoch: 1, heir: null, suffix };
   const report = more => {
     const row = { site: 'a', epoch: 2, fenced: { ...fenced, ...more } };
-    return reportLoss({ clock: { now: () => 0 }, settings: {} }, { record: { name: 'shop' } }, row, {});
+    const host = { clock: { now: () => 0 }, siteMoves: new SiteMoves(), settings: {} };
+    return reportLoss(host, { record: { name: 'shop' } }, row, {});
   };
   await report({ heir: { site: 'c' } });
   await report({ by: { site: 'c', epoch: 2 } });
