@@ -19,7 +19,8 @@ type ParametersOf<M extends Method> =
  * - `following`: a standby has reconnected to its source, which has therefore woken too.
  * - `followed`: the standbys of a primary have reconnected.
  */
-export type WakeStage = 'elected' | 'leading' | 'serving' | 'following' | 'followed';
+export const wakeStages = ['elected', 'leading', 'serving', 'following', 'followed'] as const;
+export type WakeStage = (typeof wakeStages)[number];
 
 /** How a call reaches the server that must run it. */
 export interface ForwardedRoute<Arity extends number = number> {
@@ -32,8 +33,13 @@ export interface ForwardedRoute<Arity extends number = number> {
    * itself.
    */
   readonly repeatable: boolean;
-  /** Every call at a tenant's leader wakes the tenant, by default until it is `serving`. */
+  /**
+   * How far the tenant that the first parameter names wakes before the handler runs. At a tenant's leader, the
+   * default is `serving`. At the root service, the default is to wake no tenant.
+   */
   readonly wakes?: Exclude<WakeStage, 'elected'>;
+  /** At the root service: an option of the last parameter that makes the wake unnecessary when it is true. */
+  readonly wakesUnless?: string;
 }
 
 /** `here`: the server that receives the call runs it, by a method written out in `ops/router.ts`. */

@@ -133,7 +133,7 @@ export const operations = {
     changes: true,
     method: 'alterTenant',
     parameters: ({ name, ...changes }) => [name, defined(changes)],
-    route: { runsAt: 'root', arity: 2, repeatable: false },
+    route: { runsAt: 'root', arity: 2, repeatable: false, wakes: 'serving' },
   }),
   'tenant-transfer-leader': operation({
     summary: 'Move the leader of a tenant to another full replica.',
@@ -141,7 +141,7 @@ export const operations = {
     changes: true,
     method: 'transferLeader',
     parameters: ({ name, server }) => [name, server],
-    route: { runsAt: 'root', arity: 2, repeatable: true },
+    route: { runsAt: 'root', arity: 2, repeatable: true, wakes: 'serving' },
   }),
   'tenant-jobs': operation({
     summary: 'List running and finished locality changes.',
@@ -338,7 +338,7 @@ export const operations = {
     changes: true,
     method: 'dropTenant',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'root', arity: 2, repeatable: false },
+    route: { runsAt: 'root', arity: 2, repeatable: false, wakes: 'followed', wakesUnless: 'force' },
   }),
   'tenant-open': operation({
     summary: 'Retry a tenant that failed to open, or skip the restart check of a primary.',
@@ -668,7 +668,7 @@ export const operations = {
     changes: true,
     method: 'reinstate',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'root', arity: 2, repeatable: true },
+    route: { runsAt: 'root', arity: 2, repeatable: true, wakes: 'leading' },
   }),
   drill: operation({
     summary: 'Open a scratch copy of a standby for writes, check it and delete it.',

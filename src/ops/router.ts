@@ -2,6 +2,8 @@
  * Lets any server accept any operation. Each call is forwarded, as its row in `api/operations.ts` says, to
  * the leader of the root service or of the tenant; progress reports and errors are relayed unchanged.
  *
+ * A cold tenant is woken first, as far as the row says (`while-awake.ts`).
+ *
  * Must never run an operation twice. If the connection or the leadership is lost while it runs, the outcome
  * is reported as unknown. Another server is tried only if the operation has not started, if its route is
  * marked repeatable, if it is a role change, which the next leader continues from its journal, if it is a
@@ -27,6 +29,7 @@ import {
   type RootOperations,
   type ServerOperations,
 } from '../api/operations.ts';
+import type { WakeStage } from '../api/operation-row.ts';
 import type { SiteInfo } from '../api/site/site-types.ts';
 import type { Progress, StepReport, TenantInfo } from '../api/tenant-types.ts';
 import type {
@@ -75,6 +78,8 @@ export interface RouterOptions extends ClusterStatusOptions {
   readonly local: LocalOperations;
   /** The root service's operations. Throws OBS_CLUSTER_NOT_LEADER unless this server leads it. */
   readonly root: () => RootOperations;
+  /** `RootTenants.wake` */
+  readonly wakeAtRoot: (name: string, stage: WakeStage) => Promise<void>;
   /** Encrypts forwarded calls, because some carry passwords. */
   readonly box: SecretBox;
   readonly proxyKey: string;
@@ -141,17 +146,15 @@ async function forward(
 
 /** Runs a call that another server, or this one, forwarded here. */
 async function serve(
-  { box, root, local, self }: RouterOptions,
+  { box, root, local, self, wakeAtRoot }: RouterOptions,
   sealed: string,
   progress: Progress,
 ): Promise<unknown> {
   const { verb: method, parameters } = parseBody(forwardedCall, decryptJson(box, 'operation', sealed));
-  const {
-    runsAt,
-    arity,
-    repeatable,
-    wakes = 'serving',
-  } = must(routes.get(method), 'the route of a forwarded method');
+  const { runsAt, arity, repeatable, wakes, wakesUnless } = must(
+    routes.get(method),
+    'the route of a forwarded method',
+  );
   const given = Array.from({ length: arity }, (_, index) => parameters[index]);
   const target = (runsAt === 'root' ? root() : local) as unknown as Readonly<
     Record<string, (...all: unknown[]) => Promise<unknown>>
@@ -170,7 +173,11 @@ async function serve(
       throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node: self, what: method }, error);
     }
   };
-  return runsAt === 'root' ? run() : local.whileAwake(String(given[0]), wakes, run);
+  if (runsAt !== 'root') return local.whileAwake(String(given[0]), wakes ?? 'serving', run);
+  const options = given.at(-1) as Readonly<Record<string, unknown>> | null | undefined;
+  const isExempt = wakesUnless !== undefined && options?.[wakesUnless] === true;
+  if (wakes !== undefined && !isExempt) await wakeAtRoot(String(given[0]), wakes);
+  return run();
 }
 
 /** Has one method for each row that is forwarded. */

@@ -5,10 +5,11 @@
  * Must never let a tenant exist before all its settings are in the rows: the next leader relies on the rows,
  * and repeating the command would be rejected.
  */
+import type { WakeStage } from '../../api/operation-row.ts';
 import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs, tenantOpenMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
@@ -342,20 +343,35 @@ export class RootTenants {
   }
 
   /**
-   * Requests the tenant's info from its leader. If the request has woken a primary, its standbys get time to
-   * reconnect. Throws OBS_CLUSTER_NO_LEADER.
+   * Has the tenant's leader wake it to that stage. A failure is left to the operation that follows, which may
+   * be the one that repairs the tenant.
+   */
+  async wake(name: string, stage: WakeStage): Promise<void> {
+    const { rootState, options } = this.#context;
+    const id = rootState.named(name)?.id;
+    if (id === undefined || id === sysTenant.id) return;
+    const call = { findMs: rootCallMs, timeoutMs: rootOrderMs, repeatable: true };
+    try {
+      await options.leaders.ask(id, `tenant '${name}'`, 'tenant.wake', { tenantId: id, stage }, call);
+    } catch (error) {
+      if (!isSurvivable(error)) throw error;
+      options.logger.info({ tenant: name, ...error.toJSON() }, 'tenant was not woken before an operation');
+    }
+  }
+
+  /**
+   * Requests the tenant's info from its leader. If `wake` has failed, as it does at a release before 0.5.0,
+   * this request wakes the tenant, and its standbys get time to reconnect. Throws OBS_CLUSTER_NO_LEADER.
    */
   async leaderInfo({ id, name }: StoredTenant): Promise<TenantInfo> {
     const { leaders, tenants } = this.#context.options;
-    const ask = async (awaitsStandbys = false): Promise<TenantInfo> => {
-      const timeoutMs = awaitsStandbys ? rootOrderMs : rootCallMs;
-      const call = { findMs: routedFindMs, timeoutMs, repeatable: true };
-      const body = { tenantId: id, awaitsStandbys };
-      return (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', body, call)) as TenantInfo;
+    const ask = async (): Promise<TenantInfo> => {
+      const call = { findMs: routedFindMs, timeoutMs: rootCallMs, repeatable: true };
+      return (await leaders.ask(id, `tenant '${name}'`, 'tenant.info', { tenantId: id }, call)) as TenantInfo;
     };
     const report = this.#context.rootState.leaderReport(id);
     const hadLeader = report !== undefined && report.isCold !== true;
-    let info = await ask(true);
+    let info = await ask();
     // A standby knows whether commits wait for it only while it is connected.
     const isUnsure = ({ role, protection }: TenantInfo): boolean =>
       role === 'STANDBY' && protection?.level === 'resynchronization' && protection.isAwaited !== true;

@@ -3,6 +3,7 @@
  * server that must run it, and the root service, which runs while this server leads the sys tenant.
  */
 import { z } from 'zod';
+import { wakeStages } from '../../api/operation-row.ts';
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { ObError } from '../../base/errors.ts';
@@ -74,7 +75,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
 
 const ofTenant = z.object({ tenantId: tenantShape });
 /** Releases before 0.5.0 allow the call too little time to wait for standbys. */
-const infoRequest = ofTenant.extend({ awaitsStandbys: z.boolean().default(false) });
+const wakeRequest = ofTenant.extend({ stage: z.enum(wakeStages) });
 const password = z.object({ rootPassword: z.string() });
 
 export class ClusterComponents {
@@ -111,6 +112,7 @@ export class ClusterComponents {
           { ...this.fleets.operations, ...options.site().catalogue.operations },
           options.groups().operations,
         ),
+      wakeAtRoot: (name, stage) => this.node.root().tenants.wake(name, stage),
       tokens: options.tokens,
       events: options.events,
       box: options.box,
@@ -220,10 +222,13 @@ export class ClusterComponents {
       throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: `tenant ${tenantId}`, self, node });
     };
     calls.onRequest('tenant.info', async body => {
-      const { tenantId, awaitsStandbys } = parseBody(infoRequest, body);
+      const { tenantId } = parseBody(ofTenant, body);
       mustLead(tenantId);
-      if (!awaitsStandbys) return local.tenantInfo(tenantId, true);
-      return local.whileAwake(tenantId, 'followed', async () => local.tenantInfo(tenantId, true));
+      return local.tenantInfo(tenantId, true);
+    });
+    calls.onRequest('tenant.wake', async body => {
+      const { tenantId, stage } = parseBody(wakeRequest, body);
+      return local.whileAwake(tenantId, stage, async () => ({}));
     });
     calls.onRequest('tenant.finish', async body => {
       const { tenantId, autoVacuum, collation, sealed } = parseBody(finishOrderSchema, body);

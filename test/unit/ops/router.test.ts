@@ -22,6 +22,7 @@ const silent = (): void => {};
 /** Two servers; each runs what its verbs say. The first is asked first. */
 function servers(
   verbs: Record<string, { root?: Partial<RootOperations>; local?: Partial<LocalOperations> }>,
+  wakeAtRoot = async (_name: string, _stage: string): Promise<void> => {},
 ) {
   const handlers = new Map<string, RequestHandler>();
   const callsOf = (self: NodeId): NodeCalls =>
@@ -55,6 +56,7 @@ function servers(
         if (root !== undefined) return root as RootOperations;
         throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null });
       },
+      wakeAtRoot,
       box,
       random: nodeRandom,
       clusterId: 'c',
@@ -64,6 +66,19 @@ function servers(
   if (first === undefined) throw new Error('two servers');
   return first;
 }
+
+test('an operation of the root service first wakes its tenant as far as its row says', async () => {
+  const steps: string[] = [];
+  const note = (step: string) => async (): Promise<void> => void steps.push(step);
+  const root = { dropTenant: note('drop'), transferLeader: note('transfer'), stopServer: note('stop') };
+  const operations = servers({ a: { root } }, (name, stage) => note(`${name} is ${stage}`)());
+  await operations.dropTenant('shop', { force: false, ifExists: false });
+  await operations.transferLeader('shop', 'b');
+  expect(steps.splice(0)).toEqual(['shop is followed', 'drop', 'shop is serving', 'transfer']);
+  await operations.dropTenant('shop', { force: true, ifExists: false });
+  await operations.stopServer('b');
+  expect(steps).toEqual(['drop', 'stop']);
+});
 
 test('a verb that was begun where the leadership was lost is not given to the next leader', async () => {
   const asked: NodeId[] = [];
