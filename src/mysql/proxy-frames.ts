@@ -187,6 +187,8 @@ export const replicaReportSchema = z.object({
   /** How long a read would have waited for the replica's worker thread by now. */
   stalledMs: z.number(),
   leader: refusalSchema.shape.leader,
+  /** The replica's wake is queued or running. Releases before 0.5.0 do not report it. */
+  isWaking: z.boolean().optional(),
 });
 export type ReplicaReport = z.infer<typeof replicaReportSchema>;
 

@@ -44,6 +44,11 @@ const sessionClaim = anyClaim.extend({
   clientName: z.string().max(64).optional(),
   /** Whether a logged-in session is moving or adding a link. Proxies of 0.2.0 do not send it. */
   isOpen: z.boolean().optional(),
+  /**
+   * Asks only for the early check of the password (`sql/early-login.ts`), and opens no session. It is sent
+   * only to a server that has reported `isWaking`.
+   */
+  isEarly: z.boolean().optional(),
   /** Whether each response should carry the SCN that the server has reached. */
   wantsScn: z.boolean(),
 });

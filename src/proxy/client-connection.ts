@@ -29,6 +29,7 @@ import {
   type SessionOptions,
   type SessionSnapshot,
 } from './routed-session.ts';
+import { earlyLogin, haveSameStatus } from './early-login.ts';
 import { type Shown, type ShownRows, shownBy } from './show-proxy.ts';
 import type { TenantWatch } from './tenant-watch.ts';
 import { quitReason } from './traffic-recorder.ts';
@@ -155,24 +156,44 @@ export class ClientConnection {
       const attempt = await begin(handshake).finally(() => timer.cancel());
       const session = attempt === undefined ? undefined : await this.#enter(attempt);
       if (attempt === undefined || session === undefined) return false;
-      const { failed, packet } = await session.open(attempt.schema).catch((error: unknown) => {
+      const opening = session.open(attempt.schema).catch((error: unknown) => {
         // The route was stale, so this is a login to an unknown tenant.
         throw isObError(error, 'OBS_PROXY_TENANT_DROPPED')
           ? accessDenied(attempt, this.#channel.remoteAddress)
           : error;
       });
+      const early = await earlyLogin(this.#host.options, session, opening);
+      if (early !== undefined) this.#channel.payloadBytesMax = early.statementBytesMax;
+      const { failed, packet } = early === undefined ? await opening : { ...early, failed: false };
       if (failed) this.#endReason ??= `the login failed with error ${errorNumberOf(packet)}`;
       else await handshake.confirm(attempt);
       packet[3] = handshake.nextSequence;
       await this.#channel.send(packet);
       if (!failed) this.#host.loggedIn(this);
-      return !failed;
+      return early === undefined ? !failed : await this.#finishLogin(opening, packet);
     } catch (error) {
       const packet = this.#encodeError(error, handshake.nextSequence);
       this.#endReason ??= `the login failed with error ${errorNumberOf(packet)}`;
       this.#channel.end(packet);
       return false;
     }
+  }
+
+  /** After an early response, the client takes a failure for the response to its first command. */
+  async #finishLogin(opening: ReturnType<RoutedSession['open']>, answered: Buffer): Promise<boolean> {
+    const result = await opening.catch((error: unknown) => ({
+      failed: true,
+      packet: this.#encodeError(error, 1),
+    }));
+    if (!result.failed && haveSameStatus(result.packet, answered)) return true;
+    const packet = result.failed
+      ? result.packet
+      : this.#encodeError(new ObError('OBS_SQL_LOGIN_OUTDATED'), 1);
+    this.#endReason ??= `the login failed with error ${errorNumberOf(packet)}`;
+    // There is no packet if the client has left.
+    if (!this.#channel.closed) packet[3] = 1;
+    this.#channel.end(packet);
+    return false;
   }
 
   async #enter(attempt: LoginAttempt): Promise<RoutedSession | undefined> {

@@ -22,6 +22,7 @@ import {
   routesOf,
   type Target,
 } from '../client/routing.ts';
+import { afterWakeMs, wakeWaitMsMax } from '../mysql/limits.ts';
 import { sleep, type Timer } from '../platform/clock.ts';
 import {
   lagAfterLookMs,
@@ -105,6 +106,8 @@ export class TenantWatch {
   #records: readonly object[] = [];
   #conflictSince: MonoMs | undefined;
   #lastFailure: string | undefined;
+  /** When a replica was last known to be waking. */
+  #wakingAt = Number.NEGATIVE_INFINITY;
   /** Until then, every probe asks for the SCNs. */
   #measuresUntil: number;
   #measuring: Promise<void> | undefined;
@@ -221,7 +224,8 @@ export class TenantWatch {
     if (this.isDropped(hold.target)) throw dropped(hold);
     const began = clock.now();
     hold.deadline ??= began + settings.holdMs;
-    if (began > hold.deadline) throw this.#timedOut(hold);
+    const { deadline } = hold;
+    if (began > this.#extended(deadline)) throw this.#timedOut(hold);
     const known = this.leaderNow(hold);
     if (known !== undefined) return known;
     if (this.#waiters.size >= settings.holdMax) {
@@ -231,7 +235,12 @@ export class TenantWatch {
     counters.holds++;
     const { promise, resolve: settle } = Promise.withResolvers<Member | ObError>();
     this.#waiters.set(session, { hold, settle });
-    const timer = clock.after(hold.deadline - began, () => this.#release(session, this.#timedOut(hold)));
+    const expire = (): void => {
+      const extended = this.#extended(deadline);
+      if (extended > deadline && extended > clock.now()) timer = clock.after(extended - clock.now(), expire);
+      else this.#release(session, this.#timedOut(hold));
+    };
+    let timer = clock.after(Math.max(0, deadline - began), expire);
     // One copy cannot be in a switchover, and a client's connect timeout would hide an error after `holdMs`.
     const loginTimer = clock.after(unknownTenantWaitMs, () => {
       const error = hold.isLogin && this.#copies.size === 1 ? this.#standbyOnly(hold) : undefined;
@@ -245,6 +254,25 @@ export class TenantWatch {
     counters.holdSeconds += (clock.now() - began) / 1_000;
     if (result instanceof ObError) throw result;
     return result;
+  }
+
+  /** The replicas of the target whose wakes are queued or running. */
+  waking({ copy }: Pick<Target, 'copy'>): Member[] {
+    return this.members.filter(member => (copy ?? member.copy) === member.copy && this.#isWaking(member));
+  }
+
+  #isWaking({ key }: Member): boolean {
+    const observation = this.#observations.get(key);
+    return typeof observation === 'object' && observation.isWaking === true;
+  }
+
+  /** A tenant that waits its turn to wake has not lost its leader, so its requests wait beyond `holdMs`. */
+  #extended(deadline: number): number {
+    const { clock, settings } = this.#options;
+    if (settings.holdMs === 0) return deadline;
+    const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
+    const afterWake = wakingAt + Math.min(settings.holdMs, afterWakeMs);
+    return Math.max(deadline, Math.min(afterWake, deadline + wakeWaitMsMax));
   }
 
   /** The session has ended. What it was waiting with is never sent. */
@@ -316,6 +344,7 @@ export class TenantWatch {
   }
 
   #observed(member: Member, observation: Observation, why: string): void {
+    if (this.#isWaking(member)) this.#wakingAt = this.#options.clock.now();
     if (typeof observation === 'string') {
       this.#lastFailure = `${member.address}: ${why}`;
       this.#observations.set(member.key, observation);

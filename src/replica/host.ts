@@ -178,6 +178,8 @@ export interface TenantHost extends ReplicaHost {
   routeChanged(tenant: TenantId): void;
   /** Called after a step of a role change has durably begun. Tests stop the process here. */
   reached(point: string): void;
+  /** Returns what a replica that becomes cold keeps for early logins. The SQL front-end owns its format. */
+  coldLogins(engine: TenantEngine): string | undefined;
   /** Checks whether a user may change the tenant's role (SUPER). The SQL front-end owns the users. */
   mayChangeRoles(engine: TenantEngine, user: string): Promise<boolean>;
 }

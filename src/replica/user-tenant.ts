@@ -125,6 +125,11 @@ export class UserTenant {
     return this.#host.clock.now() - this.#coldUntil <= wakingMsMax && this.replica.problem === null;
   }
 
+  /** The latest wake, which may have ended. */
+  get wake(): Wake | null {
+    return this.#wake;
+  }
+
   /** Why a wake that a recent request waited for has failed. */
   get #wakeFailure(): ObError | undefined {
     const outcome = this.#wake?.outcome;

@@ -33,6 +33,7 @@ import { openHostStore } from '../replica/sites/host-store.ts';
 import { SiteNames } from '../replica/sites/site-names.ts';
 import { clusterNet } from '../rpc/cluster-tls.ts';
 import { NodeLinks } from '../rpc/node-links.ts';
+import { coldLoginsOf } from '../sql/early-login.ts';
 import { MysqlFrontEnd } from '../sql/front-end.ts';
 import { holds } from '../sql/privileges.ts';
 import { createStatementServices } from '../sql/statement-services.ts';
@@ -381,6 +382,7 @@ function createTenants(context: Context, cluster: Cluster | null): Tenants {
         return found !== undefined && holds(found.privileges, 'SUPER');
       },
       beforeSuspend: rememberUsers,
+      coldLogins: coldLoginsOf,
       routeChanged: tenant => configServer.publisher.changed(tenant),
       engineClosed: name => listeners.sql?.disconnectTenant(name),
       reached: killPoint(process.env['OBSTANDBY_KILL_AT']),

@@ -73,9 +73,16 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
   return {
     async wake(name, isOpenSession = false) {
       // The queue of wakes paces the logins of dormant tenants, and refuses none.
-      const isQueued = registry.replica(name)?.dormant !== undefined;
+      const replica = registry.replica(name);
+      const isQueued = (replica?.dormant ?? replica?.wake) !== undefined;
       if (name !== 'sys' && !isOpenSession && !isQueued) await host.load.admit('logins');
       await registry.whenAwake(name);
+    },
+    waking(name) {
+      const replica = registry.replica(name);
+      if (replica?.wake === undefined) return undefined;
+      const { logins, ended } = replica.wake;
+      return { identity: replica.file.tenant.incarnation, logins, ended };
     },
     find(name, interest = 'use') {
       if (name === 'sys') {

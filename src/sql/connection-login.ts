@@ -16,8 +16,9 @@ import {
   type LoginAttempt,
 } from '../mysql/server-handshake.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
-import type { TenantAccess, TenantDirectory } from './directory.ts';
-import { loginAllowed } from './login-core.ts';
+import type { TenantAccess, TenantDirectory, WakingTenant } from './directory.ts';
+import { earlyStatus } from './early-login.ts';
+import { loginAllowed, type LoginProof } from './login-core.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
 import { readUser, rootUser, type StoredUser } from './users.ts';
@@ -73,9 +74,7 @@ export async function authenticateProxied(
   proxy: LoginAttempt,
   claim: SessionClaim,
 ): Promise<LoggedIn> {
-  if (options.tlsRequired && !claim.encrypted) throw new ObError('OBS_SQL_TLS_REQUIRED');
-  const challenge = { plugin: claim.plugin, bytes: Buffer.from(claim.challenge, 'base64') };
-  const attempt = { ...proxy, challenge, scramble: Buffer.from(claim.scramble, 'base64') };
+  const attempt = proxiedAttempt(options, channel, proxy, claim);
   const name = parseLoginName(attempt.name);
   await options.directory.wake?.(name.tenant, claim.isOpen);
   const found = options.directory.find(name.tenant);
@@ -87,9 +86,7 @@ export async function authenticateProxied(
   const user = await readUser(tenant.engine, name.user);
   // The proxy's process may be root or own the data directory. Its client is neither.
   if (isOpenSys(tenant, user)) throw new ObError('OBS_PROXY_SYS_NO_PASSWORD');
-  const loopback = isLoopback(claim.address) && isLoopback(channel.remoteAddress);
-  if (!loginAllowed(user, { ...attempt, loopback }) || user === undefined)
-    throw accessDenied(attempt, claim.address);
+  if (!loginAllowed(user, attempt) || user === undefined) throw accessDenied(attempt, claim.address);
   return {
     tenant,
     user: user.name,
@@ -97,6 +94,47 @@ export async function authenticateProxied(
     privileges: user.privileges,
     passwordHash: user.sha2Hash,
   };
+}
+
+/** The attempt of a proxy's client. Throws OBS_SQL_TLS_REQUIRED. */
+function proxiedAttempt(
+  { tlsRequired }: LoginOptions,
+  channel: PacketChannel,
+  proxy: LoginAttempt,
+  claim: SessionClaim,
+): LoginAttempt & LoginProof {
+  if (tlsRequired && !claim.encrypted) throw new ObError('OBS_SQL_TLS_REQUIRED');
+  const challenge = { plugin: claim.plugin, bytes: Buffer.from(claim.challenge, 'base64') };
+  const loopback = isLoopback(claim.address) && isLoopback(channel.remoteAddress);
+  return { ...proxy, challenge, scramble: Buffer.from(claim.scramble, 'base64'), loopback };
+}
+
+/** The tenant of a direct login, if it is waking. `earlyStatus` is undefined if the login must wait for it. */
+export function wakingFor(
+  options: LoginOptions,
+  channel: PacketChannel,
+  attempt: LoginAttempt,
+): (Pick<WakingTenant, 'ended'> & { readonly earlyStatus: number | undefined }) | undefined {
+  const name = parseLoginName(attempt.name);
+  const waking = namesOtherCluster(options, name) ? undefined : options.directory.waking?.(name.tenant);
+  if (waking === undefined) return undefined;
+  const proof = { ...attempt, loopback: isLoopback(channel.remoteAddress) };
+  return { ended: waking.ended, earlyStatus: earlyStatus(waking.logins, name.user, proof) };
+}
+
+/** Answers a claim with `isEarly`. Throws OBS_SERVER_TENANT_CLOSED if the login must wait for the tenant. */
+export function proxiedEarlyStatus(
+  options: LoginOptions,
+  channel: PacketChannel,
+  proxy: LoginAttempt,
+  claim: SessionClaim,
+): number {
+  const attempt = proxiedAttempt(options, channel, proxy, claim);
+  const { tenant, user } = parseLoginName(attempt.name);
+  const waking = options.directory.waking?.(tenant);
+  const status = earlyStatus(waking?.identity === claim.identity ? waking.logins : undefined, user, attempt);
+  if (status === undefined) throw new ObError('OBS_SERVER_TENANT_CLOSED', { tenant });
+  return status;
 }
 
 const isOpenSys = (tenant: TenantAccess | undefined, user: StoredUser | undefined): boolean =>
@@ -114,13 +152,13 @@ async function isOwner(
   throw new ObError('OBS_SQL_SYS_NO_PASSWORD');
 }
 
-function tenantOf(
-  { clusterName, directory }: LoginOptions,
-  name: { readonly tenant: string; readonly cluster: string | null },
-): TenantAccess | undefined {
-  if (clusterName !== null && name.cluster !== null && name.cluster !== clusterName) return undefined;
-  return directory.find(name.tenant);
-}
+type LoginName = ReturnType<typeof parseLoginName>;
+
+const namesOtherCluster = ({ clusterName }: LoginOptions, { cluster }: LoginName): boolean =>
+  clusterName !== null && cluster !== null && cluster !== clusterName;
+
+const tenantOf = (options: LoginOptions, name: LoginName): TenantAccess | undefined =>
+  namesOtherCluster(options, name) ? undefined : options.directory.find(name.tenant);
 
 /** An unknown tenant also costs a lookup (a dummy one in sys), so that timing does not reveal its absence. */
 async function lookUp(

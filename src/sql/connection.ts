@@ -12,17 +12,31 @@ import { encodeEarlyError, encodeError, encodeOk } from '../mysql/answers.ts';
 import { characterSetName } from '../mysql/character-sets.ts';
 import { decodeChangeUser } from '../mysql/handshake.ts';
 import { killQueryOf } from '../mysql/kill-command.ts';
-import { loginBytesMax, loginTimeoutMs, sessionStateBytesMax } from '../mysql/limits.ts';
+import {
+  afterWakeMs,
+  earlyLoginMs,
+  loginBytesMax,
+  loginTimeoutMs,
+  sessionStateBytesMax,
+  wakeWaitMsMax,
+} from '../mysql/limits.ts';
 import { PacketChannel } from '../mysql/packet-channel.ts';
 import type { Packet } from '../mysql/packet-reader.ts';
 import type { PacketWriter } from '../mysql/packet-writer.ts';
 import { encodeProxyAccepted, type SessionClaim, verifyClaim, verifyToken } from '../mysql/proxy-login.ts';
 import { type LoginAttempt, ServerHandshake } from '../mysql/server-handshake.ts';
 import { command } from '../mysql/wire-constants.ts';
-import type { Clock, Timer } from '../platform/clock.ts';
+import { type Clock, type Timer, within } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { ConnectionCommands, NumberedError } from './connection-commands.ts';
-import { authenticate, authenticateProxied, type LoggedIn, type LoginOptions } from './connection-login.ts';
+import {
+  authenticate,
+  authenticateProxied,
+  proxiedEarlyStatus,
+  wakingFor,
+  type LoggedIn,
+  type LoginOptions,
+} from './connection-login.ts';
 import type { TenantAccess } from './directory.ts';
 import { TokenSession } from './libsql/token-session.ts';
 import { holdToken } from './libsql/tokens.ts';
@@ -178,7 +192,10 @@ export class Connection {
     const { clock, login, writer } = this.#host;
     const disconnect = (): void => this.#channel.destroy();
     let onTimeout = disconnect;
-    const timer = clock.after(loginTimeoutMs, () => onTimeout());
+    const deadline = clock.now() + loginTimeoutMs;
+    let timer = clock.after(loginTimeoutMs, () => onTimeout());
+    /** The status flags with which the login was answered early. */
+    let answered: number | undefined;
     const handshake = new ServerHandshake(this.#channel, writer, login);
     try {
       const attempt = await begin(handshake);
@@ -187,15 +204,36 @@ export class Connection {
       // Now the client waits for its tenant, so it is told why its login ends.
       const late = Promise.withResolvers<never>();
       onTimeout = () => late.reject(new ObError('OBS_SQL_LOGIN_TIMEOUT'));
-      const loggedIn = await Promise.race([authenticate(login, this.#channel, attempt), late.promise]);
+      const authenticated = Promise.race([authenticate(login, this.#channel, attempt), late.promise]);
+      const waking = wakingFor(login, this.#channel, attempt);
+      if (waking !== undefined) {
+        // A failure is reported below, after the wake.
+        authenticated.catch(() => undefined);
+        timer.cancel();
+        const { earlyStatus, ended } = waking;
+        if (earlyStatus !== undefined && (await within(clock, earlyLoginMs, ended)) === undefined) {
+          await handshake.confirm(attempt);
+          answered = earlyStatus;
+          this.#channel.payloadBytesMax = this.#host.limits.statementBytesMax;
+          this.#host.trust(this);
+          await this.#sendOk(handshake.nextSequence, earlyStatus);
+        }
+        await within(clock, wakeWaitMsMax, ended);
+        timer = clock.after(Math.max(afterWakeMs, deadline - clock.now()), () => onTimeout());
+      }
+      const loggedIn = await authenticated;
       onTimeout = disconnect;
-      await handshake.confirm(attempt);
-      await this.#enter(loggedIn, attempt, handshake.nextSequence);
+      if (answered === undefined) await handshake.confirm(attempt);
+      const status = await this.#enter(loggedIn, attempt);
+      if (status === undefined) return false;
+      if (answered === undefined) await this.#sendOk(handshake.nextSequence, status);
+      else if (answered !== status) throw new ObError('OBS_SQL_LOGIN_OUTDATED');
       return true;
     } catch (error) {
       this.#note(error);
       if (this.#proxy === undefined) {
-        encodeError(writer.start(handshake.nextSequence), error);
+        // After an early response, the client takes this for the response to its first command.
+        encodeError(writer.start(answered === undefined ? handshake.nextSequence : 1), error);
         this.#channel.end(writer.take());
       } else await this.#proxy.fail(error, 0);
       return false;
@@ -224,6 +262,10 @@ export class Connection {
       await serveProbes(this.#channel, this.#proxy, claim, login.directory);
       return false;
     }
+    if (claim.isEarly === true) {
+      await this.#sendOk(0, proxiedEarlyStatus(login, this.#channel, attempt, claim));
+      return false;
+    }
     const loggedIn = await authenticateProxied(login, this.#channel, attempt, claim);
     const isLeaderLink = claim.purpose !== 'replica' && !this.#channel.closed;
     const previous = isLeaderLink
@@ -236,21 +278,17 @@ export class Connection {
       previous.#leave();
       await previous.finished;
     }
-    await this.#enter(loggedIn, attempt, 0, claim);
-    return true;
+    const status = await this.#enter(loggedIn, attempt, claim);
+    if (status !== undefined) await this.#sendOk(0, status);
+    return status !== undefined;
   }
 
   /**
-   * Opens the session and responds to the login. The connection counters are incremented before, and
-   * decremented in `#leave`.
+   * Opens the session and returns its status flags, or undefined if the client has left. The connection
+   * counters are incremented before, and decremented in `#leave`.
    */
-  async #enter(
-    loggedIn: LoggedIn,
-    attempt: LoginAttempt,
-    sequence: number,
-    claim?: SessionClaim,
-  ): Promise<void> {
-    if (this.#channel.closed) return;
+  async #enter(loggedIn: LoggedIn, attempt: LoginAttempt, claim?: SessionClaim): Promise<number | undefined> {
+    if (this.#channel.closed) return undefined;
     this.#expireTime = isTokenUser(loggedIn.user) ? expiryOf(loggedIn.user).expireTime : undefined;
     if (this.#hasExpired) throw new ObError('OBS_LIBSQL_TOKEN');
     this.#host.admit(this, loggedIn.tenant);
@@ -281,14 +319,13 @@ export class Connection {
     });
     this.#proxy?.attach(session, this.#commands);
     this.#capabilities = attempt.capabilities;
-    encodeOk(this.#host.writer.start(sequence), {
-      changes: 0,
-      lastInsertId: 0,
-      info: '',
-      status: session.statusFlags,
-      warnings: 0,
-    });
-    await channel.send(this.#host.writer.take());
+    return session.statusFlags;
+  }
+
+  #sendOk(sequence: number, status: number): Promise<void> | undefined {
+    const { writer } = this.#host;
+    encodeOk(writer.start(sequence), { changes: 0, lastInsertId: 0, info: '', status, warnings: 0 });
+    return (this.#proxy ?? this.#channel).send(writer.take());
   }
 
   async #serve(): Promise<void> {

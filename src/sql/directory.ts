@@ -5,6 +5,7 @@
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { Cell } from '../base/cell.ts';
+import type { ObError } from '../base/errors.ts';
 import type { TenantId } from '../base/scalars.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
@@ -46,6 +47,14 @@ export interface TenantAccess {
 /** The SCN for read-your-writes. Unlike a closed SCN, it is met at once by any replica that has the entry. */
 export const entryScnOf = (tenant: TenantAccess): number => tenant.entryScn?.() ?? tenant.status().scn;
 
+export interface WakingTenant {
+  /** The tenant's incarnation. */
+  readonly identity: string;
+  /** For `early-login.ts`. */
+  readonly logins: string | undefined;
+  readonly ended: Promise<string | ObError>;
+}
+
 export interface TenantDirectory {
   /** `sys` finds the sys tenant. Throws OBS_SERVER_TENANT_CLOSED for a tenant that is here and not open. */
   find(tenantName: string, interest?: TenantInterest): TenantAccess | undefined;
@@ -54,4 +63,6 @@ export interface TenantDirectory {
    * OBS_SERVER_OVERLOADED for a new session of a tenant that is already open.
    */
   wake?(tenantName: string, isOpenSession?: boolean): Promise<void>;
+  /** Returns the tenant if its wake is queued or running here. This does not begin one. */
+  waking?(tenantName: string): WakingTenant | undefined;
 }

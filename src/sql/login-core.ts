@@ -9,14 +9,17 @@ import type { StoredUser } from './users.ts';
 /** No password has this hash. Unknown users are checked against it, so they take as long as known ones. */
 const decoyHash = new Uint8Array(32).fill(0x5a);
 
-interface LoginProof {
+export interface LoginProof {
   readonly challenge: Challenge;
   readonly scramble: Uint8Array;
   /** The client's socket comes from this machine. */
   readonly loopback: boolean;
 }
 
-export function loginAllowed(user: StoredUser | undefined, proof: LoginProof): boolean {
+export function loginAllowed(
+  user: Pick<StoredUser, 'nativeHash' | 'sha2Hash' | 'locked'> | undefined,
+  proof: LoginProof,
+): boolean {
   const { plugin, bytes } = proof.challenge;
   const native = plugin === 'mysql_native_password';
   const hash = user === undefined ? undefined : native ? user.nativeHash : user.sha2Hash;

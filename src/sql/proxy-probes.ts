@@ -29,7 +29,7 @@ export async function serveProbes(
   claim: ProxyClaim,
   directory: TenantDirectory,
 ): Promise<void> {
-  const reportOf: Reporter = (name, interest) => {
+  const stateOf: Reporter = (name, interest) => {
     try {
       const tenant = directory.find(name, interest);
       const status = tenant?.status(interest) ?? noReplica(null);
@@ -40,6 +40,13 @@ export async function serveProbes(
       if (!isSurvivable(error)) throw error;
       return noReplica(leaderOf(error));
     }
+  };
+  const reportOf: Reporter = (name, interest) => {
+    const report = stateOf(name, interest);
+    const waking = directory.waking?.(name);
+    const isShown =
+      waking !== undefined && (claim.signedWith === 'site-key' || waking.identity === claim.identity);
+    return isShown ? { ...report, isWaking: true } : report;
   };
   const watched = new WatchedTenants(reportOf);
   const responseTo = (payload: Buffer): unknown => {

@@ -15,7 +15,7 @@ import type { Random } from '../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../tenant/engine.ts';
 import { inWriteTransaction, withInternalSession } from './internal-session.ts';
 import { passwordLengthMax, rememberedUsersMax, scramIterations, userNameLengthMax } from './limits.ts';
-import { storeDialectSql } from './native/tenant-dialect.ts';
+import { type DialectName, readTenantDialect, storeDialectSql } from './native/tenant-dialect.ts';
 import { holds, type PrivilegeSet, parsePrivileges, privilegesText } from './privileges.ts';
 import { initializeWholeDoubles } from './whole-doubles.ts';
 
@@ -174,8 +174,14 @@ export async function verifierFor(engine: TenantEngine, name: string): Promise<S
   return holds(user.privileges, 'REPLICATION SLAVE') ? user.scram : undefined;
 }
 
-/** The users of a database that has at most `rememberedUsersMax`, as of a log position. */
-const remembered = new WeakMap<TenantEngine, { readonly lsn: Lsn; readonly users: readonly StoredUser[] }>();
+/** What a login needs of a database that has at most `rememberedUsersMax` users, as of a log position. */
+interface Remembered {
+  readonly lsn: Lsn;
+  readonly users: readonly StoredUser[];
+  readonly dialect: DialectName;
+}
+
+const remembered = new WeakMap<TenantEngine, Remembered>();
 
 /** Call before an idle database closes, so logins do not reopen it. Any later log entry voids the cache. */
 export async function rememberUsers(engine: TenantEngine): Promise<void> {
@@ -185,7 +191,9 @@ export async function rememberUsers(engine: TenantEngine): Promise<void> {
     if (!(await hasTable(session, '__obs_user'))) return;
     const count = rememberedUsersMax + 1;
     const all = await rows(session, `${selectUsers} LIMIT ${count}`, [], count);
-    if (all.length < count) remembered.set(engine, { lsn, users: all.map(userOfRow) });
+    if (all.length === count) return;
+    const { dialect } = await readTenantDialect(engine);
+    remembered.set(engine, { lsn, users: all.map(userOfRow), dialect });
   };
   try {
     await withInternalSession(engine, { weak: true }, read);
@@ -195,10 +203,17 @@ export async function rememberUsers(engine: TenantEngine): Promise<void> {
   }
 }
 
-export async function readUser(engine: TenantEngine, name: string): Promise<StoredUser | undefined> {
+/** Undefined unless the database is closed, and unchanged since `rememberUsers`. */
+export function rememberedOf(engine: TenantEngine): Remembered | undefined {
   const known = remembered.get(engine);
-  if (known !== undefined && engine.state().isSuspended && known.lsn === engine.state().appliedLsn)
-    return known.users.find(user => user.name === name);
+  if (known === undefined) return undefined;
+  const { isSuspended, appliedLsn } = engine.state();
+  return isSuspended && known.lsn === appliedLsn ? known : undefined;
+}
+
+export async function readUser(engine: TenantEngine, name: string): Promise<StoredUser | undefined> {
+  const known = rememberedOf(engine);
+  if (known !== undefined) return known.users.find(user => user.name === name);
   return withInternalSession(engine, { weak: true }, session => findUser(session, name));
 }
 

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { must } from '../../src/base/assert.ts';
 import { servingAt } from './clusters/cold-sites.ts';
 import { totals } from './clusters/costs.ts';
-import { logInAndWrite, withSites } from './clusters/wakes.ts';
+import { answersEarly, logInAndWrite, withSites } from './clusters/wakes.ts';
 
 /**
  * Until the first commit is acknowledged. The timers are those of all four servers, their routine work
@@ -24,7 +24,9 @@ test('a wake stays within its budget', () =>
     const answered = { at: 0, timers: 0 };
     const costs = await scheduler.costs.during(async () => {
       const timers = servers.map(({ process }) => vi.spyOn(process.clock, 'after'));
-      await logInAndWrite(sites, must(leader, 'the last leader'), 't0');
+      const written = logInAndWrite(sites, must(leader, 'the last leader'), 't0');
+      expect(answersEarly(must(leader, 'the last leader'), 't0')).toBe(true);
+      await written;
       answered.at = scheduler.now;
       for (const spy of timers) {
         answered.timers += spy.mock.calls.length;

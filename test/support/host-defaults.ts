@@ -20,6 +20,7 @@ export function processDefaults(clock: Clock) {
     observer: { electionWon: () => {}, store: opening => opening },
     archiveProbes: { failureOf: () => null },
     beforeSuspend: async () => {},
+    coldLogins: () => undefined,
     routeChanged: () => {},
   };
 }

@@ -13,7 +13,12 @@ export const proxyParametersSchema = z.object({
     'How long a stopping or restarting proxy lets open transactions finish.',
   ),
   connectionsMax: whole(1, 1_000_000, 10_000, 'Maximum number of client connections per worker.'),
-  holdMs: whole(0, 600_000, 10_000, 'How long a statement or a login waits for a leader.'),
+  holdMs: whole(
+    0,
+    600_000,
+    10_000,
+    'How long a statement or a login waits for a leader. It waits longer while a cold tenant is waking.',
+  ),
   holdMax: whole(
     0,
     1_000_000,

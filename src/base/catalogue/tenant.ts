@@ -94,6 +94,12 @@ export const tenantErrors = {
       'descriptors, MemoryMax or that of its container for memory. To see the limits, run obstandby doctor.',
     mysql: { number: 1040, sqlState: '08004' },
   },
+  OBS_SQL_LOGIN_OUTDATED: {
+    kind: 'unavailable',
+    message: "the tenant's dialect changed while the login waited for it to wake, so no statement was run",
+    hint: 'Connect again.',
+    mysql: { number: 1053, sqlState: '08S01' },
+  },
   OBS_SQL_LOGIN_TIMEOUT: {
     kind: 'unavailable',
     message:

@@ -63,9 +63,14 @@ export class DormantReplicas {
   }
 
   /** Has a dormant replica opened and its leader elected. Resolves when it is no longer dormant. */
-  async want({ id, file, kind, dormant }: HostedReplica, demand: Demand): Promise<void> {
+  async want({ id, file, kind, cold, dormant }: HostedReplica, demand: Demand): Promise<void> {
     if (dormant === undefined) return;
-    dormant.wake ??= new Wake(this.#options.host, file.tenant.name, demand);
+    if (dormant.wake === null) {
+      const { host } = this.#options;
+      // Without its record, the tenant may have woken elsewhere and changed its users.
+      const logins = cold !== undefined && host.cold().standing(id) !== null ? cold.logins : undefined;
+      dormant.wake = new Wake(host, file.tenant.name, demand, logins);
+    }
     dormant.wake.want(demand);
     if (kind === 'opening') dormant.wake.beginOpening();
     this.#queue.want(id, demand);

@@ -68,6 +68,12 @@ export class HostedReplica {
     return 'dormancy' in this.#reported ? this.#reported.dormancy : undefined;
   }
 
+  /** The wake that is queued or running. */
+  get wake(): Wake | undefined {
+    const wake = this.dormant?.wake ?? this.userTenant?.wake;
+    return wake?.outcome === null ? wake : undefined;
+  }
+
   get cold(): ColdMark | undefined {
     return 'mark' in this.#reported ? this.#reported.mark : undefined;
   }

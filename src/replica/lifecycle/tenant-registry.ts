@@ -214,11 +214,13 @@ export class TenantRegistry {
    * Immediately stops admitting requests to an open replica, and closes it after `others` settles. Throws
    * OBS_SERVER_TENANT_BUSY.
    */
-  async cool(id: TenantId, mark: ColdMark, others: Promise<unknown>): Promise<void> {
+  async cool(id: TenantId, given: ColdMark, others: Promise<unknown>): Promise<void> {
     const replica = this.replica(id);
     if (replica?.userTenant === undefined || this.#busy.has(id))
       throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: id });
     const { userTenant, file } = replica;
+    const logins = this.#host.coldLogins(userTenant.engine);
+    const mark = logins === undefined ? given : { ...given, logins };
     const closed = Promise.withResolvers<void>();
     this.#step(async () => {
       const dormancy = newDormancy(file.priority, this.#host.clock.now());

@@ -36,6 +36,8 @@ type Outcome = 'leading' | 'following' | ObError;
 type WakeHost = Pick<ReplicaHost, 'clock' | 'cluster' | 'load' | 'logger' | 'onFatal'>;
 
 export class Wake {
+  /** `ColdMark.logins`, if the tenant's cold record stood when the wake began. */
+  readonly logins: string | undefined;
   readonly #host: WakeHost;
   readonly #tenant: string;
   readonly #ended = Promise.withResolvers<Outcome>();
@@ -49,7 +51,8 @@ export class Wake {
   /** The end of the log when the leader became known. */
   #replayTo: Lsn | undefined;
 
-  constructor(host: WakeHost, tenant: string, demand: Demand) {
+  constructor(host: WakeHost, tenant: string, demand: Demand, logins?: string) {
+    this.logins = logins;
     this.#host = host;
     this.#tenant = tenant;
     this.#demand = demand;

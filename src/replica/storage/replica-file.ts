@@ -23,6 +23,8 @@ const coldMark = z.object({
   proposalId: z.int(),
   snapshot: z.string(),
   fingerprint: z.int().optional(),
+  /** Password hashes for `sql/early-login.ts`. Releases before 0.5.0 neither write nor read them. */
+  logins: z.string().optional(),
 });
 export type ColdMark = Readonly<z.output<typeof coldMark>>;
 

@@ -1,5 +1,7 @@
 /** The sites and the client of the tests of wakes. */
 import { isObError } from '../../../src/base/errors.ts';
+import { coldLoginsOf } from '../../../src/sql/early-login.ts';
+import { rememberUsers } from '../../../src/sql/users.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { executeAt } from './clients.ts';
 import { ColdSites, servingAt } from './cold-sites.ts';
@@ -10,6 +12,8 @@ export async function withSites(script: (sites: ColdSites) => Promise<void>): Pr
   class Scripted extends ColdSites {
     protected override async play(): Promise<Record<string, number>> {
       await this.startServers();
+      for (const { parts } of this.sites.flatMap(servingAt))
+        Object.assign(parts.host, { beforeSuspend: rememberUsers, coldLogins: coldLoginsOf });
       await script(this);
       return {};
     }
@@ -31,3 +35,7 @@ export async function logInAndWrite(sites: ColdSites, first: Serving, name: stri
     return at(leader);
   });
 }
+
+/** Whether this server could answer a login of root before the tenant's wake has ended. */
+export const answersEarly = ({ sql }: Serving, name: string): boolean =>
+  sql.waking?.(name)?.logins?.includes('"name":"root"') === true;

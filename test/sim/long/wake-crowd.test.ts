@@ -8,7 +8,7 @@ import { clientWakesMax } from '../../../src/replica/limits.ts';
 import { createTable } from '../clusters/clients.ts';
 import { type ColdSites, servingAt } from '../clusters/cold-sites.ts';
 import type { Serving } from '../clusters/server.ts';
-import { logInAndWrite, withSites } from '../clusters/wakes.ts';
+import { answersEarly, logInAndWrite, withSites } from '../clusters/wakes.ts';
 import { applyPatches, misreport } from '../patch.ts';
 
 /**
@@ -44,6 +44,7 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
     const crowd = async (): Promise<string[]> => {
       expect(await scheduler.until(areCold, 120_000)).toBe(true);
       const writes = names.map(name => logInAndWrite(sites, must(servers[0], 'a server'), name));
+      expect(names.filter(name => !answersEarly(must(servers[0], 'a server'), name))).toEqual([]);
       const results = await Promise.allSettled(writes);
       return results.flatMap(result => (result.status === 'rejected' ? String(result.reason.code) : []));
     };

@@ -1,0 +1,156 @@
+/** Logins whose tenant waits to wake: at a server, and through a proxy. */
+import { type Connection, createConnection } from 'mysql2/promise';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ObError } from '../../../src/base/errors.ts';
+import { nodeClock, type Clock } from '../../../src/platform/clock.ts';
+import { nodeRandom } from '../../../src/platform/random.ts';
+import { coldLoginsOf } from '../../../src/sql/early-login.ts';
+import { storeTenantDialect } from '../../../src/sql/native/tenant-dialect.ts';
+import { credentialsOf, readUser, rememberUsers, storeUser } from '../../../src/sql/users.ts';
+import { rootPassword } from '../../support/front-end.ts';
+import { runOn } from '../../support/leader-and-replica.ts';
+import { rowOf, startTestProxy, tableOf } from '../../support/test-proxy.ts';
+import { until } from '../../support/wait.ts';
+import { startWholeFrontEnd } from '../../support/whole-front-end.ts';
+
+/** A login is answered early after a tenth of the usual time. */
+const clock: Clock = { ...nodeClock, after: (ms, run) => nodeClock.after(ms === 1_000 ? 100 : ms, run) };
+
+/** A server whose tenant `acme` is cold, and stays in the queue of wakes until `wake` is called. */
+async function queued(place: 'server' | 'proxy', dialect: 'mysql' | 'sqlite' = 'mysql') {
+  const ended = Promise.withResolvers<string>();
+  let waking: { identity: string; logins: string | undefined; ended: Promise<string> } | undefined;
+  const directory = {
+    wake: async () => void (await ended.promise),
+    waking: () => waking,
+    find(tenant: string) {
+      if (waking !== undefined) throw new ObError('OBS_SERVER_TENANT_CLOSED', { tenant });
+      return server.tenant;
+    },
+  };
+  const server = await startWholeFrontEnd({ proxyKey: 'the key', directory, clock });
+  onTestFinished(() => server.stop());
+  const { engine } = server.site;
+  await runOn(server, 'CREATE TABLE log (entry TEXT)');
+  await storeTenantDialect(engine, dialect);
+  await rememberUsers(engine);
+  const closed = vi.spyOn(engine, 'state').mockReturnValue({ ...engine.state(), isSuspended: true });
+  waking = { identity: 'acme', logins: coldLoginsOf(engine), ended: ended.promise };
+  closed.mockRestore();
+
+  const table = tableOf({
+    cluster: 'rome',
+    addresses: [`127.0.0.1:${server.port}`],
+    tenants: { acme: 'acme' },
+  });
+  const proxy =
+    place === 'proxy' ? await startTestProxy(table, { rome: 'the key' }, {}, { clock }) : undefined;
+  const wake = (): void => {
+    waking = undefined;
+    ended.resolve('leading');
+  };
+  onTestFinished(async () => {
+    wake();
+    await proxy?.stop();
+    expect(server.fatal).toEqual([]);
+  });
+  const connect = async (password = rootPassword): Promise<Connection> => {
+    const { port } = proxy ?? server;
+    const connection = await createConnection({
+      host: '127.0.0.1',
+      port,
+      user: 'root@acme',
+      password,
+      connectTimeout: 120_000,
+    });
+    connection.on('error', () => undefined);
+    onTestFinished(() => connection.destroy());
+    return connection;
+  };
+  return { server, engine, table, connect, wake };
+}
+
+const insert = "INSERT INTO log VALUES ('first')";
+
+describe.each(['server', 'proxy'] as const)('at a %s', place => {
+  test.for(['mysql', 'sqlite'] as const)(
+    'a login in the dialect %s is answered, and its first statement is held',
+    async dialect => {
+      const { server, connect, wake } = await queued(place, dialect);
+      const client = await connect();
+      // This is longer than any packet of a login may be.
+      const length = rowOf(client, `SELECT length('${'x'.repeat(200_000)}')`);
+      const written = client.query(insert);
+      expect(await runOn(server, 'SELECT * FROM log')).toEqual([]);
+      wake();
+      expect(await length).toEqual([200_000]);
+      await written;
+      expect(await runOn(server, 'SELECT * FROM log')).toEqual([['first']]);
+    },
+  );
+
+  test('a wrong password gets no early response', async () => {
+    const { connect, wake } = await queued(place);
+    const wrong = connect('wrong').catch((error: unknown) => error);
+    await connect();
+    wake();
+    expect(await wrong).toMatchObject({ errno: 1045 });
+  });
+
+  test('a password that has changed meanwhile runs no statement', async () => {
+    const { server, engine, connect, wake } = await queued(place);
+    const client = await connect();
+    const session = engine.openSession({ internal: true });
+    await storeUser(session, {
+      ...(await readUser(engine, 'root')),
+      ...(await credentialsOf('new', nodeRandom)),
+    });
+    await session.close();
+    const written = client.query(insert);
+    wake();
+    await expect(written).rejects.toMatchObject({ errno: 1045 });
+    expect(await runOn(server, 'SELECT * FROM log')).toEqual([]);
+  });
+
+  test('a statement that was escaped for another dialect does not run', async () => {
+    const { server, engine, connect, wake } = await queued(place);
+    const client = await connect();
+    await storeTenantDialect(engine, 'sqlite');
+    const written = client.query(insert);
+    wake();
+    await expect(written).rejects.toThrow('dialect changed');
+    expect(await runOn(server, 'SELECT * FROM log')).toEqual([]);
+  });
+});
+
+test('a proxy holds a request beyond holdMs only while its tenant is waking', async () => {
+  const { server, table, wake } = await queued('server');
+  let now = 0;
+  const expiries: (() => void)[] = [];
+  const holdMs = 4_321;
+  const stopped: Clock = {
+    ...clock,
+    now: () => nodeClock.now() + now,
+    // Only the timers of the hold are about this long.
+    after: (ms, run) =>
+      Math.abs(ms - holdMs) < 100 ? (expiries.push(run), { cancel() {} }) : clock.after(ms, run),
+  };
+  const expire = (): void => {
+    now += 2 * holdMs;
+    for (const run of expiries.splice(0)) run();
+  };
+  const proxy = await startTestProxy(table, { rome: 'the key' }, { holdMs }, { clock: stopped });
+  onTestFinished(() => proxy.stop());
+  const client = await proxy.connect('root@acme', rootPassword);
+  const written = client.query(insert).catch((error: unknown) => error);
+  expire();
+  expect(expiries).toHaveLength(1);
+
+  // The wake ends without a leader.
+  server.report.leads = false;
+  const reports = vi.spyOn(server.tenant, 'status');
+  wake();
+  await until(() => expect(reports.mock.calls.length).toBeGreaterThan(1));
+  expire();
+  expect(await written).toMatchObject({ message: expect.stringContaining('no server leads') });
+});
