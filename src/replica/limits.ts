@@ -107,8 +107,11 @@ export const quickStartReplicasMax = 8;
 export const eagerReplicasMax = 64;
 /** Replicas that a server opens at once: before it listens, and for other servers. */
 export const openingsAtOnce = { start: 8, peer: 4 } as const;
-/** A server begins no wake for a client while this many are running. */
+/** A server begins a client's wake at once while fewer than the minimum run, and never beyond the maximum. */
+export const clientWakesMin = 4;
 export const clientWakesMax = 16;
+/** Between those, it begins one at this interval. */
+export const extraWakeMs = { calm: 25, busy: 2_000 } as const;
 /** The time limit of one stage of a wake, and of all stages after its queue. */
 export const wakeStageMs = 5_000;
 export const wakeMsMax = 60_000;

@@ -43,6 +43,7 @@ export class DormantReplicas {
     this.#options = options;
     this.#queue = new OpenQueue({
       clock,
+      isBusy: () => options.host.load.isBusy,
       open: id => this.#open(id).catch(onFatal),
       wakeEnded: id => this.#dormancyOf(id)?.wake?.ended ?? Promise.resolve(),
     });

@@ -3,7 +3,8 @@
  * so that a client never waits behind other servers, nor those behind the background work.
  *
  * A client's wake holds a slot until it ends. If a crowd of tenants started together, each would miss its
- * deadlines and begin again. Other servers never wait for these slots, because their elections need this vote.
+ * deadlines and begin again. A few slots keep a busy server at work; more are added one at a time, in case
+ * those wakes wait for something else. Other servers never wait for these slots, because their elections need this vote.
  *
  * The background lane opens one replica at a time, and then pauses for longer than that took. An open takes
  * several turns of the event loop, flushes and worker requests, so the lane slows down by itself when any of
@@ -12,7 +13,14 @@
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
-import { backgroundOpenPause, clientWakesMax, openingsAtOnce, openTurnMsMax } from '../limits.ts';
+import {
+  backgroundOpenPause,
+  clientWakesMax,
+  clientWakesMin,
+  extraWakeMs,
+  openingsAtOnce,
+  openTurnMsMax,
+} from '../limits.ts';
 
 /**
  * - `client`: a client or an operator waits.
@@ -26,6 +34,7 @@ export const askerOf = (demand: Demand): Asker => (demand === 'client' ? 'client
 
 export interface OpenQueueOptions {
   readonly clock: Clock;
+  readonly isBusy: () => boolean;
   /** Must not reject. */
   readonly open: (id: TenantId) => Promise<void>;
   /** Called just before `open`, for a replica that a client waits for. */
@@ -45,6 +54,7 @@ export class OpenQueue {
   readonly #peersByAge = new Set<TenantId>();
   #isOldestNext = false;
   #pause: Timer | null = null;
+  #extraWake: Timer | null = null;
   /** Wakes that a client waits for, whichever lane has opened them. */
   #clientWakes = 0;
   #peerOpens = 0;
@@ -82,6 +92,7 @@ export class OpenQueue {
   /** No further open begins. */
   close(): void {
     this.#pause?.cancel();
+    this.#extraWake?.cancel();
     this.#waiting.clear();
     this.#clients.clear();
     this.#owed.clear();
@@ -90,9 +101,10 @@ export class OpenQueue {
 
   #admit(): void {
     for (const id of this.#clients) {
-      if (this.#clientWakes >= clientWakesMax) break;
+      if (this.#clientWakes >= clientWakesMin) break;
       void this.#open(id);
     }
+    if (this.#clients.size > 0 && this.#clientWakes < clientWakesMax) this.#addWakeLater();
     while (this.#peerOpens < openingsAtOnce.peer) {
       const id = this.#nextPeer() ?? first(this.#owed);
       if (id === undefined) break;
@@ -102,6 +114,16 @@ export class OpenQueue {
         this.#admit();
       });
     }
+  }
+
+  #addWakeLater(): void {
+    const { clock, isBusy } = this.#options;
+    this.#extraWake ??= clock.after(isBusy() ? extraWakeMs.busy : extraWakeMs.calm, () => {
+      this.#extraWake = null;
+      const id = first(this.#clients);
+      if (id !== undefined && this.#clientWakes < clientWakesMax) void this.#open(id);
+      this.#admit();
+    });
   }
 
   #nextPeer(): TenantId | undefined {
@@ -125,7 +147,7 @@ export class OpenQueue {
   }
 
   #nextInBackground(): void {
-    const isYielding = this.#clientWakes >= clientWakesMax || this.#peerOpens >= openingsAtOnce.peer;
+    const isYielding = this.#clients.size > 0 || this.#peerOpens >= openingsAtOnce.peer;
     if (isYielding) return this.#pauseBackground(openTurnMsMax / 10);
     const id = this.#pop(this.#background);
     if (id !== undefined) this.#run(id, tookMs => this.#pauseBackground(tookMs));

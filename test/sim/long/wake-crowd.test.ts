@@ -41,10 +41,11 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
     });
     const areCold = (): boolean =>
       servers.every(({ parts }) => parts.registry.replicas.every(({ kind }) => kind === 'cold'));
+    let early: string[] = [];
     const crowd = async (): Promise<string[]> => {
       expect(await scheduler.until(areCold, 120_000)).toBe(true);
       const writes = names.map(name => logInAndWrite(sites, must(servers[0], 'a server'), name));
-      expect(names.filter(name => !answersEarly(must(servers[0], 'a server'), name))).toEqual([]);
+      early = names.filter(name => answersEarly(must(servers[0], 'a server'), name));
       const results = await Promise.allSettled(writes);
       return results.flatMap(result => (result.status === 'rejected' ? String(result.reason.code) : []));
     };
@@ -52,6 +53,7 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
     let wasSaturated = false;
     void scheduler.until(() => (wasSaturated ||= loads[0]?.isSaturated === true), 180_000);
     expect(await crowd()).toEqual([]);
+    expect(early).toEqual(names);
     expect(wasSaturated).toBe(true);
 
     // A wake that ends when it begins holds neither its slot nor its clients.

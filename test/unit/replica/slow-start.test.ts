@@ -16,7 +16,9 @@ import { flushArchives } from '../../../src/replica/lifecycle/final-flush.ts';
 import { LeaderTerm } from '../../../src/replica/leader-term.ts';
 import {
   clientWakesMax,
+  clientWakesMin,
   eagerReplicasMax,
+  extraWakeMs,
   openingsAtOnce,
   openTurnMsMax,
   wakeMsMax,
@@ -238,7 +240,12 @@ test('a dormant replica can be dropped, one that fails is listed, and a shutdown
 test('clients do not wait behind other servers, whose newest and oldest requests take turns, and the background yields to both', async () => {
   const clock = new ManualClock();
   const begun = [];
-  const queue = new OpenQueue({ clock, open: id => new Promise(() => begun.push(id)), wakeEnded: endless });
+  const queue = new OpenQueue({
+    clock,
+    isBusy: () => false,
+    open: id => new Promise(() => begun.push(id)),
+    wakeEnded: endless,
+  });
   const ids = Array.from({ length: 100 }, (_, n) => n);
   for (const id of ids) queue.add(id);
   for (const id of ids.slice(0, 20)) queue.want(id, 'owed');
@@ -251,12 +258,32 @@ test('clients do not wait behind other servers, whose newest and oldest requests
   expect(begun).toEqual([32, 30, 34, 31]);
 });
 
+test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to the maximum', state => {
+  const [clock, begun] = [new ManualClock(), []];
+  const open = async id => void begun.push(id);
+  const queue = new OpenQueue({ clock, isBusy: () => state === 'busy', open, wakeEnded: endless });
+  for (let id = 0; id < 2 * clientWakesMax; id += 1) {
+    queue.add(id);
+    queue.want(id, 'client');
+  }
+  clock.advance(extraWakeMs[state] - 1);
+  expect(begun).toHaveLength(clientWakesMin);
+  clock.advance(1);
+  expect(begun).toHaveLength(clientWakesMin + 1);
+  for (let n = 0; n < clientWakesMax; n += 1) clock.advance(extraWakeMs[state]);
+  expect(begun).toHaveLength(clientWakesMax);
+});
+
 /** Fills every slot with a wake that stays in the given state, and queues `t60` behind them. */
 async function stuck(state) {
   const server = await restarted();
   const { host, registry, next } = server;
   Object.assign(next, state);
-  for (let n = 0; n < clientWakesMax; n += 1) await registry.whenAwake(`t${n}`);
+  for (let n = 0; n < clientWakesMax; n += 1) {
+    const awake = registry.whenAwake(`t${n}`);
+    host.clock.advance(n < clientWakesMin ? 0 : extraWakeMs.calm);
+    await awake;
+  }
   registry.want('t60', 'client');
   const pass = async ms => {
     host.clock.advance(ms);
@@ -307,11 +334,12 @@ test.for(['the server calms down', 'its time is up'])(
 );
 
 test('a change of the replica ends its wake while the clock stands still', async () => {
-  const { registry, wakes, opened } = await stuck({ leader: 'a', leads: true });
+  const { registry, wakes, opened, pass } = await stuck({ leader: 'a', leads: true });
   const { replica } = registry.find('t0');
   replica.leadership = { isTakingRole: false };
   replica.waits.changed();
   expect(await wakes.get('t0').ended).toBe('leading');
+  await pass(extraWakeMs.calm);
   await opened('t60');
 });
 
@@ -322,7 +350,7 @@ test('the background pauses for longer when opens take longer', async () => {
     begunAt.push(clock.now());
     await sleep(clock, tookMs);
   };
-  const queue = new OpenQueue({ clock, open, wakeEnded: endless });
+  const queue = new OpenQueue({ clock, isBusy: () => false, open, wakeEnded: endless });
   for (const id of [10, 100, 1]) queue.add(id);
   queue.openInBackground([10, 100, 1]);
   while (begunAt.length < 3) {
