@@ -28,7 +28,7 @@ export type RetryRule =
   | 'unsettled'
   /** It interrupts a tenant's part of a site's role change without refusing it, so `resume` repeats that. */
   | 'resume'
-  /** A paired site will respond the same until an operator or an upgrade changes it, so it is seldom asked. */
+  /** Only an operator or an upgrade changes this response of a paired site, so it is seldom asked. */
   | 'slowly';
 
 export interface CatalogueRow {

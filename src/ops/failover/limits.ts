@@ -20,7 +20,7 @@ export const retryMsPerUnfenced = 0.5;
 export const assuranceReviewMs = 5_000;
 /**
  * Automatic promotions wait this long after a manual failover, because the operator may be promoting further
- * tenants. Commands for single tenants run at their leaders, so the root service sees no end of such a series.
+ * tenants. Commands for single tenants run at their leaders, so the root service cannot tell when they end.
  */
 export const manualQuietMs = 3_000;
 export const promotionsParallel = 32;

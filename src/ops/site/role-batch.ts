@@ -148,7 +148,7 @@ export class RoleBatch {
   }
 }
 
-/** A member whose group is only partly selected is asked alone, and refuses with the command for its group. */
+/** A member of a partly selected group is asked alone, and refuses with the command for its group. */
 function candidatesOf(
   selected: readonly TenantInfo[],
   all: readonly TenantInfo[],

@@ -66,7 +66,7 @@ function warmUnits(candidates: readonly Candidate[]): Unit[] {
   );
 }
 
-/** A command probes a primary site and lists an archive once, so the standbys that share both form one page. */
+/** A command probes a primary site and lists an archive once, so standbys that share both form a page. */
 function pagesBySource(standbys: readonly ColdStandby[]): Page[] {
   const bySource = Map.groupBy(standbys, ({ record }) => `${record.peer} ${record.archived?.location}`);
   return [...bySource.values()].map(alike => ({
