@@ -36,6 +36,10 @@ export interface DormantOptions {
 export class DormantReplicas {
   readonly #options: DormantOptions;
   readonly #queue: OpenQueue;
+  readonly #reads = new Map<
+    TenantId,
+    { readonly abort: AbortController; readonly ended: Promise<unknown> }
+  >();
   #isClosed = false;
 
   constructor(options: DormantOptions) {
@@ -78,8 +82,24 @@ export class DormantReplicas {
     await dormant.opened.promise;
   }
 
+  /**
+   * Lets `read` use the files of a cold replica. Closing the database file would drop the locks of a worker
+   * that has it open, so an open first aborts `read`, and waits for it. Undefined if the replica is not free.
+   */
+  async read<Result>(
+    id: TenantId,
+    read: (signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result | undefined> {
+    if (this.#options.replicas.get(id)?.kind !== 'cold' || this.#reads.has(id)) return undefined;
+    const abort = new AbortController();
+    const result = read(abort.signal).finally(() => this.#reads.delete(id));
+    this.#reads.set(id, { abort, ended: Promise.allSettled([result]) });
+    return result;
+  }
+
   close(): void {
     this.#isClosed = true;
+    for (const { abort } of this.#reads.values()) abort.abort();
     this.#queue.close();
     for (const { dormant } of this.#options.replicas.values()) {
       dormant?.leaveNet();
@@ -118,6 +138,11 @@ export class DormantReplicas {
 
   /** Resolves when the database has opened too, or has failed to. */
   async #open(id: TenantId): Promise<void> {
+    for (let read = this.#reads.get(id); read !== undefined; read = this.#reads.get(id)) {
+      read.abort.abort();
+      await read.ended;
+      if (this.#isClosed) return;
+    }
     const replica = this.#options.replicas.get(id);
     if (replica?.dormant === undefined) return;
     const { dormant, file } = replica;

@@ -152,6 +152,14 @@ export class TenantRegistry {
     await replica.userTenant?.whenAwake();
   }
 
+  /** `DormantReplicas.read` */
+  whileCold<Result>(
+    id: TenantId,
+    read: (signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result | undefined> {
+    return this.#dormant.read(id, read);
+  }
+
   get replicas(): readonly HostedReplica[] {
     return [...this.#replicas.values()];
   }

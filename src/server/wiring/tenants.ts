@@ -50,6 +50,7 @@ import { SiteSightings } from '../../replica/sites/site-sightings.ts';
 import { SysTenant, type SysTenantOptions } from '../../replica/sys-tenant.ts';
 import { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { TenantReplica } from '../../replica/tenant-replica.ts';
+import { openColdExport } from '../../replica/transfer/cold-export.ts';
 import { openExport } from '../../replica/transfer/export.ts';
 import { Staging } from '../../replica/transfer/staging.ts';
 import { verifyReplicaOp } from '../../replica/verify/messages.ts';
@@ -199,6 +200,12 @@ export class TenantComponents {
     };
     this.registry = new TenantRegistry(this.host);
     const staging = new Staging(this.host);
+    const coldExport = {
+      host: this.host,
+      registry: this.registry,
+      staging,
+      refresh: () => this.cold.view.refresh(),
+    };
     this.transfers = {
       staging,
       openExport: (name, until, caller) =>
@@ -210,7 +217,8 @@ export class TenantComponents {
           },
           caller,
           { logger: this.host.logger, record: event => this.events.record(event) },
-          () =>
+          async () =>
+            (until === null ? await openColdExport(coldExport, name) : undefined) ??
             this.local.whileAwake(name, 'elected', tenant => openExport(this.host, staging, tenant, until)),
         ),
     };

@@ -22,7 +22,7 @@ import { frameHeaderBytes, framePosition, type WalMark } from './wal-format.ts';
 import { WalIndexHeader } from './wal-index-header.ts';
 
 /** CRC-32 as a signed word. Never 0, which stands for "none". */
-const pageChecksum = (page: Uint8Array): number => crc32(page) | 0 || 1;
+export const pageChecksum = (page: Uint8Array): number => crc32(page) | 0 || 1;
 
 const pageDamaged = (path: string, page: number, detail: string): ObError =>
   new ObError('OBS_TENANT_PAGE_DAMAGED', { path, page, detail });
