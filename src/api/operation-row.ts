@@ -34,8 +34,8 @@ export interface ForwardedRoute<Arity extends number = number> {
    */
   readonly repeatable: boolean;
   /**
-   * How far the tenant that the first parameter names wakes before the handler runs. At a tenant's leader, the
-   * default is `serving`. At the root service, the default is to wake no tenant.
+   * How far the tenant that the first parameter names wakes before the handler runs. At a tenant's leader,
+   * the default is `serving`. At the root service, the default is to wake no tenant.
    */
   readonly wakes?: Exclude<WakeStage, 'elected'>;
   /** At the root service: an option of the last parameter that makes the wake unnecessary when it is true. */

@@ -115,7 +115,7 @@ export const archiveLagTargetMsMax = 7_200_000;
 export const archiveSealMs = 30_000;
 /** How long a statement waits for the leader replica to open. */
 export const admitWaitMs = 5_000;
-/** The interval of a wait for something that raises no event, such as a lease or the state of another site. */
+/** The interval of a wait for something that raises no event, such as a lease or another site's state. */
 export const admitPollMs = 5;
 
 // --- sql dialect and views ---

@@ -115,7 +115,7 @@ export const extraWakeMs = { calm: 25, busy: 2_000 } as const;
 /** The time limit of one stage of a wake, and of all stages after its queue. */
 export const wakeStageMs = 5_000;
 export const wakeMsMax = 60_000;
-/** A wait for a replica's state also tests its condition this often, because a lease ends without an event. */
+/** A wait for a replica also tests its condition this often, because a lease ends without an event. */
 export const waitRecheckMs = 250;
 /** An open that takes longer than this no longer counts towards `openingsAtOnce`. */
 export const openTurnMsMax = 1_000;

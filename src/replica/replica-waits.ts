@@ -40,7 +40,7 @@ export class ReplicaWaits {
 
   /**
    * Resolves with true when the condition holds, and with false when the time is up or the replica closes.
-   * Rejects if the condition throws. `recheckMs` serves the parts of a condition that change without a report.
+   * Rejects if the condition throws. `recheckMs` is for the parts of a condition that raise no event.
    */
   async until(withinMs: number, isMet: () => boolean, recheckMs = waitRecheckMs): Promise<boolean> {
     const clock = this.#clock;

@@ -109,7 +109,7 @@ function proxiedAttempt(
   return { ...proxy, challenge, scramble: Buffer.from(claim.scramble, 'base64'), loopback };
 }
 
-/** The tenant of a direct login, if it is waking. `earlyStatus` is undefined if the login must wait for it. */
+/** The tenant of a direct login, if it is waking. `earlyStatus` is undefined if the login must wait. */
 export function wakingFor(
   options: LoginOptions,
   channel: PacketChannel,

@@ -4,7 +4,8 @@
  *
  * A client's wake holds a slot until it ends. If a crowd of tenants started together, each would miss its
  * deadlines and begin again. A few slots keep a busy server at work; more are added one at a time, in case
- * those wakes wait for something else. Other servers never wait for these slots, because their elections need this vote.
+ * those wakes wait for something else. Other servers never wait for these slots, because their elections
+ * need this vote.
  *
  * The background lane opens one replica at a time, and then pauses for longer than that took. An open takes
  * several turns of the event loop, flushes and worker requests, so the lane slows down by itself when any of

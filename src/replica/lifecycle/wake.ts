@@ -9,8 +9,8 @@
  * | `taking-role` | The leader's database, its role row, and any deferred role change | `tenant-leader.ts` |
  * | `replaying` | The log that was committed when the leader became known | `replica-engine.ts` |
  *
- * A replica that is open but awaits its turn for an election begins at `electing`. The end of a wake admits no
- * statement: `admission.ts` decides that.
+ * A replica that is open but awaits its turn for an election begins at `electing`. The end of a wake admits
+ * no statement: `admission.ts` decides that.
  *
  * Must always end once it has left the queue, because it holds a slot that other tenants need.
  */

@@ -175,7 +175,7 @@ export class ReplicaRecovery {
     }
   }
 
-  /** The pause ends early when the term ends or the replica closes. Waiters learn of the failure before it. */
+  /** The pause ends early when the term ends or the replica closes. Waiters learn of the failure first. */
   async #pause(ms: number, term: LeaderTerm | null = null): Promise<void> {
     this.#replica.waits.changed();
     const wait = Promise.race([sleep(this.#host.clock, ms), this.#closing.promise]);

@@ -2,7 +2,7 @@
  * Exports a cold primary from its closed database file, without waking it. A database that has closed holds
  * every commit, and no log is added while the cold record stands (Z1).
  *
- * Must never export a doubtful file. In any such case the caller wakes the tenant, which checks and repairs it.
+ * Must never export a doubtful file. The caller then wakes the tenant, which checks and repairs it.
  */
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -19,7 +19,6 @@ import type { ServerDescription } from '../../cluster/topology.ts';
 import { Columnstores } from '../../columnstore/columnstores.ts';
 import { proxyKeyOf } from '../../mysql/proxy-login.ts';
 import { ApiTokens } from '../../ops/api-tokens.ts';
-import { auditedCall } from '../../ops/events/audit.ts';
 import { EventLog } from '../../ops/events/event-log.ts';
 import { watchLeaderChanges } from '../../ops/events/leader-changes.ts';
 import { roleEvents } from '../../ops/events/role-events.ts';
@@ -50,9 +49,6 @@ import { SiteSightings } from '../../replica/sites/site-sightings.ts';
 import { SysTenant, type SysTenantOptions } from '../../replica/sys-tenant.ts';
 import { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { TenantReplica } from '../../replica/tenant-replica.ts';
-import { openColdExport } from '../../replica/transfer/cold-export.ts';
-import { openExport } from '../../replica/transfer/export.ts';
-import { Staging } from '../../replica/transfer/staging.ts';
 import { verifyReplicaOp } from '../../replica/verify/messages.ts';
 import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
 import type { NodeLinks } from '../../rpc/node-links.ts';
@@ -74,6 +70,8 @@ import { ClusterComponents } from './cluster.ts';
 import { ColdComponents } from './cold.ts';
 import { FailoverComponents } from './failover.ts';
 import { GroupComponents } from './groups.ts';
+import type { ProcessHost } from './process-host.ts';
+import { createTransfers } from './transfers.ts';
 import { SiteComponents } from './site.ts';
 import { composeRejoin } from './rejoin.ts';
 import type { ServerConfig } from '../config/schema.ts';
@@ -84,26 +82,6 @@ import { BindingRecorder } from '../inherited-binding.ts';
 import { watchForReplacement } from '../survivor/replacement-watch.ts';
 import { templateStager } from '../sqlite/template-copy.ts';
 
-type WiredHere =
-  | 'catalogue'
-  | 'checkLogins'
-  | 'cluster'
-  | 'cold'
-  | 'dataDirectory'
-  | 'forkCopies'
-  | 'groups'
-  | 'returns'
-  | 'roleRetries'
-  | 'self'
-  | 'settings'
-  | 'sightings'
-  | 'siteId'
-  | 'siteLease'
-  | 'siteMoves'
-  | 'sourceContacts'
-  | 'store'
-  | 'takeovers';
-
 export interface TenantComponentsOptions {
   readonly config: ServerConfig;
   readonly directory: DataDirectory;
@@ -111,8 +89,7 @@ export interface TenantComponentsOptions {
   readonly version: string;
   /** Null on a standalone server. */
   readonly cluster: { readonly identity: ClusterIdentity; readonly links: NodeLinks } | null;
-  /** The host components that the composition root supplies. */
-  readonly host: Omit<TenantHost, WiredHere>;
+  readonly host: ProcessHost;
   /** Returns this server's current description. */
   readonly description: () => Pick<
     ServerDescription,
@@ -199,29 +176,7 @@ export class TenantComponents {
       }),
     };
     this.registry = new TenantRegistry(this.host);
-    const staging = new Staging(this.host);
-    const coldExport = {
-      host: this.host,
-      registry: this.registry,
-      staging,
-      refresh: () => this.cold.view.refresh(),
-    };
-    this.transfers = {
-      staging,
-      openExport: (name, until, caller) =>
-        auditedCall(
-          {
-            operation: 'tenant-export',
-            tenant: name,
-            words: until === null ? [name] : [name, `untilScn=${until}`],
-          },
-          caller,
-          { logger: this.host.logger, record: event => this.events.record(event) },
-          async () =>
-            (until === null ? await openColdExport(coldExport, name) : undefined) ??
-            this.local.whileAwake(name, 'elected', tenant => openExport(this.host, staging, tenant, until)),
-        ),
-    };
+    this.transfers = createTransfers(this);
     this.replicas = new ReplicaSet({
       host: this.host,
       registry: this.registry,
@@ -250,7 +205,7 @@ export class TenantComponents {
         settings: config.columnstore,
       });
     this.columnstores = columnstores;
-    const stageTemplate = templateStager(host, registry, staging);
+    const stageTemplate = templateStager(host, registry, this.transfers.staging);
     this.local = new TenantHandlers({ host, registry, tokens: tenantTokens, columnstores, stageTemplate });
     this.events = new EventLog({ ...this.host, address, topology: () => this.control.node.topology });
     this.tokens = new ApiTokens({

@@ -1,0 +1,24 @@
+/** The parts of a tenant host that the composition root supplies. `tenants.ts` creates the others. */
+import type { TenantHost } from '../../replica/host.ts';
+
+type WiredLater =
+  | 'catalogue'
+  | 'checkLogins'
+  | 'cluster'
+  | 'cold'
+  | 'dataDirectory'
+  | 'forkCopies'
+  | 'groups'
+  | 'returns'
+  | 'roleRetries'
+  | 'self'
+  | 'settings'
+  | 'sightings'
+  | 'siteId'
+  | 'siteLease'
+  | 'siteMoves'
+  | 'sourceContacts'
+  | 'store'
+  | 'takeovers';
+
+export type ProcessHost = Omit<TenantHost, WiredLater>;
