@@ -24,7 +24,7 @@ import type { Page } from './site-plan.ts';
 import type { BatchJournal } from './site-store.ts';
 
 /** The site from which a standby pulls its log over the network. */
-export interface StandbySource {
+interface StandbySource {
   readonly addresses: string;
   /** Whether nothing responds at the addresses. */
   readonly isSilent: () => Promise<boolean>;
