@@ -54,11 +54,14 @@ export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo
 }
 
 function coolingInfo(
-  { wasJustCold, staysWarm }: UserTenant,
+  { wasJustCold, staysWarm, leadership }: UserTenant,
   { settling, standby, nextStep }: TenantInfo,
 ): Pick<TenantInfo, 'waking' | 'staysWarm'> {
   const isConnecting = standby?.syncStatus === 'NOT AVAILABLE' && standby.source !== null;
-  if (wasJustCold && nextStep === null && (settling || isConnecting)) return { waking: true };
+  // While the restart check runs, the next step only says to wait.
+  const isChecking = settling && leadership !== null && isConfirming(leadership.role.view());
+  const isUnderWay = isChecking || (nextStep === null && (settling || isConnecting));
+  if (wasJustCold && isUnderWay) return { waking: true };
   return staysWarm === null ? {} : { staysWarm };
 }
 
