@@ -73,9 +73,8 @@ export async function damagedPrimaries(world: SiteRoles): Promise<void> {
   await world.untilCold();
   network.partition(a.hosts, b.hosts);
   for (const name of world.names) await world.mustWrite(a, name);
-  // The databases close, so their files have every page.
-  await scheduler.sleep(120_000);
-  for (const name of ['t2', 't3']) await world.mustWrite(a, name);
+  // Otherwise recovery would write the changed page again.
+  await world.call(a, 'tenant-checkpoint', { name: 't0' });
   await damageAll(world, a, () => network.heal());
   for (const name of ['t0', 't1']) await mustBeWhole(world, a, b, name);
   await scheduler.sleep(60_000);

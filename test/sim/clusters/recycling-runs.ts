@@ -36,7 +36,15 @@ export const untilRecycled = (
     sites.every(({ servers }) => servers.every(server => blocksAt(server, name) <= 2)),
   );
 
-export function mustKeep({ servers }: Site, name: string, reader: string): void {
+/** Takes checkpoints first, because log above them stays in any case. */
+export async function mustKeep(
+  world: SiteRoles,
+  { servers }: Site,
+  name: string,
+  reader: string,
+): Promise<void> {
+  for (const { serving } of servers) await serving?.parts.registry.find(name)?.engine.checkpoint();
+  await world.scheduler.sleep(3_000);
   for (const server of servers)
     if (server.serving !== null && blocksAt(server, name) < 4)
       throw new Violation(`L12: ${server.name} has recycled log of ${name} that ${reader} lacks`);
@@ -51,12 +59,12 @@ export async function absentStandby(world: SiteRoles): Promise<void> {
   await world.mustWrite(a, 't0');
   world.kill(b);
   await fillLog(world, a, 't0');
-  await scheduler.sleep(130_000);
-  mustKeep(a, 't0', 'its standby');
+  await scheduler.sleep(70_000);
+  await mustKeep(world, a, 't0', 'its standby');
   world.kill(a);
   await world.start(a);
   await scheduler.sleep(40_000);
-  mustKeep(a, 't0', 'its standby');
+  await mustKeep(world, a, 't0', 'its standby');
   await world.start(b);
   await world.eventually(
     'the standby has caught up',

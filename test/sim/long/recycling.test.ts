@@ -17,7 +17,7 @@ test(
       absent.kill();
       await fillLog(world, a, 't0');
       await scheduler.sleep(70_000);
-      mustKeep(a, 't0', absent.name);
+      await mustKeep(world, a, 't0', absent.name);
       absent.start();
       await world.require('it serves', () => absent.serving !== null);
       await untilRecycled(world, 't0');
@@ -28,6 +28,7 @@ test(
       for (let round = 0; round < 10; round++)
         await session.run('REPLACE INTO pad VALUES (1, randomblob(100000))');
       expect(blocksAt(first, 'sys')).toBeGreaterThan(2);
+      for (const { serving } of a.servers) await serving?.parts.replicas.sys?.replica.engine.checkpoint();
       await untilRecycled(world, 'sys');
     }).run(),
 );
@@ -43,14 +44,14 @@ test(
       scheduler.block(archive.become('unmounted'));
       await fillLog(world, a, 't0');
       await scheduler.sleep(70_000);
-      for (const site of world.sites) mustKeep(site, 't0', 'the archive');
+      for (const site of world.sites) await mustKeep(world, site, 't0', 'the archive');
       world.kill(a);
       scheduler.block(archive.become('available'));
       await scheduler.sleep(15_000);
       await world.changeRoles(b, { kind: 'failover' });
       await fillLog(world, b, 't0');
       await scheduler.sleep(70_000);
-      mustKeep(b, 't0', 'the old primary');
+      await mustKeep(world, b, 't0', 'the old primary');
       expect(await world.call(b, 'archive-verify', { name: 't0' })).toMatchObject({
         problems: [],
         holes: [],
