@@ -71,7 +71,7 @@ import { planSignUp } from './sign-up.ts';
 export interface LocalOperations extends LeaderOperations, LocalTenants {
   readonly whileAwake: WhileAwake;
   /** Whether the tenant has a replica here that failed to open. */
-  isClosed(name: string): boolean;
+  hasFailed(name: string): boolean;
 }
 
 export interface RouterOptions extends ClusterStatusOptions {
@@ -356,7 +356,7 @@ export class Router extends Forwarder implements ServerOperations {
 
   /** A local replica that failed to open is retried here, not at the leader. */
   async openTenant(name: string): Promise<void> {
-    if (this.#options.local.isClosed(name)) return this.#options.local.openTenant(name);
+    if (this.#options.local.hasFailed(name)) return this.#options.local.openTenant(name);
     return this.#call('openTenant', name);
   }
 

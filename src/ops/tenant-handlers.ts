@@ -43,7 +43,7 @@ import { expireTenantCells } from '../replica/cell-expiry.ts';
 import { Drills } from '../replica/rejoin/drill.ts';
 import { RestoreTests } from '../replica/creation/restore-test.ts';
 import {
-  closedTenantInfo,
+  failedTenantInfo,
   dormantTenantInfo,
   tenantInfo,
   unfencedArchiveInfo,
@@ -136,15 +136,15 @@ export class TenantHandlers implements LocalOperations {
     const userTenant = replica?.userTenant;
     if (userTenant !== undefined)
       return withFollowers || userTenant.leadership !== null ? tenantInfo(this.#host, userTenant) : undefined;
-    return replica?.failed && closedTenantInfo(replica.failed);
+    return replica?.failed && failedTenantInfo(replica.failed);
   }
 
   columnstoreInfo(id: TenantId): ColumnstoreInfo | undefined {
     return this.#columnstores?.info(id);
   }
 
-  isClosed(name: string): boolean {
-    return this.#registry.findClosed(name) !== undefined;
+  hasFailed(name: string): boolean {
+    return this.#registry.findFailed(name) !== undefined;
   }
 
   // --- SQL ---
@@ -240,7 +240,7 @@ export class TenantHandlers implements LocalOperations {
   }
 
   async openTenant(name: string): Promise<void> {
-    if (this.#registry.findClosed(name) !== undefined) {
+    if (this.#registry.findFailed(name) !== undefined) {
       await this.#registry.openAgain(name);
       this.#registry.get(name);
       return;

@@ -12,7 +12,7 @@ import { isUnfinished, type RoleRow } from '../role/row.ts';
 import { restoreSourceText } from '../standby/restore-source.ts';
 import { unknownLag } from '../standby/sync-status.ts';
 import type { RoleSummary, StoredRestoreSource } from '../sys/sys-store.ts';
-import { type ClosedTenant, failureInfo } from './lifecycle/closed-tenant.ts';
+import { type FailedTenant, failureInfo } from './lifecycle/failed-tenant.ts';
 import type { TenantHost } from './host.ts';
 import { archiveStep } from './leader/archive-step.ts';
 import {
@@ -262,7 +262,7 @@ const nothingKnown = {
 } as const satisfies Partial<TenantInfo>;
 
 /** The status of a tenant that failed to open: its identity, its last role and the failure. */
-export function closedTenantInfo({ record, row, failure }: ClosedTenant): TenantInfo {
+export function failedTenantInfo({ record, row, failure }: FailedTenant): TenantInfo {
   const told = failureInfo(record.name, failure);
   return {
     ...nothingKnown,

@@ -558,7 +558,7 @@ async function createHttpBackend(
     pairedSites: (...request) => parts.site.pairedSites(...request),
     operationsFor,
     operations,
-    tenantsNotOpen: () => registry.closed.length,
+    tenantsNotOpen: () => registry.failed.length,
     metrics: createMetrics(
       () => refreshFollowerScns(host, registry).then(() => parts.local.tenants()),
       metrics,

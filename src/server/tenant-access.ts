@@ -181,7 +181,7 @@ export function peerDirectory(parts: Parts): PeerDirectory {
         throw peersElsewhere(parts, name, userTenant.log.state().leader);
       }
       // This must not be reported as dropped, so that its standbys keep waiting.
-      if (registry.findClosed(name) !== undefined) throw notReady(name, 'it failed to open');
+      if (registry.findFailed(name) !== undefined) throw notReady(name, 'it failed to open');
       if (registry.absence(name) !== undefined) throw waking(name);
       const [node] = nodesFor(parts, name);
       if (node !== undefined) throw peersElsewhere(parts, name, node);

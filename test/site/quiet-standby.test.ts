@@ -182,7 +182,7 @@ test('a primary that an operator opens passes the SCN of any standby without a w
     () => userTenant.leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING',
   );
   const before = nodeClock.wall();
-  const registry = { get: () => userTenant, findClosed: () => undefined };
+  const registry = { get: () => userTenant, findFailed: () => undefined };
   await new TenantHandlers({ host, registry }).openTenant('shop');
   expect(userTenant.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });
@@ -192,7 +192,7 @@ test('so does an idle primary that was open already, as after standby forget', a
   await quiet();
   const { host, userTenant } = primary;
   const before = nodeClock.wall();
-  const registry = { get: () => userTenant, findClosed: () => undefined };
+  const registry = { get: () => userTenant, findFailed: () => undefined };
   await new TenantHandlers({ host, registry }).openTenant('shop');
   expect(userTenant.log.state().end.scn).toBeGreaterThanOrEqual(before);
 });

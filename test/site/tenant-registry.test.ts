@@ -16,7 +16,7 @@ import type { Logger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import type { TenantHost } from '../../src/replica/host.ts';
 import type { ReplicaSpec } from '../../src/replica/lifecycle/local-replicas.ts';
-import { closedTenantInfo } from '../../src/replica/tenant-info.ts';
+import { failedTenantInfo } from '../../src/replica/tenant-info.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
 import { newPrimaryRow } from '../../src/role/row.ts';
@@ -191,7 +191,7 @@ test('a new replica whose log finds no room is not here, and is made when there 
   });
   await expect(make(old)).rejects.toMatchObject({ code: 'OBS_SERVER_TENANT_NOT_OPENED' });
   expect(registry.replica(old)).toBe(undefined);
-  expect(registry.closed).toEqual([]);
+  expect(registry.failed).toEqual([]);
   expect(existsSync(directory)).toBe(false);
   isFull = false;
   await make(old);
@@ -277,19 +277,19 @@ test('a tenant whose database another program had open at the start opens when t
   try {
     await registry.closeAll();
     const { pass, lines } = await startAgain();
-    const [closed] = registry.closed;
+    const [closed] = registry.failed;
     expect(closed?.failure.code).toBe('OBS_TENANT_FILE_IN_USE');
-    expect(closedTenantInfo(must(closed, 'a closed tenant')).nextStep).toContain('opens automatically');
+    expect(failedTenantInfo(must(closed, 'a closed tenant')).nextStep).toContain('opens automatically');
     for (let time = 0; time < 3; time++) {
-      const before = registry.closed[0];
+      const before = registry.failed[0];
       pass(5_000);
-      await expect.poll(() => registry.closed[0]).not.toBe(before);
+      await expect.poll(() => registry.failed[0]).not.toBe(before);
     }
     expect(lines).toEqual(['tenant failed to open; other tenants are not affected']);
     await end();
     pass(5_000);
     await untilOpen(old);
-    expect(registry.closed).toEqual([]);
+    expect(registry.failed).toEqual([]);
   } finally {
     await end();
   }
@@ -304,7 +304,7 @@ test('a tenant whose log found no room at the start opens when there is some', a
   const { pass } = await startAgain({
     open: (path, options) => (isFull && path.startsWith(log) ? failing('ENOSPC') : disk.open(path, options)),
   });
-  expect(registry.closed[0]?.failure.code).toBe('OBS_LOG_DISK_FAILED');
+  expect(registry.failed[0]?.failure.code).toBe('OBS_LOG_DISK_FAILED');
   isFull = false;
   pass(60_000);
   await untilOpen(old);
@@ -323,11 +323,11 @@ test.runIf(mounts)(
     cpSync(`${directory}.aside`, directory, { recursive: true });
     const release = fillDisk(directory);
     const { pass } = await startAgain();
-    const [before] = registry.closed;
+    const [before] = registry.failed;
     expect(before?.failure.kind).toBe('disk');
     pass(60_000);
-    await expect.poll(() => registry.closed[0]).not.toBe(before);
-    expect(registry.closed).toHaveLength(1);
+    await expect.poll(() => registry.failed[0]).not.toBe(before);
+    expect(registry.failed).toHaveLength(1);
     release();
     pass(60_000);
     await untilOpen(old);
@@ -345,7 +345,7 @@ test.each(['open', 'drop'])(
       await end();
       pass(5_000);
       await (order === 'open' ? registry.openAgain('twice') : registry.drop(old));
-      expect(registry.closed).toEqual([]);
+      expect(registry.failed).toEqual([]);
       expect(registry.userTenants).toHaveLength(order === 'open' ? 1 : 0);
       expect(existsSync(tenantPaths(apart(), old).directory)).toBe(order === 'open');
     } finally {
@@ -360,11 +360,11 @@ test('a tenant whose log is damaged is left alone, for somebody may be repairing
   const { log } = tenantPaths(apart(), old);
   renameSync(log, `${log}.away`);
   const { pass } = await startAgain();
-  const [closed] = registry.closed;
+  const [closed] = registry.failed;
   expect(closed?.failure.code).toBe('OBS_REPLICA_LOG_MISSING');
   renameSync(`${log}.away`, log);
   pass(600_000);
   expect(registry.absence('twice')?.code).toBe('OBS_SERVER_TENANT_NOT_OPENED');
   await registry.openAgain('twice');
-  expect(registry.closed).toEqual([]);
+  expect(registry.failed).toEqual([]);
 });

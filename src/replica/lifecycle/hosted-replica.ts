@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';
 import type { MonoMs, NodeId, TenantId } from '../../base/scalars.ts';
 import type { RoleSummary } from '../../sys/sys-store.ts';
-import type { ClosedTenant } from './closed-tenant.ts';
+import type { FailedTenant } from './failed-tenant.ts';
 import type { ColdSnapshot } from '../cold/report.ts';
 import type { Wake } from './wake.ts';
 import type { ColdMark, ReplicaFile } from '../storage/replica-file.ts';
@@ -41,7 +41,7 @@ type ReplicaState =
   /** It is reported as in the state before, until the outcome is known. */
   | { readonly kind: 'opening'; readonly before: ReplicaState }
   | { readonly kind: 'open'; readonly tenant: UserTenant }
-  | { readonly kind: 'failed'; readonly failed: ClosedTenant };
+  | { readonly kind: 'failed'; readonly failed: FailedTenant };
 
 export class HostedReplica {
   file: ReplicaFile;
@@ -87,7 +87,7 @@ export class HostedReplica {
     return this.cold && (this.#coldLog ??= this.snapshot?.log);
   }
 
-  get failed(): ClosedTenant | undefined {
+  get failed(): FailedTenant | undefined {
     return this.#reported.kind === 'failed' ? this.#reported.failed : undefined;
   }
 
@@ -119,7 +119,7 @@ export class HostedReplica {
     this.#move(['opening'], { kind: 'open', tenant });
   }
 
-  becomeFailed(failed: ClosedTenant): void {
+  becomeFailed(failed: FailedTenant): void {
     this.#move(['opening'], { kind: 'failed', failed });
   }
 

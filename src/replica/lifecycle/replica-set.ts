@@ -9,7 +9,7 @@ import { ObError } from '../../base/errors.ts';
 import type { LogState } from '../../base/log-access.ts';
 import { lsn, proposalId, scn, sysTenantId, type TenantId } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { failureInfo } from './closed-tenant.ts';
+import { failureInfo } from './failed-tenant.ts';
 import type { ReplicaHost } from '../host.ts';
 import type { HostedReplica } from './hosted-replica.ts';
 import { sweptReplicas } from '../limits.ts';

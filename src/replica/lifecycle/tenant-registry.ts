@@ -8,7 +8,7 @@
  *
  * A replica that fails to open (damaged log, files of another tenant or a newer release) never blocks the
  * others. It is listed with its error, its files are left unchanged, and it can be reopened or dropped.
- * Transient failures (`closed-tenant.ts`) are retried here, one replica at a time. Must never leave open a
+ * Transient failures (`failed-tenant.ts`) are retried here, one replica at a time. Must never leave open a
  * replica that finished opening during shutdown.
  */
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ import type { RoleRow } from '../../role/row.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { databasePath } from '../../tenant/database-path.ts';
 import { refuseForeignHolders } from '../../tenant/pages/recovery-guard.ts';
-import { adviceOn, type ClosedTenant, retryMsOf } from './closed-tenant.ts';
+import { adviceOn, type FailedTenant, retryMsOf } from './failed-tenant.ts';
 import { DormantReplicas } from './dormant-replicas.ts';
 import { fingerprintOf } from '../cold/files.ts';
 import type { TenantHost } from '../host.ts';
@@ -66,9 +66,9 @@ export class TenantRegistry {
   readonly #copying = new Map<TenantId, Copying>();
   /** The running operations on replicas and their files. */
   readonly #steps = new Set<Promise<unknown>>();
-  /** The timer of the next or current retry of closed replicas, or null if there is none to retry. */
+  /** The timer of the next or current retry of failed replicas, or null if there is none to retry. */
   #retry: Timer | null = null;
-  /** The closed replica that is being retried automatically. */
+  /** The failed replica that is being retried automatically. */
   #retried: { readonly id: TenantId; readonly ended: Promise<void> } | null = null;
   readonly #changeListeners: ((id: TenantId) => void)[] = [];
   readonly #commitListeners: ((id: TenantId) => void)[] = [];
@@ -165,11 +165,11 @@ export class TenantRegistry {
   }
 
   /** Tenants that did not open. */
-  get closed(): readonly ClosedTenant[] {
+  get failed(): readonly FailedTenant[] {
     return this.replicas.flatMap(({ failed }) => failed ?? []);
   }
 
-  findClosed(name: string): ClosedTenant | undefined {
+  findFailed(name: string): FailedTenant | undefined {
     return this.replica(name)?.failed;
   }
 
@@ -183,7 +183,7 @@ export class TenantRegistry {
   }
 
   /**
-   * Finds every local replica. A few are opened now, and those that fail are listed as closed; many are left
+   * Finds every local replica. A few are opened now, and those that fail are listed as failed; many are left
    * dormant. A replica that a crash left partly created or partly removed is erased; it was never reported to
    * exist.
    */
@@ -251,9 +251,9 @@ export class TenantRegistry {
     await closed.promise;
   }
 
-  /** Tries a closed tenant again, after its files were repaired; nothing to do for one that is open. */
+  /** Tries a failed tenant again, after its files were repaired; nothing to do for one that is open. */
   async openAgain(name: string): Promise<void> {
-    const known = this.findClosed(name);
+    const known = this.findFailed(name);
     if (known === undefined) return;
     const { id } = known.record;
     await this.#untilRetried(id);
@@ -295,11 +295,11 @@ export class TenantRegistry {
     });
   }
 
-  /** Throws the reason why a new replica is closed. Lack of disk space for it is not fatal to the server. */
+  /** Throws why a new replica failed to open. Lack of disk space for it is not fatal to the server. */
   #mustBeOpen(id: TenantId): void {
-    const closed = this.replica(id)?.failed;
-    if (closed === undefined) return;
-    const { failure, record } = closed;
+    const failed = this.replica(id)?.failed;
+    if (failed === undefined) return;
+    const { failure, record } = failed;
     throw failure.kind === 'disk'
       ? notOpened(record.name, failure, 'Check the disk and its free space, then create the tenant again.')
       : failure;
@@ -397,7 +397,7 @@ export class TenantRegistry {
 
   // --- opening ---
 
-  /** Opens a replica, or records why it stays closed. A broken invariant is rethrown and ends the process. */
+  /** Opens a replica, or records why it failed. A broken invariant is rethrown and ends the process. */
   async #open(file: ReplicaFile & ReplicaBirth): Promise<void> {
     const { cluster, disk, dataDirectory, logger } = this.#host;
     const { id, name } = file.tenant;
@@ -433,7 +433,7 @@ export class TenantRegistry {
   #retryLater(): void {
     if (this.#isClosed || this.#retry !== null) return;
     const retryMs = Math.min(
-      ...this.closed.map(({ failure }) => retryMsOf(failure) ?? Number.POSITIVE_INFINITY),
+      ...this.failed.map(({ failure }) => retryMsOf(failure) ?? Number.POSITIVE_INFINITY),
     );
     if (retryMs === Number.POSITIVE_INFINITY) return;
     this.#retry = this.#host.clock.after(retryMs, () => {
@@ -441,7 +441,7 @@ export class TenantRegistry {
     });
   }
 
-  /** Retries one replica at a time, because many closed replicas usually share one cause. */
+  /** Retries one replica at a time, because many failed replicas usually share one cause. */
   async #retryAll(): Promise<void> {
     for (const { id, file, failure } of this.#replicas.values()) {
       if (this.#isClosed || failure === null || this.#busy.has(id) || retryMsOf(failure) === null) continue;

@@ -38,7 +38,7 @@ function planeOver(row: RoleRow): {
     dataDirectory: '/unused',
     clock: { now: () => clock.now(), after: (_: number, call: () => void) => call() },
   };
-  const registry = { findClosed: () => undefined, get: () => userTenant };
+  const registry = { findFailed: () => undefined, get: () => userTenant };
   const options = { host: host as unknown as TenantHost, registry: registry as unknown as TenantRegistry };
   return { plane: new TenantHandlers(options), commands };
 }

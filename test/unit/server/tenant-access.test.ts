@@ -5,7 +5,7 @@ import { peerDirectory } from '../../../src/server/tenant-access.ts';
 test('a standby is told that there is no such tenant only by a server that has looked', () => {
   const node = { topology: null as unknown, tenantNamed: () => undefined };
   const directory = peerDirectory({
-    registry: { find: () => undefined, findClosed: () => undefined, absence: () => undefined },
+    registry: { find: () => undefined, findFailed: () => undefined, absence: () => undefined },
     control: { node },
     host: {},
   } as unknown as Parameters<typeof peerDirectory>[0]);

@@ -7,7 +7,7 @@ import type { StoredTenant } from '../../sys/sys-store.ts';
 import { leadRetryHopelessMs } from '../limits.ts';
 import { damageStep, isLostFile, lostFileStep } from '../storage/page-damage.ts';
 
-export interface ClosedTenant {
+export interface FailedTenant {
   readonly record: StoredTenant;
   /** The role row from when it was last open, or null if that is unavailable. */
   readonly row: RoleRow | null;
