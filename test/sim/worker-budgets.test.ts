@@ -41,6 +41,16 @@ test('a wake, and the first write after a failover, send their changes of the sy
   }).run();
 });
 
+test('a crowd of wakes shares its transactions, and never holds the writer of the sys tenant', async () => {
+  const during = recordWorkerRequests();
+  await new SiteRoles({ tenants: 12, cools: true, hasArchive: false }, async world => {
+    await world.untilCold();
+    const wakeAll = () => Promise.all(world.names.map(name => world.mustWrite(world.a, name)));
+    const { whole, holding } = sysTrips(await during(wakeAll));
+    expectWithin({ whole, holding }, { whole: 4, holding: 0 });
+  }).run();
+});
+
 /** Counts the timers that the tenants' engines set while `work` runs. */
 async function engineTimers({ servers }: SiteRoles, work: () => Promise<unknown>): Promise<number> {
   let count = 0;
