@@ -2,6 +2,7 @@
  * A tenant's quiet markers in the store (`watermark/core.ts`): writes and reads them, and reaches the writers
  * that they name.
  */
+import { coalesced } from '../../base/coalesced.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { parseMarkerKey, TenantLayout, WriterLayout } from '../layout.ts';
@@ -27,6 +28,21 @@ export const awakeName = '0-awake';
 export async function readWatermark(store: ObjectStore, writer: string): Promise<Watermark | null> {
   const bytes = await store.get(new WriterLayout(writer).watermark);
   return (bytes === undefined ? undefined : decodeWatermark(bytes)) ?? null;
+}
+
+const callers = new WeakMap<ObjectStore, (key: string) => Promise<unknown>>();
+
+/**
+ * Makes a writer begin a round. All its tenants share the key, and some stores accept only one write a second to
+ * a key. So concurrent calls are merged, and one that the writer has not deleted yet is not repeated.
+ */
+async function callWriter(store: ObjectStore, key: string): Promise<void> {
+  const put = async (each: string): Promise<void> => {
+    if ((await store.get(each)) === undefined) await store.put(each, new Uint8Array(1));
+  };
+  const call = callers.get(store) ?? coalesced(keys => Promise.all(keys.map(put)), Number.POSITIVE_INFINITY);
+  callers.set(store, call);
+  await call(key);
 }
 
 export class QuietMarkers {
@@ -103,7 +119,7 @@ export class QuietMarkers {
   async sendNotice({ writer, number }: Ticket, isBeacon: boolean): Promise<void> {
     const layout = new WriterLayout(writer);
     await this.#store.put(layout.notice(number), new Uint8Array(1));
-    if (isBeacon) await this.#store.put(layout.call, new Uint8Array(1));
+    if (isBeacon) await callWriter(this.#store, layout.call);
   }
 
   get #awakeKey(): string {

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { WriterLayout } from '../../../src/archive/layout.ts';
 import { failoverNoticePrefix, listColdMarkers } from '../../../src/archive/watermark/cold-markers.ts';
 import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
 import { sweepWatermarks } from '../../../src/archive/watermark/sweep.ts';
@@ -42,4 +43,19 @@ test('Z10: the sweep of dead writers keeps an unread notice of a failover', asyn
   for (const key of [notice, 'watermarks/cold-b.notice-1']) await store.put(key, new Uint8Array(1));
   await sweepWatermarks(store, 'self', 1e15);
   expect(await store.list('')).toEqual([notice]);
+});
+
+test("the notices of many busy tenants write their writer's shared key once in each round", async () => {
+  const store = memoryStore();
+  const put = vi.spyOn(store, 'put');
+  const { call } = new WriterLayout('busy');
+  const calls = () => put.mock.calls.filter(([key]) => key === call).length;
+  const notify = (number: number) =>
+    new QuietMarkers(store, `t${number}`).sendNotice({ writer: 'busy', number }, true);
+  await Promise.all([1, 2, 3].map(notify));
+  await notify(4);
+  expect([calls(), put.mock.calls.length]).toEqual([1, 5]);
+  await store.delete(call);
+  await notify(5);
+  expect(calls()).toBe(2);
 });
