@@ -46,15 +46,23 @@ export class AgeingSites extends ColdSites {
     const costs = await scheduler.costs.during(async () => {
       for (let day = 0; day < days; day += stride) {
         scheduler.clocks.skewMicros += stride * dayMs * 1_000;
-        const opens = await scheduler.costs.during(() => this.#finishJobs());
-        if (!opens.some(({ kind }) => kind === 'open')) continue;
-        await scheduler.sleep(4 * coolAfterMs);
+        await this.#finishJobs();
+        await this.rest();
       }
     });
     return {
       requests: costs.filter(({ kind, what }) => kind === 'archive' && /tenant|quiet\//.test(what)),
       opened: ofTenants(costs).flatMap(({ kind, what }) => (kind === 'open' ? what : [])),
     };
+  }
+
+  /** Gives the tenants that are awake the time to cool. */
+  async rest(): Promise<void> {
+    const isCold = (site: Site): boolean =>
+      servingAt(site).every(({ parts }) => parts.registry.userTenants.length === 0);
+    if (this.sites.every(isCold)) return;
+    await this.scheduler.until(() => this.sites.every(isCold), 5 * coolAfterMs);
+    await this.scheduler.sleep(2_000);
   }
 
   async #jobs(site: Site): Promise<JobList['jobs']> {

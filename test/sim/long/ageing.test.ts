@@ -3,9 +3,12 @@ import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import type { JobList } from '../../../src/api/cluster/job-types.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
+import type { LogPosition } from '../../../src/base/log-access.ts';
 import { AgeingSites, keepDays, type Spent } from '../clusters/ageing.ts';
 import { runCommand } from '../clusters/cli.ts';
+import { executeAt } from '../clusters/clients.ts';
 import { servingAt } from '../clusters/cold-sites.ts';
 import type { Site } from '../clusters/server.ts';
 
@@ -15,9 +18,9 @@ const command = (site: Site, line: string) =>
 const backupsTaken = ({ requests }: Spent): number =>
   requests.filter(({ what }) => /^put.*\/record$/.test(what)).length;
 
-const backupsKept = ({ archive }: AgeingSites): number =>
-  readdirSync(fileURLToPath(archive.location), { recursive: true, encoding: 'utf8' }).filter(path =>
-    path.endsWith('/record'),
+const backupsKept = ({ archive }: AgeingSites, incarnation = ''): number =>
+  readdirSync(fileURLToPath(archive.location), { recursive: true, encoding: 'utf8' }).filter(
+    path => path.includes(incarnation) && path.endsWith('/record'),
   ).length;
 
 async function pauseChecks(sites: AgeingSites, at: readonly Site[] = sites.sites): Promise<void> {
@@ -26,29 +29,62 @@ async function pauseChecks(sites: AgeingSites, at: readonly Site[] = sites.sites
       await sites.call(site, 'job-pause', { kind });
 }
 
-test('in a year with switchovers, an unused tenant is checked in its turn, and costs at most 4 requests a day', {
+/** t0 is used every four weeks and t1 never. Each quarter has a sign-up, its drop, and a switchover. */
+test('400 days need no repair, and cost an unused tenant at most 4 requests a day', {
   tags: 'shard1',
 }, async () => {
-  await new AgeingSites(1, async sites => {
-    let requests = 0;
-    const { a, b } = sites;
-    for (const [primary, standby] of [
-      [a, b],
-      [b, a],
-      [a, b],
-      [b, a],
-    ] as const) {
-      const spent = await sites.live(91, 7);
-      expect(backupsTaken(spent)).toBe(0);
-      requests += spent.requests.length;
-      const { exitCode, output } = await command(primary, 'status');
-      expect(exitCode, output).toBe(0);
-      expect(output).toMatch(/^Oldest check: t0, /m);
-      const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
-      expect(checks?.oldest?.ageSeconds).toBeLessThan(18 * 7 * 86_400);
-      expect(await command(standby, 'switchover --all')).toMatchObject({ exitCode: 0 });
+  await new AgeingSites(2, async sites => {
+    let [primary, standby] = sites.sites;
+    const show = (name: string) => sites.call<TenantInfo>(primary, 'tenant-show', { name });
+    const succeed = async (site: Site, line: string): Promise<string> => {
+      const { exitCode, output } = await command(site, line);
+      expect(exitCode, `${line}: ${output}`).toBe(0);
+      return output;
+    };
+    const [{ incarnation: used }, { incarnation }] = [await show('t0'), await show('t1')];
+    const unused: string[] = [];
+    const commits: LogPosition[] = [];
+    let backupsOnDay63 = 0;
+    for (let week = 1; week <= 57; week += 1) {
+      if (week % 4 === 1) commits.push(must(await sites.write(primary, 't0'), 'a commit'));
+      if (week % 13 === 2 && week < 52) await succeed(primary, `tenant create trial${week}`);
+      if (week % 13 === 3 && week < 52) await succeed(primary, `tenant drop trial${week - 1} --yes`);
+      await sites.rest();
+      if (week === 30) standby.servers[0].kill();
+      const { requests } = await sites.live(7, 7);
+      unused.push(
+        ...requests.flatMap(({ what }) => (what.includes(incarnation) || what.includes('/t1/') ? what : [])),
+      );
+      if (week === 30) await sites.start(standby).then(() => sites.untilCold());
+      if (week === 9) backupsOnDay63 = backupsKept(sites, used);
+      if (week % 13 !== 0) continue;
+      await succeed(standby, 'switchover --all');
+      [primary, standby] = [standby, primary];
     }
-    expect(requests / 364).toBeLessThanOrEqual(4);
+    expect(unused.filter(what => /^put.*\/record$/.test(what))).toEqual([]);
+    expect(unused.length / 399).toBeLessThanOrEqual(4);
+    expect([backupsKept(sites, used), backupsKept(sites, incarnation)]).toEqual([backupsOnDay63, 1]);
+    expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t[01], /m);
+    const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
+    expect(checks?.oldest?.ageSeconds).toBeLessThan(18 * 7 * 86_400);
+
+    const rowsOf = async (name: string): Promise<number | null> => {
+      const sql = 'SELECT id FROM list';
+      must(await sites.write(standby, name, 10_000, sql), 'a read');
+      const result = await executeAt(must(servingAt(standby)[0], 'a server'), name, sql);
+      return result.kind === 'rows' ? result.rows.length : null;
+    };
+    primary.servers[0].kill();
+    await sites.scheduler.sleep(20_000);
+    await succeed(standby, 'failover --all');
+    expect(await rowsOf('t0')).toBe(commits.length);
+    const untilScn = must(commits.at(-1), 'a commit').scn - 1_000_000;
+    await sites.call(standby, 'restore', {
+      name: 'copy',
+      from: `${sites.archive.location}?tenant=t0`,
+      untilScn,
+    });
+    expect(await rowsOf('copy')).toBe(commits.length - 1);
   }).run();
 });
 
