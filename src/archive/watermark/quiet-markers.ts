@@ -33,8 +33,8 @@ export async function readWatermark(store: ObjectStore, writer: string): Promise
 const callers = new WeakMap<ObjectStore, (key: string) => Promise<unknown>>();
 
 /**
- * Makes a writer begin a round. All its tenants share the key, and some stores accept only one write a second to
- * a key. So concurrent calls are merged, and one that the writer has not deleted yet is not repeated.
+ * Makes a writer begin a round. All its tenants share the key, and some stores accept only one write a second
+ * to a key. So concurrent calls are merged, and one that the writer has not deleted yet is not repeated.
  */
 async function callWriter(store: ObjectStore, key: string): Promise<void> {
   const put = async (each: string): Promise<void> => {

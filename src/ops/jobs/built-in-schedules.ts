@@ -33,8 +33,8 @@ export function builtInOf(
 }
 
 /**
- * A tenant's occurrences come `jitterMs` later, and count from `leadMs` before the schedule's anchor. Built-in
- * jobs of one interval fall due together, so that they share a wake, and each tenant has its own weekday.
+ * A tenant's occurrences come `jitterMs` later, and count from `leadMs` before the schedule's anchor. Built-
+ * in jobs of one interval fall due together, so that they share a wake, and each tenant has its own weekday.
  */
 export function spreadOf(
   tenant: string,

@@ -1,6 +1,7 @@
 /**
  * Decides from a tenant's status alone whether a scheduled run has anything to do, so that a cold tenant is
- * woken only for real work. Pure. Must never hold back a manual run, or end a job's failure by a skipped check.
+ * woken only for real work. Pure. Must never hold back a manual run, or end a job's failure by a skipped
+ * check.
  */
 import { crc32 } from 'node:zlib';
 import type { JobKind } from '../../api/cluster/job-types.ts';

@@ -6,8 +6,8 @@ export const schedulerTickMs = 250;
 export const offerAgainMs = 2_000;
 
 /**
- * No scheduled run starts for this long after the scheduler has, or after the clock has jumped by more than this.
- * Until the next heartbeats, cold tenants look dormant and paired sites silent.
+ * No scheduled run starts for this long after the scheduler has, or after the clock has jumped by more than
+ * this. Until the next heartbeats, cold tenants look dormant and paired sites silent.
  */
 export const settleMs = 3_000;
 
@@ -37,8 +37,8 @@ export const retryMsFirst = 1_000;
 export const retryMsMax = 300_000;
 
 /**
- * Finished runs that the site keeps, in addition to the last run of each job. A large site keeps more, because
- * the built-in schedules give each tenant 3.4 runs a day.
+ * Finished runs that the site keeps, in addition to the last run of each job. A large site keeps more,
+ * because the built-in schedules give each tenant 3.4 runs a day.
  */
 export const historyRunsMin = 10_000;
 export const historyRunsPerTenant = 4;

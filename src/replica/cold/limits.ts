@@ -13,7 +13,9 @@ export const beatTokensMax = 1_000_000;
 /** The interval at which a server looks for idle tenants, and how many it cools at once. */
 export const coolSweepMs = 1_000;
 export const coolingsAtOnceMax = 8;
-/** The end of its log in which a cooling tenant looks for its last change. A role change adds about 300 bytes. */
+/**
+ * The end of its log in which a cooling tenant looks for its last change. A role change adds about 300 bytes.
+ */
 export const changeSearchBytes = 16_384;
 /** How long a waking tenant waits for a call to an archive that it may open without. */
 export const optionalArchiveMs = 2_000;
