@@ -172,7 +172,7 @@ jobs:
   concurrency: 2
   # If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. (0 … 315360000000)
   retentionMs: 0
-  # Restore every archived tenant into a scratch copy once a week, and check it. (true | false)
+  # Restore every archived tenant into a scratch copy once a week, and check it. Unchanged tenants take turns. (true | false)
   restoreTests: false
   # If set, the servers share jobs through BullMQ in this Redis: redis://[[user]:password@]host[:port][/database], or rediss://… for TLS. If not, the leader of the sys tenant runs them.
   redisUrl: null

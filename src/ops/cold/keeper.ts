@@ -17,9 +17,10 @@ import {
   coldPollMs,
   pendingMsMax,
 } from '../../replica/cold/limits.ts';
+import { isHeard } from '../../replica/cold/report.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import type { ColdEntry } from '../../sys/cold-record.ts';
+import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import type { PairedSiteClient, SiteRoute } from '../site/paired-site-client.ts';
 import type { Pairing } from '../site/site-store.ts';
@@ -170,8 +171,12 @@ export class ColdKeeper {
       each =>
         coldVoters(topology, each.id) === null || (each.isPending === true && isOlder(each, pendingMsMax)),
     );
+    // A tenant that is woken while its archive or its other site is away could not cool again.
+    const couldCool = (each: ColdEntry): boolean =>
+      (each.peer === null || isHeard(table.site, each.peer, wall)) &&
+      (table.archives[watermarkKeyOf(each) ?? '']?.problem ?? null) === null;
     const unaudited = resting
-      .filter(each => isOlder(each, auditAfterMs))
+      .filter(each => isOlder(each, auditAfterMs) && couldCool(each))
       .sort((one, other) => one.time - other.time);
     await table.flag([...unfit, ...unaudited.slice(0, 1)], { isDue: true });
     this.#reviewed = { at, servers };

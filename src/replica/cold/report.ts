@@ -41,7 +41,7 @@ export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
   );
 }
 
-export const isHeard = ({ contacts }: ColdHead, peer: string | null, now: WallMicros): boolean =>
+export const isHeard = ({ contacts }: ColdSite, peer: string | null, now: WallMicros): boolean =>
   Math.abs(now - (contacts[peer ?? '']?.time ?? 0)) <= beatSilenceMs * 1_000;
 
 /** When a cold standby last knew that it had every commit of its primary. */

@@ -314,7 +314,8 @@ export const configSchema = z.strictObject({
         'If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers.',
       ),
       restoreTests: z.boolean().default(false).register(notes, {
-        description: 'Restore every archived tenant into a scratch copy once a week, and check it.',
+        description:
+          'Restore every archived tenant into a scratch copy once a week, and check it. Unchanged tenants take turns.',
       }),
       redisUrl: z
         .string()

@@ -125,3 +125,17 @@ test.for(['the standby site', 'the archive'])(
     }).run();
   },
 );
+
+test('an audit that is due waits for the standby site', { tags: 'shard4' }, async () => {
+  await new AgeingSites(1, async sites => {
+    const { a, b, scheduler } = sites;
+    for (const site of sites.sites) await sites.call(site, 'job-pause');
+    b.servers[0].kill();
+    const opens = async (work: () => Promise<unknown>): Promise<string[]> =>
+      (await scheduler.costs.during(() => work().then(() => scheduler.sleep(25_000)))).flatMap(
+        ({ kind, server }) => (kind === 'open' ? server : []),
+      );
+    expect(await opens(() => sites.live(140, 140))).toEqual([]);
+    expect(await opens(() => sites.start(b))).toContain(a.servers[0].name);
+  }).run();
+});
