@@ -298,7 +298,7 @@ export const siteRoleMutants: readonly Mutant[] = [
         (real, route, ...rest) =>
           real(route, ...rest).catch((error: ObError) => {
             if (error.details['isOwnSite'] !== true) throw error;
-            throw new ObError('OBS_PEER_NOT_READY', { tenant: route.tenant, why: 'it is waking' });
+            throw new ObError('OBS_PEER_ACCESS_DENIED', { ...error.details, tenant: route.tenant });
           }),
       ),
     ],
