@@ -32,6 +32,7 @@ export interface SiteService {
 
 const pageRows = 100_000;
 const pollMs = 5;
+/** After this time without a login, a client that has a choice tries another server. */
 const connectTimeoutMs = 1000;
 /** After this time without a response, a writer tries another server. */
 const answerTimeoutMs = 5000;
@@ -228,7 +229,10 @@ export class Ledger {
     for (let site = 0; ; site += 1) {
       let connection: Connection | undefined;
       try {
-        connection = await this.#connect(port ?? this.#sites[site % this.#sites.length]?.sqlPort ?? 0);
+        // A server that has just started, or is busy, may take seconds for a login.
+        connection = await (port === undefined
+          ? this.#connect(this.#sites[site % this.#sites.length]?.sqlPort ?? 0)
+          : this.#connect(port, findLeaderMs));
         if (port !== undefined) await connection.query("SET ob_read_consistency = 'WEAK'");
         const [rows] = await connection.query({ sql, rowsAsArray: true });
         return Array.isArray(rows) ? (rows as unknown as [number][]).map(([value]) => value) : [];
@@ -248,12 +252,12 @@ export class Ledger {
     return port === undefined ? -1 : this.#sites.findIndex(site => site.sqlPort === port);
   }
 
-  #connect(port: number): Promise<Connection> {
+  #connect(port: number, timeoutMs: number = connectTimeoutMs): Promise<Connection> {
     return createConnection({
       host: '127.0.0.1',
       port,
       ...this.#credentials,
-      connectTimeout: connectTimeoutMs,
+      connectTimeout: timeoutMs,
       supportBigNumbers: true,
     });
   }
