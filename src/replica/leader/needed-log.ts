@@ -23,6 +23,10 @@ type Need = z.output<typeof needSchema>;
 
 const everything: Need = { from: lsn(0), sites: [] };
 
+/** An earlier release takes the request for a role request, which is unknown or not permitted. */
+const isRefusal = (error: unknown): boolean =>
+  isObError(error, 'OBS_ROLE_REQUEST_INVALID') || isObError(error, 'OBS_PEER_NOT_PRIVILEGED');
+
 export class NeededLog {
   readonly #leader: TenantLeader;
   readonly #options: TenantLeaderOptions;
@@ -44,7 +48,9 @@ export class NeededLog {
     const base = row.role === 'PRIMARY' ? this.#ofPrimary() : await this.#ofSource();
     const registered = await host.store.followers(record.id);
     const seen = host.followers(record.incarnation);
-    const sites = [...new Set([...registered, ...seen].map(({ site }) => site))];
+    // The old primary's other standbys register here only when they follow this site.
+    const expected = row.role === 'PRIMARY' && this.#hasOpenedRecently ? (row.siblings ?? []) : [];
+    const sites = [...new Set([...registered, ...seen, ...expected].map(({ site }) => site))];
     // A failover may discard the log that a standby has not applied, and this site then counts it.
     const positionsOf = (site: string): number[] => {
       const copies = seen.filter(each => each.site === site);
@@ -73,7 +79,12 @@ export class NeededLog {
     const old = unfenced ?? replaced ?? null;
     if (opening === null || old === null) return null;
     const isBack = host.followers(record.incarnation).some(({ site }) => site === old.site);
-    return isBack || earliestWall(host.clock) - opening.time > forkKeepMs * 1_000 ? null : opening.cut.lsn;
+    return !isBack && this.#hasOpenedRecently ? opening.cut.lsn : null;
+  }
+
+  get #hasOpenedRecently(): boolean {
+    const { opening } = this.#leader.role.view().row;
+    return opening !== null && earliestWall(this.#options.host.clock) - opening.time <= forkKeepMs * 1_000;
   }
 
   async #ofSource(): Promise<Need> {
@@ -88,8 +99,7 @@ export class NeededLog {
     try {
       return needSchema.safeParse(await session.connection.control(neededLogOp, {})).data ?? everything;
     } catch (error) {
-      if (isObError(error, 'OBS_PEER_BAD_REQUEST') || isObError(error, 'OBS_PEER_NOT_PRIVILEGED'))
-        this.#refusedOn = session.serial;
+      if (isRefusal(error)) this.#refusedOn = session.serial;
       throw error;
     } finally {
       this.#isAsking = false;

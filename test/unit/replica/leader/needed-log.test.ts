@@ -1,0 +1,51 @@
+import { expect, test, vi } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
+import { NeededLog } from '../../../../src/replica/leader/needed-log.ts';
+import { forkKeepMs } from '../../../../src/replica/rejoin/limits.ts';
+
+const idle = { fenced: null, sealed: null, operation: null, switchoverStatus: 'NORMAL', unfenced: null };
+const logEnd = 9_000;
+
+function neededLog(row: object, followers: readonly object[], nowMicros: number, pull = {}): NeededLog {
+  const leader = {
+    serves: true,
+    role: { view: () => ({ row: { ...idle, ...row } }) },
+    archive: { dest: null },
+    pull: { archive: null, ...pull },
+  };
+  const host = {
+    siteId: 'b',
+    clock: { wall: () => nowMicros },
+    store: { followers: async () => followers },
+    followers: () => followers,
+  };
+  const replica = { log: { state: () => ({ end: { lsn: logEnd } }) } };
+  return new NeededLog(leader, { host, record: {}, replica });
+}
+
+test('a new primary keeps its log for a week for the standbys of the old one (L12)', async () => {
+  const row = {
+    role: 'PRIMARY',
+    opening: { kind: 'activate', time: 0, cut: { lsn: 5_000 } },
+    replaced: { site: 'a' },
+    siblings: [{ site: 'c', address: 'c:2882' }],
+  };
+  const oldPrimary = { site: 'a', ackedLsn: logEnd, appliedLsn: logEnd };
+  const sibling = { site: 'c', ackedLsn: 4_000, appliedLsn: 3_000 };
+  expect((await neededLog(row, [], 1).find()).from).toBe(0);
+  expect(await neededLog(row, [oldPrimary], 1).find()).toEqual({ from: 0, sites: ['a', 'c', 'b'] });
+  expect((await neededLog(row, [oldPrimary, sibling], 1).find()).from).toBe(3_000);
+  expect((await neededLog(row, [oldPrimary], forkKeepMs * 1_000 + 1).find()).from).toBe(logEnd);
+});
+
+test.each([
+  new ObError('OBS_ROLE_REQUEST_INVALID', { where: 'request', what: 'op is unknown' }),
+  new ObError('OBS_PEER_NOT_PRIVILEGED', { user: 'replicator', tenant: 'shop', op: 'needed-log' }),
+])('a standby asks a source of an earlier release only once, which refuses with $code', async refusal => {
+  const control = vi.fn(() => Promise.reject(refusal));
+  const pull = { source: { service: {} }, session: { serial: 1, connection: { control } } };
+  const needed = neededLog({ role: 'STANDBY' }, [], 1, pull);
+  await expect(needed.find()).rejects.toBe(refusal);
+  expect((await needed.find()).from).toBe(0);
+  expect(control).toHaveBeenCalledOnce();
+});
