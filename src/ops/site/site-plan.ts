@@ -50,7 +50,8 @@ export function planSiteChange(
   const alone = new Set(candidates.flatMap(({ name, group }) => (group === null ? name : [])));
   const standbys = cold
     .filter(({ row }) => alone.has(row.tenant))
-    .sort((one, other) => other.record.end.scn - one.record.end.scn);
+    // The keep-alives of one sweep have the same SCN. Among such tenants, the newest goes first.
+    .sort(({ record: one }, { record: other }) => other.end.scn - one.end.scn || other.id - one.id);
   const paged = new Set(standbys.map(({ row }) => row.tenant));
   const warm = warmUnits(candidates.filter(({ name }) => !paged.has(name)));
   return authority === 'command' ? [...pagesBySource(standbys), ...warm] : [...warm, ...shortPages(standbys)];

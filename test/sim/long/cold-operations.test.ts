@@ -17,12 +17,6 @@ import { applyPatches, wrap } from '../patch.ts';
 const show = (world: SiteRoles, site: Site, name: string): Promise<TenantInfo> =>
   world.call(site, 'tenant-show', { name });
 
-/** A tenant that a failover leaves cold: it wakes the one with the lowest id to check the primary's site. */
-async function newestOf(world: SiteRoles, site: Site): Promise<string> {
-  const tenants = await world.call<TenantInfo[]>(site, 'tenant-list');
-  return must(tenants.toSorted((one, other) => one.tenantId - other.tenantId).at(-1), 'a tenant').name;
-}
-
 describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
   /** The other site is lost, and `untilScn` is a time after that. */
   const play = (tenants: number, script: (world: SiteRoles, site: Site, untilScn: number) => Promise<void>) =>
@@ -44,16 +38,15 @@ describe.for(['switchover', 'failover'] as const)('after a %s', kind => {
 
   test('the archive is as complete as the status says, and the tenant stays cold', () =>
     play(2, async (world, site, untilScn) => {
-      const name = await newestOf(world, site);
-      const { archive } = await show(world, site, name);
+      const { archive } = await show(world, site, 't0');
       expect(archive?.checkpointScn).toBeGreaterThan(untilScn);
-      const from = `${world.archive.location}?tenant=${name}`;
+      const from = `${world.archive.location}?tenant=t0`;
       await world.call(site, 'restore', { name: 'copy', from, untilScn: archive?.checkpointScn });
-      const { output } = await runCommand(must(site.servers[0]?.serving, 'a server'), ['status', name]);
+      const { output } = await runCommand(must(site.servers[0]?.serving, 'a server'), ['status', 't0']);
       expect(output).toMatch(/PRIMARY, NORMAL, epoch 2, cold\n.*APPEND/);
       expect(output).toMatch(/DOING, to LSN/);
       if (kind === 'switchover') expect(output).toContain('a at a1:2882: not connected');
-      expect(await show(world, site, name)).toMatchObject({ cold: true });
+      expect(await show(world, site, 't0')).toMatchObject({ cold: true });
     }));
 
   test('rewind, drop, undrop and erase work at the first attempt', () =>
@@ -85,10 +78,9 @@ test('a failover reports the same loss and last contact, however late the tenant
     );
     await world.untilCold();
     await scheduler.sleep(20_000);
-    const name = await newestOf(world, b);
     world.kill(a);
     await scheduler.sleep(2_000);
-    const lastContact = must((await show(world, b, name)).standby?.lag.datumTime, 'the last beat');
+    const lastContact = must((await show(world, b, 't0')).standby?.lag.datumTime, 'the last beat');
     const planned = { detail: 'no acknowledged commit is missing' };
     expect(await world.changeRoles(b, { kind: 'failover', planOnly: true })).toMatchObject([
       planned,
@@ -96,13 +88,13 @@ test('a failover reports the same loss and last contact, however late the tenant
       planned,
     ]);
     const outcomes = await world.changeRoles(b, { kind: 'failover' });
-    expect(outcomes.find(({ tenant }) => tenant === name)).toMatchObject({
+    expect(outcomes.find(({ tenant }) => tenant === 't0')).toMatchObject({
       detail: 'primary here, epoch 2; no acknowledged commit is missing',
       certificate: { lastContact },
     });
     await scheduler.sleep(30_000);
-    expect(await show(world, b, name)).toMatchObject({ cold: true });
-    expect(await world.call<LossCertificate>(b, 'certificate', { name })).toMatchObject({
+    expect(await show(world, b, 't0')).toMatchObject({ cold: true });
+    expect(await world.call<LossCertificate>(b, 'certificate', { name: 't0' })).toMatchObject({
       lastContact,
     });
   }).run());
