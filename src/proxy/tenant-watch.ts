@@ -5,6 +5,7 @@
  * While the tenant has a primary, its servers report only changes. The SCNs in their reports then grow old,
  * so a read must call `knowsLag` before it chooses a replica.
  */
+import { proxyParameterDefaults } from '../api/proxy/proxy-parameters.ts';
 import type { RouteSource } from '../api/proxy/route-types.ts';
 import { ObError } from '../base/errors.ts';
 import type { MonoMs } from '../base/scalars.ts';
@@ -266,12 +267,15 @@ export class TenantWatch {
     return typeof observation === 'object' && observation.isWaking === true;
   }
 
-  /** A tenant that waits its turn to wake has not lost its leader, so its requests wait beyond `holdMs`. */
+  /**
+   * A tenant that waits its turn to wake has not lost its leader, so its requests wait beyond `holdMs`. An
+   * operator who has lowered `holdMs` wants a quick error, and keeps it.
+   */
   #extended(deadline: number): number {
     const { clock, settings } = this.#options;
-    if (settings.holdMs === 0) return deadline;
+    if (settings.holdMs < proxyParameterDefaults.holdMs) return deadline;
     const wakingAt = this.members.some(member => this.#isWaking(member)) ? clock.now() : this.#wakingAt;
-    const afterWake = wakingAt + Math.min(settings.holdMs, afterWakeMs);
+    const afterWake = wakingAt + afterWakeMs;
     return Math.max(deadline, Math.min(afterWake, deadline + wakeWaitMsMax));
   }
 

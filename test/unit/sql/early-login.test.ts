@@ -2,6 +2,7 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ObError } from '../../../src/base/errors.ts';
+import { afterWakeMs } from '../../../src/mysql/limits.ts';
 import { nodeClock, type Clock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { coldLoginsOf } from '../../../src/sql/early-login.ts';
@@ -123,17 +124,19 @@ describe.each(['server', 'proxy'] as const)('at a %s', place => {
   });
 });
 
-test('a proxy holds a request beyond holdMs only while its tenant is waking', async () => {
+/** Sends a write for a queued tenant through a proxy, whose holds end only when the test calls `expire`. */
+async function heldWrite(holdMs: number) {
   const { server, table, wake } = await queued('server');
   let now = 0;
   const expiries: (() => void)[] = [];
-  const holdMs = 4_321;
   const stopped: Clock = {
     ...clock,
     now: () => nodeClock.now() + now,
     // Only the timers of the hold are about this long.
     after: (ms, run) =>
-      Math.abs(ms - holdMs) < 100 ? (expiries.push(run), { cancel() {} }) : clock.after(ms, run),
+      [holdMs, afterWakeMs].some(each => Math.abs(ms - each) < 100)
+        ? (expiries.push(run), { cancel() {} })
+        : clock.after(ms, run),
   };
   const expire = (): void => {
     now += 2 * holdMs;
@@ -143,6 +146,17 @@ test('a proxy holds a request beyond holdMs only while its tenant is waking', as
   onTestFinished(() => proxy.stop());
   const client = await proxy.connect('root@acme', rootPassword);
   const written = client.query(insert).catch((error: unknown) => error);
+  return { server, wake, written, expire, expiries };
+}
+
+test('a lowered holdMs also ends the wait for a waking tenant', async () => {
+  const { written, expire } = await heldWrite(4_321);
+  expire();
+  expect(await written).toMatchObject({ errno: 4038 });
+});
+
+test('otherwise a proxy holds a request beyond holdMs, but only while its tenant is waking', async () => {
+  const { server, wake, written, expire, expiries } = await heldWrite(12_345);
   expire();
   expect(expiries).toHaveLength(1);
 
