@@ -89,8 +89,8 @@ export class RepairCase {
     }
     if (isPrimary(row) || row.fenced !== null || row.sealed !== null || row.handover !== undefined)
       return refused('the copy does not end where this log did');
-    if (log?.relation !== 'prefix-of-copy' && copy.epoch !== row.epoch)
-      return refused('the copy is of another epoch');
+    // An older epoch may have log that a failover abandoned, and the row would not record a newer one.
+    if (copy.epoch !== row.epoch) return refused('the copy is of another epoch');
     if (log === null && row.protection !== undefined && copy.origin !== 'source')
       return refused('only its primary has all the log that this protected standby may have confirmed');
     return { kind: 'database-and-log', accessMode: 'RAW_WRITE' };

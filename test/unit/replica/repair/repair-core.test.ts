@@ -33,6 +33,9 @@ test.each<Case>([
   ['a standby that is behind', {}, {}, own(50, 'unknown'), 'RAW_WRITE'],
   ['a standby that has diverged', {}, {}, own(50, 'diverged'), 'refused'],
   ['a standby of an older epoch', {}, { epoch: roleEpoch(3) }, own(50, 'unknown'), 'refused'],
+  ['a standby and a replaced primary', {}, { epoch: roleEpoch(1) }, own(50, 'prefix-of-copy'), 'refused'],
+  ['a standby that missed an epoch', {}, { epoch: roleEpoch(3) }, own(50, 'prefix-of-copy'), 'refused'],
+  ['a standby whose log the copy continues', {}, {}, own(50, 'prefix-of-copy'), 'RAW_WRITE'],
   ['a delayed standby', { delayMs: 1 }, {}, own(100, 'includes-copy'), 'refused'],
   [
     'a standby with a recovery target',
