@@ -7,13 +7,16 @@ import { type InspectedArchive, mustBeRestorable } from '../archive/inspection.t
 import { ArchiveReader } from '../archive/restore-reader.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { archiveSealMs } from '../base/limits.ts';
-import { lsn } from '../base/scalars.ts';
+import { lsn, wallMicros } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
 import type { BackupRecord } from '../codec/backup.ts';
+import { changeSearchBytes } from '../replica/cold/limits.ts';
 import type { TenantHost } from '../replica/host.ts';
+import { lastChangeScn } from '../replica/leader/log-suffix.ts';
 import { withHostStore } from '../replica/sites/host-store.ts';
 import { userLogStream } from '../replica/storage/replica-log.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
+import { idleTenantMs } from './jobs/limits.ts';
 
 interface BackupRequest {
   readonly location: string;
@@ -57,7 +60,10 @@ async function backUp(
     const archive = { store, tenant: { name, incarnation, stream: userLogStream }, clock: host.clock };
     if (isShared && !(await isWrittenElsewhere(archive, host.siteId)))
       throw new ObError('OBS_ARCHIVE_NOT_RUNNING', { tenant: name, why: 'only the primary archives' });
-    const found = reuse === undefined ? undefined : await reusable(archive, host.siteId, reuse);
+    const found =
+      reuse === undefined
+        ? undefined
+        : await reusable(archive, host.siteId, await widened(host, userTenant, reuse));
     // A backup starts at the last checkpoint. A restore downloads all later log, and retention deletes only
     // earlier log.
     if (found === undefined) await userTenant.engine.checkpoint();
@@ -67,6 +73,21 @@ async function backUp(
     if (found === undefined) return outcome;
     return { ...outcome, reusedFrom: found.siteId === host.siteId ? 'this-site' : 'other-site' };
   });
+}
+
+/**
+ * For a scheduled run, any backup after an idle tenant's last change is enough. The job cannot see that
+ * change in the status of a tenant that is awake, whose log may end with a role change.
+ */
+async function widened(
+  { clock }: TenantHost,
+  { log, archive }: UserTenant,
+  reuse: BackupReuse,
+): Promise<BackupReuse> {
+  if (reuse.standbySince === null || archive.fault !== null) return reuse;
+  const changeScn = await lastChangeScn(log, changeSearchBytes);
+  const isIdle = clock.wall() - changeScn >= idleTenantMs * 1_000;
+  return isIdle ? { ...reuse, since: wallMicros(Math.min(reuse.since, changeScn + 1)) } : reuse;
 }
 
 /** Whether another site archives this tenant there. */

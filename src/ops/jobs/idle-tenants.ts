@@ -27,7 +27,7 @@ export const isBackupCurrent = (tenant: TenantInfo): boolean =>
   tenant.archive?.fault === undefined && isBackedUp(tenant) && hasAllLog(tenant);
 
 /** The tenant's data has not changed after this time. */
-export const changeTimeOf = ({ changeScn, log }: TenantInfo): number => changeScn ?? log.endScn;
+const changeTimeOf = ({ changeScn, log }: TenantInfo): number => changeScn ?? log.endScn;
 
 const isBackedUp = (tenant: TenantInfo): boolean =>
   (tenant.archive?.lastBackupTime ?? 0) > changeTimeOf(tenant);
@@ -41,7 +41,7 @@ export const isInSync = (standby: TenantInfo['standby'], stage: 'flush' | 'apply
   standby?.syncStatus === 'NORMAL' && (standby.lag[stage].seconds ?? Infinity) <= backupLagSecondsMax;
 
 /** The tenant has not changed for a while. */
-export const isIdle = (tenant: TenantInfo, now: number): boolean =>
+const isIdle = (tenant: TenantInfo, now: number): boolean =>
   now - changeTimeOf(tenant) >= idleTenantMs * 1_000 &&
   (tenant.cold === true || tenant.waking === true || hasAllLog(tenant));
 

@@ -5,10 +5,9 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { verifyRateDefault } from '../../base/limits.ts';
-import { wallMicros } from '../../base/scalars.ts';
 import { awakeStatus } from '../../api/status/awake-status.ts';
 import { type Assignment, failed, type RunReport, skipped, succeeded } from './assignment.ts';
-import { changeTimeOf, isIdle, isInSync, reportAtRest } from './idle-tenants.ts';
+import { isInSync, reportAtRest } from './idle-tenants.ts';
 import { patientAttempts } from './limits.ts';
 
 export type JobOperations = Pick<
@@ -35,19 +34,14 @@ const noFamilies = 'it has no column families';
 const primaryOnly = skipped('this job runs at the primary site');
 
 const jobs: Readonly<Record<JobKind, Job>> = {
-  async backup(operations, tenant, { reuse, scheduled }) {
-    const { name, role, logMode, standby, archive } = tenant;
+  async backup(operations, { name, role, logMode, standby, archive }, { reuse }) {
     if (logMode !== 'ARCHIVELOG') return notArchiving;
     if (archive?.state === 'SUSPEND') return skipped('archiving is paused');
     // A backup of old data would make the primary skip its own.
     if (role !== 'PRIMARY' && (!isInSync(standby, 'apply') || /\bDELAY=/.test(standby?.source ?? '')))
       return skipped('this standby is not in sync with its primary');
-    // Only a primary's archiver keeps track of the backups, so the archive may have a current one.
-    const isAnyLaterEnough =
-      scheduled !== undefined && archive?.fault === undefined && isIdle(tenant, reuse.since);
-    const since = isAnyLaterEnough ? wallMicros(changeTimeOf(tenant) + 1) : reuse.since;
     try {
-      const { backupId, reusedFrom } = await operations.backup(name, { reuse: { ...reuse, since } });
+      const { backupId, reusedFrom } = await operations.backup(name, { reuse });
       return reusedFrom === 'other-site'
         ? skipped(`another site took backup ${backupId}`)
         : succeeded(`backup ${backupId}`);

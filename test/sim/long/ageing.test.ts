@@ -139,3 +139,21 @@ test('an audit that is due waits for the standby site', { tags: 'shard4' }, asyn
     expect(await opens(() => sites.start(b))).toContain(a.servers[0].name);
   }).run();
 });
+
+test('an unchanged tenant that is awake after a switchover is not backed up again', {
+  tags: 'shard4',
+}, async () => {
+  await new AgeingSites(1, async sites => {
+    const { b, scheduler } = sites;
+    await pauseChecks(sites);
+    await sites.live(2, 2);
+    expect(await command(b, 'switchover --all')).toMatchObject({ exitCode: 0 });
+    await sites.write(b, 't0', 10_000, 'SELECT 1');
+    const session = must(servingAt(b)[0], 'a server').parts.registry.get('t0').engine.openSession();
+    await scheduler.sleep(3_000);
+    expect(backupsTaken(await sites.live(1))).toBe(0);
+    await session.close();
+    await sites.untilCold();
+    expect(backupsTaken(await sites.live(1))).toBe(0);
+  }).run();
+});
