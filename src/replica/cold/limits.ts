@@ -29,7 +29,7 @@ export const pendingMsMax = 30_000;
  * A tenant that is cold this long is woken to check its pages and archive. A site wakes one per gap. This
  * outlasts the rotation of the built-in jobs, whose wakes make the same checks.
  */
-export const auditAfterMs = 133 * 86_400_000;
+export const auditAfterMs = 196 * 86_400_000;
 export const auditGapMs = 10_000;
 /** A watermark lists a woken tenant this long, by when its archiver has stored log or a marker of its own. */
 export const closedTicketMs = 600_000;

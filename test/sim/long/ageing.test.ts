@@ -66,7 +66,7 @@ test('400 days need no repair, and cost an unused tenant at most 4 requests a da
     expect([backupsKept(sites, used), backupsKept(sites, incarnation)]).toEqual([backupsOnDay63, 1]);
     expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t[01], /m);
     const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
-    expect(checks?.oldest?.ageSeconds).toBeLessThan(18 * 7 * 86_400);
+    expect(checks?.oldest?.ageSeconds).toBeLessThan(27 * 7 * 86_400);
 
     const rowsOf = async (name: string): Promise<number | null> => {
       const sql = 'SELECT id FROM list';
@@ -135,7 +135,7 @@ test('an audit that is due waits for the standby site', { tags: 'shard4' }, asyn
       (await scheduler.costs.during(() => work().then(() => scheduler.sleep(25_000)))).flatMap(
         ({ kind, server }) => (kind === 'open' ? server : []),
       );
-    expect(await opens(() => sites.live(140, 140))).toEqual([]);
+    expect(await opens(() => sites.live(200, 200))).toEqual([]);
     expect(await opens(() => sites.start(b))).toContain(a.servers[0].name);
   }).run();
 });
