@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import type { JobList } from '../../../src/api/cluster/job-types.ts';
+import type { ArchiveListing, JobList } from '../../../src/api/cluster/job-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
@@ -41,10 +41,9 @@ test('400 days need no repair, and cost an unused tenant at most 4 requests a da
       expect(exitCode, `${line}: ${output}`).toBe(0);
       return output;
     };
-    const [{ incarnation: used }, { incarnation }] = [await show('t0'), await show('t1')];
+    const { incarnation } = await show('t1');
     const unused: string[] = [];
     const commits: LogPosition[] = [];
-    let backupsOnDay63 = 0;
     for (let week = 1; week <= 57; week += 1) {
       if (week % 4 === 1) commits.push(must(await sites.write(primary, 't0'), 'a commit'));
       if (week % 13 === 2 && week < 52) await succeed(primary, `tenant create trial${week}`);
@@ -56,14 +55,16 @@ test('400 days need no repair, and cost an unused tenant at most 4 requests a da
         ...requests.flatMap(({ what }) => (what.includes(incarnation) || what.includes('/t1/') ? what : [])),
       );
       if (week === 30) await sites.start(standby).then(() => sites.untilCold());
-      if (week === 9) backupsOnDay63 = backupsKept(sites, used);
       if (week % 13 !== 0) continue;
       await succeed(standby, 'switchover --all');
       [primary, standby] = [standby, primary];
     }
     expect(unused.filter(what => /^put.*\/record$/.test(what))).toEqual([]);
     expect(unused.length / 399).toBeLessThanOrEqual(4);
-    expect([backupsKept(sites, used), backupsKept(sites, incarnation)]).toEqual([backupsOnDay63, 1]);
+    expect(backupsKept(sites, incarnation)).toBe(1);
+    const { backups } = await sites.call<ArchiveListing>(primary, 'archive-list', { name: 't0' });
+    const windowStart = must(servingAt(primary)[0], 'a server').process.clock.wall() - keepDays * 86_400e6;
+    expect(backups.filter(({ time }) => time < windowStart)).toHaveLength(1);
     expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t[01], /m);
     const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
     expect(checks?.oldest?.ageSeconds).toBeLessThan(27 * 7 * 86_400);
