@@ -5,7 +5,7 @@ import { readCatalog } from '../archive/backup/catalog.ts';
 import { listBaseBackups, writeBaseBackup } from '../archive/backup/base-backup.ts';
 import { type InspectedArchive, mustBeRestorable } from '../archive/inspection.ts';
 import { ArchiveReader } from '../archive/restore-reader.ts';
-import { isObError, ObError } from '../base/errors.ts';
+import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import { archiveSealMs } from '../base/limits.ts';
 import { lsn, wallMicros } from '../base/scalars.ts';
 import { SerialQueue } from '../base/serial-queue.ts';
@@ -36,6 +36,28 @@ export function backUpTenant(
   const queue = turns.get(userTenant) ?? new SerialQueue();
   turns.set(userTenant, queue);
   return queue.run(() => backUp(host, userTenant, request));
+}
+
+/**
+ * A new archive can restore a tenant from its log alone only while that log is whole. Otherwise this takes a
+ * base backup. After a failure the archive keeps running, and `status` asks for the backup.
+ */
+export async function backUpIfRecycled(
+  host: TenantHost,
+  userTenant: UserTenant,
+  location: string,
+): Promise<void> {
+  if (userTenant.log.state().beginLsn === 0 || userTenant.role.view().row.role !== 'PRIMARY') return;
+  const reuse = { since: wallMicros(0), standbySince: null };
+  try {
+    await backUpTenant(host, userTenant, { location, reuse, progress: () => {} });
+  } catch (error) {
+    if (!isSurvivable(error)) throw error;
+    host.logger.warn(
+      { tenant: userTenant.record.name, ...error.toJSON() },
+      'failed to take the first base backup',
+    );
+  }
 }
 
 async function backUp(

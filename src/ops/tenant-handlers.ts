@@ -63,7 +63,7 @@ import type { StoredArchiveDest } from '../sys/sys-store.ts';
 import { listTenantArchive, purgeTenantArchive, verifyTenantArchive } from './archive-maintenance.ts';
 import type { SignUpCalls } from '../api/sign-up.ts';
 import type { LocalOperations } from './router.ts';
-import { backUpTenant } from './tenant-backup.ts';
+import { backUpIfRecycled, backUpTenant } from './tenant-backup.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
 import { inheritProtection, setProtection } from './tenant-protection.ts';
 
@@ -290,6 +290,7 @@ export class TenantHandlers implements LocalOperations {
     if (dest.enabled) throw new ObError('OBS_ARCHIVE_ALREADY_ON', { tenant: name });
     await this.#preflight(userTenant, dest.location, 'write');
     await this.#storeDest(userTenant, { ...dest, enabled: true });
+    await backUpIfRecycled(this.#host, userTenant, dest.location);
   }
 
   async noarchivelog(name: string): Promise<void> {

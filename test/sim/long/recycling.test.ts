@@ -89,3 +89,17 @@ test('a site frees the log with which an earlier release left its tenants cold',
     await world.untilCold();
   }).run(),
 );
+
+test('an archive that starts after log was recycled can restore the tenant', { tags: 'shard4' }, () =>
+  new SiteRoles({ tenants: 1, cools: true, hasArchive: false }, async world => {
+    const { a, archive } = world;
+    await fillLog(world, a, 't0');
+    await world.untilCold();
+    await untilRecycled(world, 't0');
+    await world.call(a, 'archive-dest', { name: 't0', dest: `LOCATION=${archive.location}` });
+    await world.call(a, 'archive-start', { name: 't0' });
+    const { archive: status } = await world.call(a, 'tenant-show', { name: 't0' });
+    expect(status).toMatchObject({ state: 'DOING', lastBackupTime: expect.any(Number) });
+    expect(status.fault).toBeUndefined();
+  }).run(),
+);
