@@ -60,7 +60,8 @@ test.runIf(isPresent('the example of a sign-up', ['a network namespace'], canIso
     shell.stdout.setEncoding('utf8').on('data', text => (transcript += text));
     onTestFinished(({ task }) => {
       if (task.result?.state === 'fail') console.error(transcript);
-      if (shell.signalCode === null && shell.exitCode === null) process.kill(-shell.pid, 'SIGKILL');
+      const isRunning = shell.signalCode === null && shell.exitCode === null;
+      if (isRunning && shell.pid !== undefined) process.kill(-shell.pid, 'SIGKILL');
       rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
     });
     await once(shell, 'close');

@@ -266,7 +266,11 @@ export class TenantRegistry {
     return this.#alone(file, async () => {
       await this.#write(file);
       await this.#close(file.tenant.id);
-      await change().finally(() => this.#open(file));
+      try {
+        await change();
+      } finally {
+        await this.#open(file);
+      }
     });
   }
 

@@ -84,7 +84,7 @@ test('a long request does not wait on a connection that has died unnoticed', asy
   const { ask, clock, connections } = setUp();
   await ask('one');
   for (const connection of connections) connection.isDead = true;
-  await clock.advance(connectionTrustedMs);
+  clock.advance(connectionTrustedMs);
   expect(await ask('list', { timeoutMs: listingCallMs })).toBe('list');
   expect(connections).toMatchObject([{ open: false, received: ['one', 'describe'] }, { received: ['list'] }]);
 });
