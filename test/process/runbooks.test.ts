@@ -38,7 +38,9 @@ function follow(title: string) {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-runbook-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }));
   const section = page.split(/^## /m).find(text => text.startsWith(title)) ?? '';
-  const blocks = [...section.matchAll(/^```bash\n(.*?)^```$/gms)].map(match => match[1]);
+  const blocks = [...section.matchAll(/^```(bash|console)\n(.*?)^```$/gms)].map(([, kind, text]) =>
+    kind === 'bash' ? text : text.match(/(?<=^\$ ).*/gm).join('\n'),
+  );
   const PATH = [dirname(program), dirname(process.execPath), process.env['PATH']].join(delimiter);
   const next = async (variables: Record<string, string> = {}, exitCode = 0): Promise<string> => {
     const options = { cwd: directory, env: { ...process.env, PATH, ...variables } };
@@ -99,21 +101,22 @@ async function siteIsDown(temperature: Temperature): Promise<void> {
   await until('site B has noticed', async () =>
     (await b.api.call('tenant-list', {})).every(({ standby }) => standby?.syncStatus === 'CHECK NETWORK'),
   );
-  expect(await next({}, 4)).toContain('CHECK NETWORK');
-  await next();
-  await next();
-  await next();
+  const [atA, atB] = [a, b].map(({ configFile }) => ({ OBSTANDBY_CONFIG: configFile }));
+  expect(await next(atB, 4)).toContain('CHECK NETWORK');
+  expect(await next(atB)).toMatch(/orders +planned/);
+  expect(await next(atB)).toMatch(/orders +done/);
+  await next(atB);
   // The other tenants get no client until they are back at site A.
   expect(await sql(b, 'shop-000', insert('second'))).toEqual(['first', 'second']);
   await a.start();
   await until('site A has learnt of the failover', async () =>
     (await a.api.call('tenant-list', {})).every(({ role, fenced }) => role === 'STANDBY' || fenced),
   );
-  await next();
-  await next();
+  await next(atA);
+  expect(await next(atB)).toContain('LOSS CERTIFICATE');
   await untilFollowing(a, names.length);
   await coolDown(temperature, [a, b]);
-  await next();
+  expect(await next(atA)).toMatch(/orders +done/);
   // The last block is for a site that has lost its observer too.
   expect(blocks).toEqual([expect.stringContaining('auto-failover disable')]);
   for (const name of names)

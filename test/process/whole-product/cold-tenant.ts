@@ -39,8 +39,8 @@ export class ColdTenant {
   }
 
   /**
-   * Writes at the server that `status` names, because a proxy would keep the tenant warm for a minute. As for
-   * a warm tenant, that server may refuse because another one leads by then. Any other error is a failure.
+   * Writes at the server that `status` names. As for a warm tenant, that server may refuse because another one
+   * leads by then. Any other error is a failure.
    */
   async writeAt({ cluster }: Site): Promise<void> {
     const isRunning = (address: unknown) =>
