@@ -4,6 +4,7 @@ import { attention } from '../../../src/api/status/tenant-attention.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { forEach } from '../../../src/lab/bench/fleet-sites.ts';
 import { logStart } from '../../../src/logstream/log-stream-options.ts';
+import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
 import { RolePeers } from '../../../src/replica/leader/role-peers.ts';
 import { eagerReplicasMax } from '../../../src/replica/limits.ts';
 import { peerSnapshotsMax, pullUrgentMs } from '../../../src/standby/limits.ts';
@@ -78,12 +79,12 @@ test('after both sites restart, a tenant that is asked for serves while most are
 
 /** The promoted site cannot reach the old one, so only the restart check can stop the old primary. */
 const oneWay = wrap(
-  RolePeers.prototype,
-  it => it.control,
-  (real, address, request) =>
+  PeerLink.prototype,
+  it => it.login,
+  (real, address, ...rest) =>
     address.startsWith('a')
       ? Promise.reject(new ObError('OBS_PEER_UNREACHABLE', { address, why: 'a firewall' }))
-      : real(address, request),
+      : real(address, ...rest),
 );
 
 /** Returns the tenants that take writes at a restarted site, after one of them was promoted at the other. */
