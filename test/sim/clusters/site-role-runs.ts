@@ -364,12 +364,15 @@ const archiveLostLater: Script = async world => {
   const { a, b, scheduler, archive } = world;
   await world.untilCold();
   world.network.partition(a.hosts, b.hosts);
+  // The marker that t0 stores when it is idle again would also show that it has woken.
+  archive.failingKeys = /quiet\/[^/]+\/\d+-\d+\./;
   await world.mustWrite(a, 't0');
   await world.eventually('t0 is archived', async () => {
     const { archive, log } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
     return archive?.archivedLsn === log.endLsn;
   });
   world.kill(a);
+  archive.failingKeys = null;
   await mustChange(world, b, { kind: 'failover' });
   const { cold } = await world.call<TenantInfo>(b, 'tenant-show', { name: 't1' });
   check(cold === true, 'Z8: t1 has woken although it is level');

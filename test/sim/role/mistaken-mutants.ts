@@ -21,7 +21,7 @@ export const mistakenMutants: readonly Mutant[] = [
           const outputs = real(input, now);
           for (const { kind, effectId, effect } of outputs)
             if (kind === 'effect' && effect.port === 'peers')
-              asked.set(effectId, (effect.parameters[0] as string).split(':')[0]);
+              asked.set(effectId, (effect.parameters[0] as string | undefined)?.split(':')[0]);
           return outputs;
         },
       ),
