@@ -39,13 +39,16 @@ export function addBench(program: CliCommand): void {
     .option('--directory <dir>', 'directory on the disk to measure (default: the temporary directory)')
     .option(
       '--small',
-      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; fleet, proxy, archive, restore, columnstore: only check that it runs',
+      'commit: use one server instead of three; arbitration --long: use fewer kills; observe: use 10 tenants; day, fleet, proxy, archive, restore, columnstore: only check that it runs',
     )
     .option(
       '--minutes <n>',
       'rto, auto-failover: length of the full-load phase (default: 1; 10 with --long); fleet: length of the idle phase',
     )
-    .option('--tenants <n>', 'fleet: number of tenants (default: 50; 5000 with --long)')
+    .option(
+      '--tenants <n>',
+      'day, fleet: number of tenants (default: 200 for day; 50 for fleet, or 5000 with --long)',
+    )
     .option('--keep <dir>', 'fleet: keep the tenants in this directory, and reuse them in later runs')
     .option('--single-server', 'fleet: give the primary site one server instead of three, and no archive')
     .option(
@@ -54,9 +57,10 @@ export function addBench(program: CliCommand): void {
     )
     .option('--json', 'print only JSON on standard output')
     .description(
-      'run a benchmark on this machine: capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
+      'run a benchmark on this machine: day, capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
     )
     .examples(
+      'bench day',
       'bench commit --json',
       'bench commit --small',
       'bench rto --long',

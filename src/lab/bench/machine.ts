@@ -41,12 +41,38 @@ export async function measureMachine(directory: string): Promise<Machine> {
   }
 }
 
-/** User and system time since the process began, in hundredths of a second. */
-export function cpuTicks(pid: number): number {
+/** Times are user and system time together, in hundredths of a second. */
+function statOf(pid: number): Record<'ticks' | 'ticksOfEndedChildren' | 'threads', number> {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  // The name in parentheses may have spaces; times are fields 14 and 15.
+  // The name in parentheses may have spaces; times are fields 14 to 17.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return Number(fields[11]) + Number(fields[12]);
+  const ticksAt = (index: number): number => Number(fields[index]) + Number(fields[index + 1]);
+  return { ticks: ticksAt(11), ticksOfEndedChildren: ticksAt(13), threads: Number(fields[17]) };
+}
+
+/** User and system time since the process began, in hundredths of a second. */
+export const cpuTicks = (pid: number): number => statOf(pid).ticks;
+
+/** Sums a figure over a process and its descendants. One that has just ended counts as 0. */
+export function sumOverTree(pid: number, figureOf: (pid: number) => number): number {
+  try {
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
+    return children.map(Number).reduce((sum, child) => sum + sumOverTree(child, figureOf), figureOf(pid));
+  } catch (error) {
+    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return 0;
+    throw error;
+  }
+}
+
+/** The CPU time of a process and its descendants, those that have ended included. */
+export function treeCpuMs(root: number): number {
+  return sumOverTree(root, pid => {
+    const { ticks, ticksOfEndedChildren, threads } = statOf(pid);
+    // Ticks are too coarse for hundreds of nearly idle processes. The scheduler counts one thread exactly.
+    const ownMs =
+      threads > 1 ? 10 * ticks : Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10) / 1e6;
+    return ownMs + 10 * ticksOfEndedChildren;
+  });
 }
 
 export function residentMiB({ pid = 0 }: { readonly pid?: number | undefined }): number {

@@ -30,8 +30,10 @@ export type Query = (sql: string) => Promise<string>;
 
 export interface Postgres extends AsyncDisposable {
   readonly target: SysbenchTarget;
+  /** Of the primary and its standbys. */
+  readonly pids: readonly number[];
   /** Connects to the primary (0) or a standby. Statements run one at a time and resolve with their output. */
-  connect(server: number): Query;
+  connect(server: number, database?: string): Query & { readonly end: () => Promise<void> };
 }
 
 interface Installation {
@@ -100,16 +102,21 @@ export async function startPostgres(
         primary.child,
       );
     }
-    const connect: Postgres['connect'] = server => {
+    const connect: Postgres['connect'] = (server, database = 'bench') => {
       const port = String(must(started[server], 'a PostgreSQL server').port);
-      const session = spawn(binary('psql'), ['-h', '127.0.0.1', '-p', port, '-U', 'bench', '-XAtq'], {
-        cwd: '/',
-        stdio: ['pipe', 'pipe', 'ignore'],
-      });
+      const session = spawn(
+        binary('psql'),
+        ['-h', '127.0.0.1', '-p', port, '-U', 'bench', '-XAtq', database],
+        {
+          cwd: '/',
+          stdio: ['pipe', 'pipe', 'ignore'],
+        },
+      );
       sessions.push(session);
-      return queriesOf(session);
+      return Object.assign(queriesOf(session), { end: () => endProcess(session) });
     };
-    return { target: { driver: 'pgsql', port: primary.port }, connect, [Symbol.asyncDispose]: stop };
+    const pids = started.map(({ child }) => must(child.pid, 'a running PostgreSQL'));
+    return { target: { driver: 'pgsql', port: primary.port }, pids, connect, [Symbol.asyncDispose]: stop };
   } catch (error) {
     await stop();
     throw error;

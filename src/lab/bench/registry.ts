@@ -9,6 +9,7 @@ import { captureBench } from './capture.ts';
 import { clientBench } from './client.ts';
 import { columnstoreBench } from './columnstore.ts';
 import { commitBench } from './commit.ts';
+import { dayBench } from './day.ts';
 import { fleetBench } from './fleet.ts';
 import { flushBench } from './flush.ts';
 import { lagBench } from './lag.ts';
@@ -26,6 +27,7 @@ import { streamsBench } from './streams.ts';
 import { switchoverBench } from './switchover.ts';
 
 export const benches: readonly Bench[] = [
+  dayBench,
   captureBench,
   commitBench,
   oltpBench,

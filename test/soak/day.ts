@@ -1,0 +1,92 @@
+/**
+ * `npm run soak:day -- [--minutes 120] [--tenants 60] [--every 10]`: the layout of `bench day`, for hours.
+ * Each tenant commits about every 10 s, on a connection that is replaced every minute. Ten more tenants are
+ * visited so rarely that they cool in between. The sites switch over every `--every` minutes, under that load.
+ *
+ * No request may fail, and no commit may be lost. For each server and the proxy, the median memory and
+ * descriptors of the run's last third must be within 20 % of those of its second third.
+ *
+ * It prints one line of JSON a minute. The last line is the verdict.
+ */
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { median } from '../../src/lab/bench/bench.ts';
+import { DayLoad } from '../../src/lab/bench/day-load.ts';
+import { DaySites } from '../../src/lab/bench/day-sites.ts';
+import { residentMiB, sumOverTree } from '../../src/lab/bench/machine.ts';
+
+const { values } = parseArgs({
+  options: {
+    minutes: { type: 'string', default: '120' },
+    tenants: { type: 'string', default: '60' },
+    every: { type: 'string', default: '10' },
+  },
+});
+const named = (prefix: string, length: number) => Array.from({ length }, (_, index) => prefix + index);
+const [regulars, visitors] = [named('regular', Number(values.tenants)), named('visitor', 10)];
+
+const usageOf = (sites: DaySites): Record<string, number> =>
+  Object.fromEntries(
+    sites.processes.flatMap(({ name, pid }) => [
+      [`${name} MiB`, Math.round(sumOverTree(pid, each => residentMiB({ pid: each }) || 0))],
+      [`${name} descriptors`, sumOverTree(pid, each => readdirSync(`/proc/${each}/fd`).length)],
+    ]),
+  );
+
+/** Logs in with its first commit, so that logins are spread out and their failures are counted. */
+function customerOf(sites: DaySites, name: string) {
+  let connected;
+  return {
+    commit: async () => (connected ??= await sites.connect(name)).commit(),
+    // A broken connection has been counted at its commit.
+    close: async () => connected?.close().catch(() => {}),
+  };
+}
+
+async function soak(directory: string) {
+  await using sites = await DaySites.make(directory, { coolAfterMs: 60_000 });
+  await sites.start();
+  await sites.signUp([...regulars, ...visitors]);
+  const load = new DayLoad(sites);
+  const samples: Record<string, number>[] = [];
+  const failedSwitchovers: string[] = [];
+  let [commits, switchovers, switching] = [0, 0, Promise.resolve()];
+  for (let minute = 1; minute <= Number(values.minutes); minute += 1) {
+    if (minute % Number(values.every) === 0)
+      switching = switching
+        .then(() => sites.switchOver())
+        .then(
+          () => void (switchovers += 1),
+          error => void failedSwitchovers.push(String(error)),
+        );
+    const customers = regulars.map(name => customerOf(sites, name));
+    const visit = load.visit(visitors[minute % visitors.length]);
+    commits += (await load.trickle(customers, 10_000, 60_000)).length;
+    samples.push(usageOf(sites));
+    await Promise.all([visit, ...customers.map(customer => customer.close())]);
+    const errors = Object.fromEntries(load.errors);
+    console.log(
+      JSON.stringify({ minute, commits, switchovers, failedSwitchovers, errors, ...samples.at(-1) }),
+    );
+  }
+  await switching;
+  const third = Math.floor(samples.length / 3);
+  const levels = Object.keys(samples[0]).map(name => ({
+    name,
+    second: median(samples.slice(-2 * third, -third).map(sample => sample[name])),
+    last: median(samples.slice(-third).map(sample => sample[name])),
+  }));
+  const [errors, lostCommits] = [load.errorCount, await sites.lostCommits()];
+  const isLevel = levels.every(({ second, last }) => last <= 1.2 * second);
+  const ok = isLevel && errors + lostCommits + failedSwitchovers.length === 0;
+  return { ok, commits, switchovers, failedSwitchovers, errors, lostCommits, levels };
+}
+
+const directory = mkdtempSync(join(tmpdir(), 'obstandby-soak-day-'));
+console.error(`The logs are in ${directory}, which stays if the run fails.`);
+const verdict = await soak(directory);
+console.log(JSON.stringify(verdict));
+if (verdict.ok) rmSync(directory, { recursive: true });
+else process.exitCode = 1;
