@@ -1,12 +1,16 @@
 /** A vitest reporter that records each test file's time and counts, failures and skips, for the summary of `.ci/run`. */
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 
-const append  = (file, text) => appendFileSync(join(process.env.OBSTANDBY_CI_RESULTS, file), `${text}\n`);
+const append = (file, text) => appendFileSync(join(process.env.OBSTANDBY_CI_RESULTS, file), `${text}\n`);
 
 function recordFailure(place, errors) {
   const text = errors.map(error => error.stack || error.message).join('\n');
-  append('failures', `FAILED ${place}\n${text.slice(0, 1_500)}`);
+  // The message of a failed comparison abbreviates both values.
+  const diff = stripVTControlCharacters(errors.map(error => error.diff ?? '').join('\n'));
+  const differences = (diff.match(/^[+-].*/gm) ?? []).join('\n');
+  append('failures', `FAILED ${place}\n${text.slice(0, 1_500)}\n${differences.slice(0, 1_500)}`.trimEnd());
 }
 
 /** Whether the run's shards leave the test out. `--only-shards` also leaves out the tests that are in no shard. */

@@ -54,8 +54,12 @@ async function append(sites: Deployment, servers: string[], tenant: string, id: 
 }
 
 async function expectSiteRecords(sites: Deployment, { token, records: { events, ...records } }) {
-  const found = await until(() => sites.siteRecords('cluster-2'));
-  expect(found).toMatchObject(records);
+  // The site's status has the result of its last comparison, which may have seen tenants without a leader.
+  const found = await until(async () => {
+    const current = await sites.siteRecords('cluster-2');
+    expect(current).toMatchObject(records);
+    return current;
+  });
   expect(found.events.slice(0, events.length)).toMatchObject(events);
   const reader = new ApiClient({ url: sites.http('cluster-3').url, token });
   expect(await reader.call('tenant-show', { name: 'stock' })).toMatchObject({ role: 'PRIMARY' });
