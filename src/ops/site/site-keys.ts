@@ -9,10 +9,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { pinsOf } from '../../codec/pinned-user.ts';
 import type { Disk } from '../../platform/disk.ts';
+import type { Logger } from '../../platform/logger.ts';
 import { derivePinnedKey, type PinnedKey } from '../../platform/pinned-key.ts';
 import { setPinSuccessors } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
@@ -61,6 +62,7 @@ interface SiteKeysOptions {
   readonly secretKey: Uint8Array;
   readonly box: SecretBox;
   readonly disk: Disk;
+  readonly logger: Logger;
 }
 
 const context = 'site keys';
@@ -73,6 +75,8 @@ export class SiteKeys {
   readonly #saves = new SerialQueue();
   #state: KeyState = { keySeeds: [], rotations: 0, rotated: [] };
   #saved = this.#state;
+  /** Every poll repeats a failed save, but only the first failure is logged. */
+  #hasSaveFailed = false;
 
   constructor(options: SiteKeysOptions) {
     this.#options = options;
@@ -87,12 +91,12 @@ export class SiteKeys {
   /** A damaged file is ignored, and replaced from the sys tenant. */
   async load(): Promise<void> {
     const { disk, box } = this.#options;
-    const bytes = await disk.readFile(this.#path).catch(() => undefined);
-    if (bytes === undefined) return;
     try {
+      const bytes = await disk.readFile(this.#path);
+      if (bytes === undefined) return;
       this.#saved = keyStateSchema.parse(decryptJson(box, context, Buffer.from(bytes).toString()));
     } catch (error) {
-      if (!isObError(error)) throw error;
+      this.#warn("cannot read the site's TLS keys; they will be taken from the sys tenant", error);
     }
     this.use(this.#saved);
   }
@@ -118,11 +122,18 @@ export class SiteKeys {
       if (isDeepStrictEqual(state, this.#saved)) return true;
       try {
         await disk.replaceFile(this.#path, Buffer.from(encryptJson(box, context, state)));
-      } catch {
+      } catch (error) {
+        if (!this.#hasSaveFailed) this.#warn("cannot save the site's TLS keys; this will be retried", error);
+        this.#hasSaveFailed = true;
         return false;
       }
       this.#saved = state;
+      this.#hasSaveFailed = false;
       return true;
     });
+  }
+
+  #warn(message: string, error: unknown): void {
+    this.#options.logger.warn({ path: this.#path, error: messageOf(error) }, message);
   }
 }

@@ -16,6 +16,7 @@ import { describeSite } from '../../client/site-description.ts';
 import { type Invitation, refusedError } from '../../ops/site/invitation-text.ts';
 import { SiteKeys } from '../../ops/site/site-keys.ts';
 import { codeOf, nodeDisk } from '../../platform/disk.ts';
+import { silentLogger } from '../../platform/logger.ts';
 import { type Net, nodeNet } from '../../platform/net.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
@@ -98,6 +99,8 @@ export class InvitedMachine {
         secretKey,
         box: new SecretBox(secretKey, nodeRandom),
         disk: nodeDisk,
+        // The server reports a damaged file when it starts.
+        logger: silentLogger,
       });
       await keys.load();
       const { pin, site } = this.#invitation;

@@ -29,7 +29,7 @@ export class KeyExchange extends SiteKeys {
 
   constructor(options: KeyExchangeOptions) {
     const { host, calls, stored } = options;
-    super({ ...options, directory: host.dataDirectory, disk: host.disk });
+    super({ ...options, directory: host.dataDirectory, disk: host.disk, logger: host.logger });
     this.#options = options;
     this.#encrypted = new EncryptedCalls(options.box);
     this.#encrypted.serve(calls, 'site.keys', async () => stored());

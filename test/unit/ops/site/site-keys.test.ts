@@ -1,8 +1,8 @@
 /** The rotation of a site's TLS key, with real listeners. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { askConfigServer } from '../../../../src/client/route-request.ts';
 import { newCredential } from '../../../../src/ops/site/credential.ts';
 import { keyStateOf, rotateKey, SiteKeys } from '../../../../src/ops/site/site-keys.ts';
@@ -19,7 +19,8 @@ function site() {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-keys-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const secretKey = nodeRandom.bytes(32);
-  const options = { directory, secretKey, box: new SecretBox(secretKey, nodeRandom), disk: nodeDisk };
+  const logger = { warn: vi.fn() };
+  const options = { logger, directory, secretKey, box: new SecretBox(secretKey, nodeRandom), disk: nodeDisk };
   const store = new SiteStore({ run: async () => {} }, options.box);
   const keys = new SiteKeys(options);
   const rotate = async (distribute = async () => {}) => {
@@ -77,6 +78,15 @@ test('a damaged copy does not stop a server', async () => {
   writeFileSync(join(options.directory, 'tls.keys'), 'torn');
   await keys.load();
   expect(keys.all).toHaveLength(1);
+  expect(options.logger.warn).toHaveBeenCalledOnce();
+});
+
+test('a copy that cannot be saved is reported once', async () => {
+  const { keys, options, rotate } = site();
+  mkdirSync(join(options.directory, 'tls.keys'));
+  await rotate();
+  expect(await keys.save()).toBe(false);
+  expect(options.logger.warn).toHaveBeenCalledOnce();
 });
 
 test.each([
