@@ -24,7 +24,10 @@ interface Plan {
   readonly note: (text: string) => void;
 }
 
-async function inTurn<Value>(names: readonly string[], work: (name: string) => Promise<Value>): Promise<Value[]> {
+async function inTurn<Value>(
+  names: readonly string[],
+  work: (name: string) => Promise<Value>,
+): Promise<Value[]> {
   const values: Value[] = [];
   for (const name of names) values.push(await work(name));
   return values;
@@ -115,7 +118,7 @@ async function measurePeer(directory: string, plan: Plan): Promise<Figures> {
   await using peer = await startDayPeer(directory, plan.names.length);
   const figures = await new Day(peer, plan).run();
   // These latencies are mostly the start of psql.
-  return Object.fromEntries(Object.entries(figures).filter(([name]) => !/^(wake|crowd)(P99)?Ms$/.test(name)));
+  return Object.fromEntries(Object.entries(figures).filter(([name]) => !/^(wake|crowd)(Ms|P99Ms)$/.test(name)));
 }
 
 const prefixed = (prefix: string, figures: Figures): Figures =>
