@@ -13,7 +13,7 @@ import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
 import { askerOf } from './lifecycle/open-queue.ts';
 import { Wake } from './lifecycle/wake.ts';
-import { wakingMsMax } from './limits.ts';
+import { wakeMsMax, wakingMsMax } from './limits.ts';
 import { ForkState } from './rejoin/fork-state.ts';
 import type { ReplicaFile } from './storage/replica-file.ts';
 import { type ReplicaBirth, userLogStream } from './storage/replica-log.ts';
@@ -123,6 +123,13 @@ export class UserTenant {
   /** It was cold so recently that it may not have a leader or its source yet, and nothing has failed. */
   get wasJustCold(): boolean {
     return this.#host.clock.now() - this.#coldUntil <= wakingMsMax && this.replica.problem === null;
+  }
+
+  /** It was cold, and leads, but takes writes only after its restart check. No site has failed to respond. */
+  get isOpeningAfterWake(): boolean {
+    const { leadership } = this;
+    const isRecent = this.#host.clock.now() - this.#coldUntil <= wakeMsMax;
+    return isRecent && leadership !== null && leadership.isOpening && !leadership.local.writable;
   }
 
   /** The latest wake, which may have ended. */

@@ -80,8 +80,10 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
     },
     waking(name) {
       const replica = registry.replica(name);
-      if (replica?.wake === undefined) return undefined;
-      const { logins, ended } = replica.wake;
+      // A wake gives up its slot before the restart check, but its clients still wait for that.
+      const wake = replica?.userTenant?.isOpeningAfterWake === true ? replica.userTenant.wake : replica?.wake;
+      if (!replica || !wake) return undefined;
+      const { logins, ended } = wake;
       return { identity: replica.file.tenant.incarnation, logins, ended };
     },
     find(name, interest = 'use') {

@@ -66,3 +66,20 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
     expect(await crowd()).toContain('OBS_TENANT_NOT_OPEN');
   }),
 );
+
+test('a proxy sees a tenant as waking until its restart check has ended', { tags: 'shard3' }, () =>
+  withSites(async sites => {
+    const { a, network, scheduler } = sites;
+    await sites.pair();
+    await sites.populate(1);
+    await sites.call(a, 'tenant-protection', { name: 't0', mode: 'maximum-availability' });
+    await sites.untilCold();
+    network.siteLatencyMs = 100;
+    const servers = servingAt(a);
+    await Promise.all(servers.map(({ sql }) => sql.wake('t0')));
+    const { sql } = servers.find(({ parts }) => parts.registry.find('t0').replica.leads);
+    expect(sql.find('t0').writable()).toBe(false);
+    expect(await scheduler.until(() => sql.waking('t0') === undefined, 10_000)).toBe(true);
+    expect(sql.find('t0').writable()).toBe(true);
+  }),
+);
