@@ -12,7 +12,7 @@ import type { SimRandom } from '../../support/sim/random.ts';
 import { Violation } from './history.ts';
 import { Network } from './network.ts';
 import { Scheduler } from './scheduler.ts';
-import { type Server, Site } from './server.ts';
+import { type Server, Site, type Surroundings } from './server.ts';
 
 const waitMsMax = 60_000;
 
@@ -32,6 +32,8 @@ export abstract class SimSites {
   protected readonly story: string[] = [];
   readonly #workers = new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
   readonly #trace: ((line: string) => void) | undefined;
+  readonly #surroundings: Surroundings;
+  readonly #added: Site[] = [];
 
   constructor(
     [a, b]: readonly [number, number],
@@ -51,6 +53,14 @@ export abstract class SimSites {
       reached: (server: Server, point: string) => this.reached(server, point.replace('role:', '')),
     };
     this.sites = [new Site('a', a, surroundings), new Site('b', b, surroundings)];
+    this.#surroundings = surroundings;
+  }
+
+  /** A further site of one server, which is neither started nor paired. */
+  addSite(name: string): Site {
+    const site = new Site(name, 1, this.#surroundings);
+    this.#added.push(site);
+    return site;
   }
 
   /** Resolves with counts of what happened. Rejects with the violation and the story that led to it. */
@@ -82,7 +92,7 @@ export abstract class SimSites {
   protected reached(_server: Server, _step: string): void {}
 
   protected get servers(): Server[] {
-    return this.sites.flatMap(site => site.servers);
+    return [...this.sites, ...this.#added].flatMap(site => site.servers);
   }
 
   protected async startServers(): Promise<void> {
