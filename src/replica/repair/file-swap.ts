@@ -20,7 +20,7 @@ import type { ReplicaFile } from '../storage/replica-file.ts';
 import { type ReplicaIdentity, userLogStream } from '../storage/replica-log.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
 import { repairChunkBytes } from './limits.ts';
-import type { OwnLog, RepairVerdict } from './repair-core.ts';
+import type { Approval, OwnLog } from './repair-core.ts';
 
 export async function checkpointLsnOf(
   { disk, dataDirectory }: TenantHost,
@@ -47,7 +47,10 @@ export function openOwnLog(
 }
 
 /** A checksum covers all log before it, so one equal position proves a common history. */
-export async function relationOf(own: StoppedLog, copy: LogStream): Promise<OwnLog['relation']> {
+export async function relationOf(
+  own: Omit<StoppedLog, 'makeSoleMember'>,
+  copy: LogStream,
+): Promise<OwnLog['relation']> {
   const { beginLsn, end, proposalHistory } = copy.state();
   if (end.lsn >= own.beginLsn && end.lsn <= own.end.lsn) {
     const there = end.lsn === own.end.lsn ? own.end : (await own.read(end.lsn, 1)).start;
@@ -70,7 +73,7 @@ export async function installCopy(
   scratch: ScratchTenant,
   tenant: ReplicaIdentity,
   files: CreatedFiles,
-  verdict: Exclude<RepairVerdict, { kind: 'refused' }>,
+  verdict: Approval,
 ): Promise<string> {
   const { disk, clock, dataDirectory } = host;
   const { log } = files;

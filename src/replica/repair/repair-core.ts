@@ -40,6 +40,8 @@ export type RepairVerdict =
   | { readonly kind: 'database-and-log'; readonly accessMode: 'APPEND' | 'RAW_WRITE' }
   | { readonly kind: 'refused'; readonly why: string };
 
+export type Approval = Exclude<RepairVerdict, { kind: 'refused' }>;
+
 export const lacksLog = 'the copy lacks log that this replica had';
 
 const refused = (why: string): RepairVerdict => ({ kind: 'refused', why });

@@ -1,7 +1,9 @@
 /**
  * Repairs the damaged replicas that have no other member to be rebuilt from, one at a time. It fetches a copy
  * from another site or an archive while the replica stays as it is. It then closes the replica, asks
- * `repair-core.ts`, swaps the files and reopens it, which runs the usual restart check.
+ * `repair-core.ts`, swaps the files and reopens it, which runs the usual restart check. A primary that still
+ * leads is also judged before it is closed: with its damage it may not open again, and could then neither
+ * ship its log nor switch over.
  *
  * Must never stop the server: a failed attempt is logged, and repeated after a growing pause.
  */
@@ -19,7 +21,7 @@ import { tenantPaths } from '../storage/tenant-paths.ts';
 import { type CopySource, copySources, fetchCopy, sourceName } from './copy-sources.ts';
 import { checkpointLsnOf, extendCopy, installCopy, openOwnLog, relationOf } from './file-swap.ts';
 import { repairPollMs, repairRetryMsMax } from './limits.ts';
-import { lacksLog, RepairCase } from './repair-core.ts';
+import { type Approval, lacksLog, RepairCase } from './repair-core.ts';
 
 export interface RepairerOptions {
   readonly host: TenantHost;
@@ -158,15 +160,24 @@ export class Repairer {
     const { replica, damage } = attempt;
     const file = { ...replica.file, cold: undefined };
     const { tenant } = file;
+    const approve = async (own: Parameters<typeof relationOf>[0] | null): Promise<Approval> => {
+      const log = own && { end: own.end, relation: await relationOf(own, files.log) };
+      const copy = { origin: source.origin, end: files.log.state().end, epoch: files.epoch };
+      const verdict = (await this.#caseOf(attempt)).judge(copy, log);
+      if (verdict.kind === 'refused') throw notRepaired(tenant.name, verdict.why);
+      return verdict;
+    };
+    if (replica.userTenant?.leadership?.serves === true) {
+      const { log } = replica.userTenant;
+      const { beginLsn, end, proposalHistory: history } = log.state();
+      await approve({ beginLsn, end, history, read: (from, bytesMax) => log.read(from, bytesMax) });
+    }
     if (stateOf(replica) !== attempt.state)
       throw notRepaired(tenant.name, 'it was opened or dropped meanwhile');
     try {
       await registry.reopenAfter(file, async () => {
         const own = await openOwnLog(host, file);
-        const log = own && { end: own.end, relation: await relationOf(own, files.log) };
-        const copy = { origin: source.origin, end: files.log.state().end, epoch: files.epoch };
-        const verdict = (await this.#caseOf(attempt)).judge(copy, log);
-        if (verdict.kind === 'refused') throw notRepaired(tenant.name, verdict.why);
+        const verdict = await approve(own);
         if (own !== null && verdict.kind === 'database') await extendCopy(files.log, own);
         const kept = await installCopy(host, scratch, tenant, files, verdict);
         const detail = { cause: damage.code, from: sourceName(source), replaced: verdict.kind, kept };

@@ -1,9 +1,10 @@
 /** A site's only replica has a changed page, no database, no log, no directory or a changed log (D9). */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { changePage, damageAll, mustBeWhole, mustServeAll, pathsAt } from '../clusters/damage-runs.ts';
+import { fillLog } from '../clusters/recycling-runs.ts';
 import type { Server } from '../clusters/server.ts';
 import { succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -119,5 +120,30 @@ test('a synchronous tenant is repaired at either site while it runs', { tags: 's
     expect(await world.call(b, 'certificate', { name: 't0' })).toMatchObject({
       protection: { verdict: 'certified' },
     });
+  }).run(),
+);
+
+test('a primary stays open when its repair is refused', { tags: 'shard3' }, () =>
+  new SiteRoles({ tenants: 1, hasArchive: false }, async world => {
+    const { a, b, scheduler } = world;
+    const { registry, host } = must(a.servers[0].serving, 'a server').parts;
+    const damaged = registry.get('t0');
+    world.kill(b);
+    await fillLog(world, a, 't0');
+    await scheduler.sleep(70_000);
+    await damaged.engine.checkpoint();
+    await scheduler.sleep(1_000);
+    // As a full disk would. The standby's copy then ends before this log begins.
+    await damaged.log.recycleBelow(damaged.log.state().end.lsn);
+    await world.start(b);
+    const warn = vi.spyOn(host.logger, 'warn');
+    changePage(await pathsAt(world, a, 't0'));
+    await expect(damaged.engine.checkPages({ bytesPerSecond: 2 ** 30 })).rejects.toMatchObject({
+      code: 'OBS_TENANT_PAGE_DAMAGED',
+    });
+    await world.eventually('the repair is refused', async () =>
+      JSON.stringify(warn.mock.calls).includes('the copy lacks log'),
+    );
+    expect(registry.find('t0') === damaged).toBe(true);
   }).run(),
 );
