@@ -47,9 +47,12 @@ export async function backUpIfRecycled(
   userTenant: UserTenant,
   location: string,
 ): Promise<void> {
-  if (userTenant.log.state().beginLsn === 0 || userTenant.role.view().row.role !== 'PRIMARY') return;
+  const { beginLsn } = userTenant.log.state();
+  if (beginLsn === 0 || userTenant.role.view().row.role !== 'PRIMARY') return;
   const reuse = { since: wallMicros(0), standbySince: null };
   try {
+    // Until the archive has recorded a gap, a backup from before the gap seems to be enough.
+    await userTenant.archive.flushTo(lsn(beginLsn + 1), archiveSealMs);
     await backUpTenant(host, userTenant, { location, reuse, progress: () => {} });
   } catch (error) {
     if (!isSurvivable(error)) throw error;
