@@ -93,6 +93,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       name: record.name,
       view: role.view(),
       source: pull.source === null ? null : sourceSituation(host, leadership),
+      beginLsn: state.beginLsn,
       hasHeard: pull.contact().time !== null || row.primary !== null,
       unarchived: unarchivedHere(leadership),
       pairedForMs:

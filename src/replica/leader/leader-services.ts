@@ -42,7 +42,8 @@ export interface TenantLeaderOptions {
   readonly forkState: ForkState;
 }
 
-export class LeaderServices {
+export abstract class LeaderServices {
+  abstract readonly neededLog: { announce(): void };
   readonly releases: MemberReleases;
   readonly standbyProtection: StandbyProtection;
   readonly pull: StandbyPull;
@@ -217,7 +218,10 @@ export class LeaderServices {
         this.#row !== null &&
         (protectionOf(this.#row).mode !== 'maximum-performance' || this.#row.group !== undefined),
       onSourceAwake: () => queueMicrotask(() => this.#role?.sourceAwake()),
-      onConnected: connection => this.standbyProtection.follow(connection),
+      onConnected: connection => {
+        this.standbyProtection.follow(connection);
+        if (this.#role !== null) this.neededLog.announce();
+      },
     });
   }
 

@@ -1,11 +1,13 @@
 /**
  * Finds the oldest log that another site or an archive may still ask this leader for. A standby may become
- * the primary, so it also keeps what its source keeps for the archive and for the other standbys.
+ * the primary, so it also keeps what its source keeps for the archive and for the other standbys. Its request
+ * names its own standbys: after a failover to one of them, the old primary counts the log that it lacked.
  *
  * Must never guess: a reader whose position is unknown needs all the log (L12).
  */
 import { z } from 'zod';
 import { isObError } from '../../base/errors.ts';
+import { followersMax } from '../../base/limits.ts';
 import { type Lsn, lsn } from '../../base/scalars.ts';
 import { earliestWall } from '../../platform/clock.ts';
 import { isUnfinished } from '../../role/row.ts';
@@ -21,6 +23,12 @@ export const neededLogOp = 'needed-log';
 const needSchema = z.object({ from: z.int().min(0).transform(lsn), sites: z.array(z.string()) });
 type Need = z.output<typeof needSchema>;
 
+/** The standbys behind the site that asks, each with the oldest log that it needs. */
+const requestSchema = z.object({
+  downstream: z.array(z.tuple([z.string(), z.int().min(0)])).max(followersMax),
+});
+type Positions = readonly (readonly [site: string, from: number])[];
+
 const everything: Need = { from: lsn(0), sites: [] };
 
 /** An earlier release takes the request for a role request, which is unknown or not permitted. */
@@ -30,6 +38,12 @@ const isRefusal = (error: unknown): boolean =>
 export class NeededLog {
   readonly #leader: TenantLeader;
   readonly #options: TenantLeaderOptions;
+  /** What each standby last reported of those behind it. */
+  readonly #cascades = new Map<string, Positions>();
+  /** The sites in the sys tenant at the last search, and those that have logged in since. */
+  #registered = new Set<string>();
+  /** The connection and the sites of the last announcement. */
+  #announced = '';
   #isAsking = false;
   /** The connection on which the source has refused the request. */
   #refusedOn: number | null = null;
@@ -45,19 +59,80 @@ export class NeededLog {
     const { row } = this.#leader.role.view();
     // A loss certificate and a rollback read the log from a point that is not known yet.
     if (row.fenced !== null || row.sealed !== null || isUnfinished(row)) return everything;
+    this.#registered = new Set((await host.store.followers(record.id)).map(({ site }) => site));
     const base = row.role === 'PRIMARY' ? this.#ofPrimary() : await this.#ofSource();
-    const registered = await host.store.followers(record.id);
+    const standbys = this.#ofStandbys();
+    const positions = [...standbys, ...this.#behind(standbys)].flatMap(([site, from]) =>
+      base.sites.includes(site) ? [] : from,
+    );
+    const sites = [...base.sites, ...standbys.map(([site]) => site), host.siteId];
+    return { from: lsn(Math.min(base.from, ...positions)), sites };
+  }
+
+  /** Responds to the request of a standby at `site`. */
+  serve(site: string, body: unknown): Promise<Need> {
+    const known = new Map(this.#ofStandbys());
+    for (const each of this.#cascades.keys()) if (!known.has(each)) this.#cascades.delete(each);
+    this.#cascades.set(site, requestSchema.safeParse(body).data?.downstream ?? []);
+    return this.find();
+  }
+
+  noteLogin(site: string): void {
+    this.#registered.add(site);
+    this.announce();
+  }
+
+  /** Names new standbys to the source at once, because its next checkpoint may come before this site's. */
+  announce(): void {
+    const { host, record } = this.#options;
+    const { connection, serial } = this.#leader.pull.session;
+    if (connection === null || serial === this.#refusedOn) return;
+    const downstream = this.#downstream();
+    const announced = [serial, ...downstream.map(([site]) => site)].join();
+    if (downstream.length === 0 || announced === this.#announced) return;
+    this.#announced = announced;
+    connection.control(neededLogOp, { downstream }).catch((error: unknown) => {
+      if (!isObError(error)) return host.onFatal(error);
+      host.logger.debug({ tenant: record.name, code: error.code }, 'cannot name the standbys to the source');
+    });
+  }
+
+  #ofStandbys(): Positions {
+    const { host, record } = this.#options;
+    const { row } = this.#leader.role.view();
     const seen = host.followers(record.incarnation);
     // The old primary's other standbys register here only when they follow this site.
     const expected = row.role === 'PRIMARY' && this.#hasOpenedRecently ? (row.siblings ?? []) : [];
-    const sites = [...new Set([...registered, ...seen, ...expected].map(({ site }) => site))];
-    // A failover may discard the log that a standby has not applied, and this site then counts it.
-    const positionsOf = (site: string): number[] => {
-      const copies = seen.filter(each => each.site === site);
-      return copies.length === 0 ? [0] : copies.flatMap(({ ackedLsn, appliedLsn }) => [ackedLsn, appliedLsn]);
-    };
-    const positions = sites.filter(site => !base.sites.includes(site)).flatMap(positionsOf);
-    return { from: lsn(Math.min(base.from, ...positions)), sites: [...base.sites, ...sites, host.siteId] };
+    const sites = new Set([...this.#registered, ...[...seen, ...expected].map(({ site }) => site)]);
+    return [...sites].map(site => {
+      // A failover may discard the log that a standby has not applied, and this site then counts it.
+      const ends = seen.flatMap(each => (each.site === site ? [each.ackedLsn, each.appliedLsn] : []));
+      return [site, ends.length === 0 ? 0 : Math.min(...ends)];
+    });
+  }
+
+  /** The cascaded standbys that this site knows only through `standbys`. */
+  #behind(standbys: Positions): Positions {
+    const sites = standbys.map(([site]) => site);
+    const source = this.#leader.pull.session.connection?.peer.site;
+    return sites
+      .flatMap(site => (site === source ? [] : (this.#cascades.get(site) ?? [])))
+      .filter(([site]) => site !== this.#options.host.siteId && !sites.includes(site));
+  }
+
+  #downstream(): Positions {
+    const { host, record } = this.#options;
+    const { role, pull } = this.#leader;
+    const seen = host.followers(record.incarnation);
+    const { openings, siblings = [] } = role.view().row;
+    // Primaries and siblings are registered too, because they log in for their checks.
+    const isVisitor = (site: string): boolean =>
+      !seen.some(each => each.site === site) && [...openings, ...siblings].some(each => each.site === site);
+    const standbys = this.#ofStandbys();
+    return [...standbys, ...this.#behind(standbys)]
+      .filter(([site]) => site !== pull.session.connection?.peer.site && !isVisitor(site))
+      .toSorted(([, one], [, other]) => one - other)
+      .slice(0, followersMax);
   }
 
   #ofPrimary(): Need {
@@ -97,7 +172,8 @@ export class NeededLog {
     if (session.connection === null || this.#isAsking) return everything;
     this.#isAsking = true;
     try {
-      return needSchema.safeParse(await session.connection.control(neededLogOp, {})).data ?? everything;
+      const reply = await session.connection.control(neededLogOp, { downstream: this.#downstream() });
+      return needSchema.safeParse(reply).data ?? everything;
     } catch (error) {
       if (isRefusal(error)) this.#refusedOn = session.serial;
       throw error;

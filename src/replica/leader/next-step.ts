@@ -27,6 +27,8 @@ export interface TenantSituation {
   readonly pairedForMs?: number | undefined;
   /** Automatic failover is in force at this site. */
   readonly needsLease?: boolean;
+  /** The log before this LSN has been recycled. */
+  readonly beginLsn?: Lsn;
   /** The sites that pull from here, or recently did. */
   readonly followers: readonly FollowerSituation[];
 }
@@ -107,8 +109,13 @@ export function nextStep(situation: TenantSituation): string | null {
   const addressOf = (site: string | undefined, address: string | null | undefined): string | null =>
     address ?? followers.find(follower => follower.site === site)?.address ?? null;
   if (row.fenced !== null) {
-    const { by, suffix } = row.fenced;
+    const { by, cut, suffix } = row.fenced;
     const lastCopy = `If the new primary is permanently lost and has no standby, keep this copy and promote it: obstandby failover ${name} --force`;
+    if (suffix === null && cut !== null && cut.lsn < (situation.beginLsn ?? 0))
+      return (
+        `This copy has transactions that the primary at site ${by.site} does not have. Their log is recycled, so they cannot be counted. ` +
+        `Save them and follow that primary: obstandby reinstate ${name}. ${lastCopy}`
+      );
     if (suffix === null)
       return `Wait for site ${by.site} to report where its log diverged from this one. Check that it is running. ${lastCopy}`;
     const from = addressOf(by.site, by.address) ?? `site ${by.site}`;

@@ -84,7 +84,7 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
     closedAt: (peer, position) => connections.closedAt(peer, position),
     control: async (op, body, peer) => {
       if (op === protectionOp) return connections.poll(peer, body);
-      if (op === neededLogOp) return leader.neededLog.find();
+      if (op === neededLogOp) return leader.neededLog.serve(peer.site, body);
       if (op === forkPagesOp) return options.forkState.serve(body, pageBytes);
       // A standby forwards the notice with its pull credential. Only a switchover may originate a notice.
       const isForwarded = op === 'heir-notice' && !wroteHistory(role.view().row);
@@ -124,6 +124,7 @@ async function rememberPeer(
   try {
     await host.store.rememberFollower(record.id, { address, site, route });
     leader.role.standbySeen({ site, address });
+    leader.neededLog.noteLogin(site);
     // A primary that restarts at another address announces it by its restart check.
     const { pull } = leader;
     if (!pull.hasMoved(site, address) || !replica.hasEngine) return;

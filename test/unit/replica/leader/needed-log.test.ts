@@ -11,7 +11,7 @@ function neededLog(row: object, followers: readonly object[], nowMicros: number,
     serves: true,
     role: { view: () => ({ row: { ...idle, ...row } }) },
     archive: { dest: null },
-    pull: { archive: null, ...pull },
+    pull: { archive: null, session: { connection: null }, ...pull },
   };
   const host = {
     siteId: 'b',
@@ -43,9 +43,29 @@ test.each([
   new ObError('OBS_PEER_NOT_PRIVILEGED', { user: 'replicator', tenant: 'shop', op: 'needed-log' }),
 ])('a standby asks a source of an earlier release only once, which refuses with $code', async refusal => {
   const control = vi.fn(() => Promise.reject(refusal));
-  const pull = { source: { service: {} }, session: { serial: 1, connection: { control } } };
+  const pull = {
+    source: { service: {} },
+    session: { serial: 1, connection: { control, peer: { site: 'a' } } },
+  };
   const needed = neededLog({ role: 'STANDBY' }, [], 1, pull);
   await expect(needed.find()).rejects.toBe(refusal);
   expect((await needed.find()).from).toBe(0);
   expect(control).toHaveBeenCalledOnce();
+});
+
+test('a cascaded standby holds log until its source stops reporting it (L12)', async () => {
+  const standby = { site: 'c', ackedLsn: logEnd, appliedLsn: logEnd };
+  const needed = neededLog({ role: 'PRIMARY', opening: null }, [standby], 1);
+  await needed.serve('c', { downstream: Object.entries({ b: 0, d: 2_000 }) });
+  expect((await needed.find()).from).toBe(2_000);
+  expect((await needed.serve('c', { downstream: [] })).from).toBe(logEnd);
+});
+
+test('a standby names a new standby to its source once, and no primary or sibling', () => {
+  const control = vi.fn(async () => null);
+  const pull = { session: { serial: 1, connection: { control, peer: { site: 'a' } } } };
+  const row = { role: 'STANDBY', openings: [{ site: 'old' }], siblings: [{ site: 'sibling' }] };
+  const needed = neededLog(row, [], 1, pull);
+  for (const site of ['a', 'old', 'sibling', 'c', 'c']) needed.noteLogin(site);
+  expect(control.mock.calls).toEqual([['needed-log', { downstream: [['c', 0]] }]]);
 });

@@ -6,6 +6,7 @@ test('the role manager hears of the login of a standby that has not moved', asyn
   const leader = {
     role: { standbySeen: vi.fn() },
     pull: { hasMoved: () => false },
+    neededLog: { noteLogin: () => {} },
     sharedProbe: { noteLogin() {} },
     retries: { hurry() {} },
     loginDeadlines: { loggedIn() {} },
