@@ -63,6 +63,6 @@ export interface TenantDirectory {
    * OBS_SERVER_OVERLOADED for a new session of a tenant that is already open.
    */
   wake?(tenantName: string, isOpenSession?: boolean): Promise<void>;
-  /** Returns the tenant from the start of its wake here to the end of its restart check. It begins no wake. */
+  /** Returns the tenant during its wake here, and the restart check that follows. It begins no wake. */
   waking?(tenantName: string): WakingTenant | undefined;
 }
