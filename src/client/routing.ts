@@ -111,6 +111,17 @@ export function membersOf(table: RouteTable, identity: string, hints: ReadonlyMa
   });
 }
 
+/** The key of the member that leads the newest primary, or would if it woke, according to the table. */
+export function listedLeader(table: RouteTable, identity: string): string | undefined {
+  const routes = routesOf(table, identity);
+  const newest = Math.max(...routes.map(({ epoch }) => epoch));
+  const route = routes.find(({ epoch, writable }) => writable && epoch === newest);
+  const server = table.sites
+    .find(({ id }) => id === route?.site)
+    ?.servers.find(({ id }) => id === route?.leader);
+  return route && server && `${copyOf(route)}@${server.sqlAddress}`;
+}
+
 export interface RoutingSettings {
   /** A server that does not respond to a probe or its query for this long is blocklisted as hung. */
   readonly probeTimeoutMs: number;

@@ -201,6 +201,8 @@ export const watchOffer = 'watch';
 export const watchProbeSchema = z.object({
   /** These tenants are in demand, and their reports need a current SCN. */
   ask: z.array(z.string()),
+  /** Those of `ask` that must not be woken here, because another server does that. */
+  spare: z.array(z.string()).optional(),
   /** The tenants to watch no longer. */
   forget: z.array(z.string()),
   /** False skips the other watched tenants, in the extra probes while a request waits for a leader. */

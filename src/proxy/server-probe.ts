@@ -28,7 +28,11 @@ export interface ProbeListener {
   observe(observation: Observation, why: string): void;
   /** True if the tenant is in demand or needs a current SCN. Otherwise it may be told of changes only. */
   needsReport(): boolean;
+  /** True if a probe should not wake this replica. */
+  isSpared(): boolean;
 }
+
+type Due = Pick<WatchProbe, 'ask' | 'spare'>;
 
 const reportsSchema = z.array(replicaReportSchema);
 const changesSchema = z.array(z.tuple([z.string(), replicaReportSchema]));
@@ -60,6 +64,11 @@ export class ServerProbe implements LinkOwner {
     this.#options = options;
     this.#member = member;
     void this.#run();
+  }
+
+  /** The server was dead or hung at its last probe. */
+  get hasFailed(): boolean {
+    return this.#failure !== null;
   }
 
   listen(tenant: string, listener: ProbeListener): void {
@@ -112,8 +121,8 @@ export class ServerProbe implements LinkOwner {
         clock.after(settings.probeTimeoutMs * hungReconnectTimeouts, () => this.#link?.close('timed out')),
       ];
       let why = await this.#connect();
-      const asked = this.#takeDue(isForAll);
-      why ??= await this.#probe(asked, isForAll);
+      const due = this.#takeDue(isForAll);
+      why ??= await this.#probe(due, isForAll);
       for (const timer of timers) timer.cancel();
       if (why !== null) {
         this.#link?.close(why);
@@ -122,7 +131,7 @@ export class ServerProbe implements LinkOwner {
       }
       this.#allDueAt = Math.min(this.#allDueAt, clock.now() + settings.probeIntervalMs);
       const interval = clock.after(Math.max(0, this.#allDueAt - clock.now()), () => this.hurry());
-      const gapMs = Math.max(probeGapMs, isForAll ? 0 : asked.length * probeGapMsPerTenant);
+      const gapMs = Math.max(probeGapMs, isForAll ? 0 : due.ask.length * probeGapMsPerTenant);
       await Promise.all([sleep(clock, Math.min(gapMs, settings.probeIntervalMs)), this.#wake.promise]);
       interval.cancel();
     }
@@ -140,8 +149,8 @@ export class ServerProbe implements LinkOwner {
     return null;
   }
 
-  /** Returns the names of the tenants that the next probe asks for. */
-  #takeDue(isForAll: boolean): string[] {
+  /** Returns the tenants that the next probe asks for. */
+  #takeDue(isForAll: boolean): Due {
     const isCovered = (listener: ProbeListener): boolean =>
       this.#reportsChanges && this.#informed.has(listener) && !listener.needsReport();
     const isDue = (listener: ProbeListener): boolean =>
@@ -150,24 +159,27 @@ export class ServerProbe implements LinkOwner {
     const asked = [...this.#listeners].filter(([listener]) => isDue(listener) && !postponed.has(listener));
     this.#hurried.clear();
     for (const listener of postponed) this.#informed.delete(listener);
-    return asked.map(([, tenant]) => tenant);
+    return {
+      ask: asked.map(([, tenant]) => tenant),
+      spare: asked.flatMap(([listener, tenant]) => (listener.isSpared() ? tenant : [])),
+    };
   }
 
   /** Returns why it failed, or null. */
-  async #probe(asked: string[], isForAll: boolean): Promise<string | null> {
+  async #probe(due: Due, isForAll: boolean): Promise<string | null> {
     if (this.#link?.isClosed !== false) return 'the server closed the connection';
-    const outcome = await this.#link.exchange(this.#request(asked, isForAll));
+    const outcome = await this.#link.exchange(this.#request(due, isForAll));
     if (outcome.kind !== 'answered') return outcome.why;
     let reports: ReadonlyMap<string, Observation>;
     try {
-      reports = this.#reports(asked);
+      reports = this.#reports(due.ask);
     } catch (error) {
       if (!isObError(error)) throw error;
       return error.message;
     }
     if (this.#failure !== null)
       this.#options.logger.info({ server: this.#member.address }, 'server re-admitted');
-    if (this.#failure !== null && asked.length < this.#listeners.size) this.hurry();
+    if (this.#failure !== null && due.ask.length < this.#listeners.size) this.hurry();
     this.#failure = null;
     for (const [listener, tenant] of reports.size > 0 ? [...this.#listeners] : []) {
       const report = reports.get(tenant);
@@ -180,16 +192,21 @@ export class ServerProbe implements LinkOwner {
     return null;
   }
 
-  #request(ask: string[], wantsChanges: boolean): Buffer {
+  #request(due: Due, wantsChanges: boolean): Buffer {
     const { settings, writer } = this.#options;
     const encoded = (command: number, body: string[] | WatchProbe): Buffer =>
       writer.start(0).begin().u8(command).text(JSON.stringify(body)).end().take();
-    if (!this.#reportsChanges) return encoded(proxyCommand.probe, ask);
+    if (!this.#reportsChanges) return encoded(proxyCommand.probe, due.ask);
     // A dropped tenant and its successor may share a name.
     if (this.#left.size > 0) for (const tenant of this.#listeners.values()) this.#left.delete(tenant);
     const forget = [...this.#left];
     this.#left.clear();
-    return encoded(proxyCommand.watch, { ask, forget, wantsChanges, stalledMsMax: settings.probeTimeoutMs });
+    return encoded(proxyCommand.watch, {
+      ...due,
+      forget,
+      wantsChanges,
+      stalledMsMax: settings.probeTimeoutMs,
+    });
   }
 
   /** Decodes the response, by tenant name. Throws OBS_SQL_MALFORMED_PACKET. */

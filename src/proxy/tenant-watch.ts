@@ -4,6 +4,9 @@
  *
  * While the tenant has a primary, its servers report only changes. The SCNs in their reports then grow old,
  * so a read must call `knowsLag` before it chooses a replica.
+ *
+ * A probe wakes a cold replica, but at first only that of the leader in the route table. Replicas that
+ * wake together compete in the election, and a standby that wakes early keeps logging in at its primary.
  */
 import { proxyParameterDefaults } from '../api/proxy/proxy-parameters.ts';
 import type { RouteSource } from '../api/proxy/route-types.ts';
@@ -15,6 +18,7 @@ import {
   decideRouting,
   isReplacedPrimary,
   leaderFor,
+  listedLeader,
   type Member,
   membersOf,
   type Observation,
@@ -105,6 +109,8 @@ export class TenantWatch {
   #copiesTimer: Timer | undefined;
   /** The most recently read records of the route table. */
   #records: readonly object[] = [];
+  /** The member that is left to wake the tenant, until it has done so or has failed. */
+  #waker: string | undefined;
   #conflictSince: MonoMs | undefined;
   #lastFailure: string | undefined;
   /** When a replica was last known to be waking. */
@@ -120,6 +126,7 @@ export class TenantWatch {
     this.identity = identity;
     this.#measuresUntil = options.clock.now() + lagAfterLookMs;
     this.routing = decideRouting([], this.#observations, options.settings, 0);
+    this.#waker = listedLeader(options.routes.table(), identity);
     this.readTable();
   }
 
@@ -179,6 +186,9 @@ export class TenantWatch {
     if (records.length === before.length && records.every((each, index) => each === before[index])) return;
     this.#records = records;
     this.#setMembers(membersOf(table, this.identity, this.#hints));
+    // A waking leader is listed without writes for a moment, which leaves it the waker.
+    const leader = listedLeader(table, this.identity) ?? this.#waker;
+    if (leader !== this.#waker || !this.#listeners.has(leader ?? '')) this.#waker = undefined;
     // A tenant without sessions may have become cold, and a probe that names it would wake it.
     if (this.sessions.size > 0) this.#hurry();
     this.#decide();
@@ -234,6 +244,8 @@ export class TenantWatch {
       throw new ObError('OBS_PROXY_QUEUE_FULL', { tenant: hold.tenant, max: settings.holdMax });
     }
     counters.holds++;
+    // The session has named its site, which may be the standby's.
+    if (hold.target.copy !== null) this.#waker = undefined;
     const { promise, resolve: settle } = Promise.withResolvers<Member | ObError>();
     this.#waiters.set(session, { hold, settle });
     const expire = (): void => {
@@ -337,9 +349,11 @@ export class TenantWatch {
     for (const member of members) {
       if (this.#listeners.has(member.key)) continue;
       const probe = probes.get(this.#serverOf(member)) ?? new ServerProbe(this.#options, member);
+      if (member.key === this.#waker && probe.hasFailed) this.#waker = undefined;
       const listener: ProbeListener = {
         observe: (observation, why) => this.#observed(member, observation, why),
-        needsReport: () => this.#needsReports(),
+        needsReport: () => !this.#isSpared(member) && this.#needsReports(),
+        isSpared: () => this.#isSpared(member),
       };
       probes.set(this.#serverOf(member), probe);
       this.#listeners.set(member.key, { member, listener });
@@ -365,7 +379,14 @@ export class TenantWatch {
     const hasChanged = this.#leaderKeys() !== before;
     if (observation === 'hung' || hasChanged) for (const session of this.sessions) session.checkLinks();
     if (hasChanged) void this.attach(this.sessions);
-    if (this.#waiters.size > 0) this.#hurry([member]);
+    const hasWakeEnded = member.key === this.#waker && !this.#isWaking(member);
+    if (hasWakeEnded || this.routing.primary?.answersWrites === true) this.#waker = undefined;
+    if (this.#waiters.size > 0 && !this.#isSpared(member))
+      this.#hurry(hasWakeEnded ? this.members : [member]);
+  }
+
+  #isSpared({ key }: Member): boolean {
+    return this.#waker !== undefined && key !== this.#waker;
   }
 
   #leaderKeys(): string {

@@ -125,11 +125,12 @@ export class UserTenant {
     return this.#host.clock.now() - this.#coldUntil <= wakingMsMax && this.replica.problem === null;
   }
 
-  /** It was cold, and leads, but takes writes only after its restart check. No site has failed to respond. */
+  /** It was cold, and leads, but still takes its role or runs its restart check. Nothing has failed. */
   get isOpeningAfterWake(): boolean {
     const { leadership } = this;
     const isRecent = this.#host.clock.now() - this.#coldUntil <= wakeMsMax;
-    return isRecent && leadership !== null && leadership.isOpening && !leadership.local.writable;
+    if (!isRecent || !this.replica.leads || this.replica.problem !== null) return false;
+    return leadership === null || (leadership.isOpening && !leadership.local.writable);
   }
 
   /** The latest wake, which may have ended. */

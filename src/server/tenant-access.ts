@@ -80,10 +80,9 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
     },
     waking(name) {
       const replica = registry.replica(name);
-      // A wake gives up its slot before the restart check, but its clients still wait for that.
-      const wake = replica?.userTenant?.isOpeningAfterWake === true ? replica.userTenant.wake : replica?.wake;
-      if (!replica || !wake) return undefined;
-      const { logins, ended } = wake;
+      // A wake ends before the restart check, and a leader that another member has woken has none.
+      if (!replica?.wake && replica?.userTenant?.isOpeningAfterWake !== true) return undefined;
+      const { logins, ended = Promise.resolve('leading') } = replica.wake ?? replica.userTenant?.wake ?? {};
       return { identity: replica.file.tenant.incarnation, logins, ended };
     },
     find(name, interest = 'use') {

@@ -75,9 +75,12 @@ class WatchedTenants {
   }
 
   /** Throws OBS_SQL_MALFORMED_PACKET. */
-  serve({ ask, forget, wantsChanges, stalledMsMax }: WatchProbe): [string, ReplicaReport][] {
+  serve({ ask, spare = [], forget, wantsChanges, stalledMsMax }: WatchProbe): [string, ReplicaReport][] {
     for (const name of forget) this.#told.delete(name);
-    const reports = new Map(ask.map(name => [name, this.#reportOf(name, 'use')]));
+    const closed = new Set(spare.filter(name => this.#reportOf(name, 'watch').identity === null));
+    const reports = new Map(
+      ask.map(name => [name, this.#reportOf(name, closed.has(name) ? 'watch' : 'use')]),
+    );
     for (const [name, told] of wantsChanges ? this.#told : []) {
       if (reports.has(name)) continue;
       const report = this.#reportOf(name, 'watch');

@@ -23,8 +23,8 @@ export class ProbingProxy {
   /** The reports that the servers have sent. */
   reports = 0;
 
-  /** `tenants` has the incarnations by name. */
-  constructor(world: SimSites, tenants: Record<string, string>) {
+  /** `tenants` has the incarnations by name. The table names `leader` as the leader of them all. */
+  constructor(world: SimSites, tenants: Record<string, string>, leader?: Server) {
     const table = tableOf(
       ...world.sites.map(({ name, servers }) => ({
         cluster: name,
@@ -32,6 +32,11 @@ export class ProbingProxy {
         tenants,
       })),
     );
+    for (const route of table.tenants) {
+      const { servers } = table.sites.find(({ id }) => id === route.site);
+      const listed = leader && servers.find(({ sqlAddress }) => sqlAddress === addressOf(leader));
+      Object.assign(route, { leader: listed?.id ?? null, writable: listed !== undefined });
+    }
     const options = {
       clock: simClock(world.scheduler.loop),
       logger: silentLogger,
@@ -57,7 +62,12 @@ export class ProbingProxy {
     const response = (link: ServerLink) => new Promise(resolve => responses.set(link, resolve));
     const open = (link: ServerLink) => {
       const { site, address } = link.member;
-      const { sql } = must(servers.find(each => addressOf(each) === address)?.serving, 'a server');
+      const { serving } = must(
+        servers.find(each => addressOf(each) === address),
+        'a server',
+      );
+      if (serving === null) return Promise.resolve({ kind: 'lost', why: 'it is down' });
+      const { sql } = serving;
       const next = () => new Promise(resolve => requests.set(link, resolve));
       const send = (body: Buffer) => {
         this.reports += body.toString().split('"identity"').length - 1;

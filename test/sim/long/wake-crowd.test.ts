@@ -7,6 +7,7 @@ import { Wake } from '../../../src/replica/lifecycle/wake.ts';
 import { clientWakesMax } from '../../../src/replica/limits.ts';
 import { createTable } from '../clusters/clients.ts';
 import { type ColdSites, servingAt } from '../clusters/cold-sites.ts';
+import { ProbingProxy } from '../clusters/probing-proxy.ts';
 import type { Serving } from '../clusters/server.ts';
 import { answersEarly, logInAndWrite, withSites } from '../clusters/wakes.ts';
 import { applyPatches, misreport } from '../patch.ts';
@@ -65,6 +66,35 @@ test('N9: a crowd of cold tenants waits, and gets no error', { tags: 'shard3' },
     onTestFinished(applyPatches([endsAtOnce]));
     expect(await crowd()).toContain('OBS_TENANT_NOT_OPEN');
   }),
+);
+
+test(
+  'a proxy wakes a tenant at its listed leader alone, or elsewhere if that is down',
+  { tags: 'shard3' },
+  () =>
+    withSites(async sites => {
+      const { a, scheduler } = sites;
+      await sites.pair();
+      await sites.populate(2);
+      const [first, second] = await sites.list(a);
+      const leader = a.servers.find(({ clusterAddress }) => clusterAddress === first.placement?.leader);
+      const wakersOf = async ({ name, incarnation }) => {
+        const proxy = new ProbingProxy(sites, { [name]: incarnation }, leader);
+        const wakers = new Set();
+        const isServed = () => {
+          for (const server of sites.servers)
+            if (server.serving?.parts.registry.replica(name).wake?.demand === 'client')
+              wakers.add(server.name);
+          return proxy.watches[0].routing.primary?.answersWrites === true;
+        };
+        expect(await scheduler.until(isServed, 10_000)).toBe(true);
+        proxy.stop();
+        return [...wakers];
+      };
+      expect(await wakersOf(first)).toEqual([leader.name]);
+      leader.kill();
+      expect(await wakersOf(second)).not.toEqual([]);
+    }),
 );
 
 test('a proxy sees a tenant as waking until its restart check has ended', { tags: 'shard3' }, () =>
