@@ -1,12 +1,14 @@
 /** The scheduler's rows in the sys tenant. Every method resolves when its change is committed. */
 import { type JobHistoryFilter, type JobRun, jobKinds } from '../../api/cluster/job-types.ts';
 import type { SysSession } from '../../sys/sys-session.ts';
+import { historySweepMs, routineRunKeepMs } from './limits.ts';
 import type { Changes, JobRow } from './schedule-core.ts';
 
 export class JobStore {
   readonly #session: SysSession;
   /** The number of runs in the history. After a failed write, `load` counts them again. */
   #runs = 0;
+  #sweptAt = 0;
 
   constructor(session: SysSession) {
     this.#session = session;
@@ -57,6 +59,20 @@ export class JobStore {
         );
     });
     this.#runs += added.length - excess;
+    const now = added.at(-1)?.endTime ?? this.#sweptAt;
+    if (Math.abs(now - this.#sweptAt) >= historySweepMs * 1_000) await this.#sweep(now);
+  }
+
+  /** A small site would take years to reach `runsMax`, and its sys tenant would grow all that time. */
+  async #sweep(now: number): Promise<void> {
+    this.#sweptAt = now;
+    const old = `FROM __obs_schedule_run
+      WHERE run ->> 'endTime' < ? AND run ->> 'trigger' = 'schedule' AND run ->> 'state' <> 'failed'`;
+    const before = now - routineRunKeepMs * 1_000;
+    const [found] = await this.#session.query(`SELECT count(*) AS runs ${old}`, before);
+    const runs = Number(found?.['runs'] ?? 0);
+    if (runs > 0) await this.#session.transaction(({ run }) => run(`DELETE ${old}`, before));
+    this.#runs -= runs;
   }
 
   /** Finished runs, newest first. */

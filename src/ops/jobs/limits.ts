@@ -42,6 +42,9 @@ export const retryMsMax = 300_000;
  */
 export const historyRunsMin = 10_000;
 export const historyRunsPerTenant = 4;
+/** How long the history keeps a scheduled run that has not failed, and how often it looks for older ones. */
+export const routineRunKeepMs = 30 * 86_400_000;
+export const historySweepMs = 86_400_000;
 /** Jobs per page of a list, and characters per text of a run. A page must fit in one inter-server message. */
 export const jobsPerPage = 100;
 export const runTextLengthMax = 400;

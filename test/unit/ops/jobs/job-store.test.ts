@@ -1,13 +1,14 @@
 import Database from 'better-sqlite3';
 import { expect, onTestFinished, test } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
-import { type RunReport, skipped, succeeded } from '../../../../src/ops/jobs/assignment.ts';
+import { failed, type RunReport, skipped, succeeded } from '../../../../src/ops/jobs/assignment.ts';
 import { JobStore } from '../../../../src/ops/jobs/job-store.ts';
 import { ScheduleCore } from '../../../../src/ops/jobs/schedule-core.ts';
 import { cachedCalendars } from '../../../../src/platform/calendar.ts';
 import type { SysSession } from '../../../../src/sys/sys-session.ts';
 
-test('the history omits repeated skips, and keeps the newest runs however far apart their ids are', async () => {
+test('the history omits repeated skips and old routine runs, and keeps the newest runs however far apart their ids are', async () => {
   const database = new Database(':memory:');
   onTestFinished(() => void database.close());
   database.exec(`CREATE TABLE __obs_schedule (tenant_id, kind, row, PRIMARY KEY (tenant_id, kind));
@@ -39,4 +40,7 @@ test('the history omits repeated skips, and keeps the newest runs however far ap
   for (let count = 0; count < 4; count += 1) expect(await night(skipped('unchanged'))).toEqual([2, 1]);
   expect(await night(skipped('put off'))).toEqual([6, 2, 1]);
   expect(await night(succeeded(''))).toEqual([7, 6, 2]);
+  expect(await night(failed(new ObError('OBS_SERVER_CLOSING')))).toEqual([8, 7, 6]);
+  now = wallMicros(now + 30 * 86_400e6);
+  expect(await night(succeeded(''))).toEqual([9, 8]);
 });
