@@ -45,6 +45,7 @@ const featureReleases = {
   /** The site's TLS key can change, and the peer port serves proxies. */
   siteKeys: '0.4',
   markedWakes: '0.5',
+  coldDebts: '0.5',
 } as const;
 type Feature = keyof typeof featureReleases;
 

@@ -171,7 +171,25 @@ function awaySysAccess(parts: Parts): TenantAccess {
 export function peerDirectory(parts: Parts): PeerDirectory {
   const { registry } = parts;
   return {
-    want: name => registry.want(name, 'peer'),
+    want(name, { incarnation, mayWait }) {
+      const replica = registry.replica(name);
+      if (replica === undefined) return;
+      const isForOther =
+        incarnation !== null &&
+        incarnation !== replica.file.tenant.incarnation &&
+        incarnation !== parts.control.node.tenantNamed(name)?.incarnation;
+      if (isForOther && replica.cold !== undefined)
+        throw new ObError('OBS_PEER_INCARNATION', {
+          tenant: name,
+          theirs: '(hidden before login)',
+          ours: incarnation,
+        });
+      if (isForOther && replica.userTenant?.isWaking === false) return;
+      if (mayWait !== true) registry.want(name, 'peer');
+      // The standby may be back although its site's beat is not (Z13).
+      else if (replica.cold && parts.host.cold().standing(replica.id)?.entry.owes?.standby)
+        registry.want(name, 'owed');
+    },
     find(name) {
       const userTenant = registry.find(name);
       if (userTenant !== undefined) {

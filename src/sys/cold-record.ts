@@ -15,6 +15,16 @@ export interface ColdBackup {
   readonly purgeableFromScn?: Scn | null | undefined;
 }
 
+/** What a tenant that cooled during an outage must wake for when that outage ends (Z13). */
+export interface ColdDebts {
+  /** The primary cooled without its standby, which has no record with this token and may lack log. */
+  readonly standby?: true;
+  /** That site is the old primary, and has not acknowledged this site's failover. */
+  readonly fence?: true;
+  /** The archive has no marker of this cold period, and may lack log. */
+  readonly archive?: true;
+}
+
 /** What a leader states when it begins to cool its tenant. */
 export interface ColdIntent {
   readonly id: TenantId;
@@ -28,6 +38,8 @@ export interface ColdIntent {
   /** At a standby, a hash of the location in `archived`. */
   readonly standbyArchive?: string | undefined;
   readonly archived?: ColdBackup | undefined;
+  /** Absent if the standby and the archive have the whole log. */
+  readonly owes?: ColdDebts | undefined;
   /** The revision of the role row that the leader has judged. */
   readonly revision: number;
 }
@@ -94,7 +106,7 @@ export interface ColdContact {
   /** The runs of this site and of the other at that time. */
   readonly run: number;
   readonly peerRun: number;
-  /** All its servers mark a wake in the archive, which releases before 0.5.0 do not. */
+  /** All its servers mark a wake in the archive and know `ColdDebts`. Releases before 0.5.0 do neither. */
   readonly marksWakes?: boolean;
 }
 
@@ -140,11 +152,16 @@ export interface ColdClearance {
 }
 
 export function clearanceOf(record: ColdRecord, { run, contacts, checked = [] }: ColdSite): ColdClearance {
-  const { end, number, peer, isDoubted = false, isPending = false } = record;
-  const isConfirmed = !isDoubted && !isPending && peer !== null && contacts[peer]?.run === run;
+  const { end, number, peer, owes, isDoubted = false, isPending = false } = record;
+  const hasServed = !isDoubted && number > run;
+  // Without a marker it gets no notice of a claim. So once the archive is back, it looks before it writes.
+  if (hasServed && owes?.archive && record.isDue === true)
+    return { end, hasServed: false, confirmedBy: peer, isUnclaimed: true };
+  const isTrusted = !isDoubted && !isPending;
+  const isConfirmed = isTrusted && !owes?.standby && peer !== null && contacts[peer]?.run === run;
   const isChecked = checked.includes(record.archive ?? record.standbyArchive ?? '');
-  const isUnclaimed = isChecked && !isDoubted && !isPending && record.isUnlisted !== true;
-  return { end, hasServed: !isDoubted && number > run, confirmedBy: isConfirmed ? peer : null, isUnclaimed };
+  const isUnclaimed = isChecked && isTrusted && !owes?.archive && record.isUnlisted !== true;
+  return { end, hasServed, confirmedBy: isConfirmed ? peer : null, isUnclaimed };
 }
 
 /** What a leader learns if its tenant has ever been cold. */

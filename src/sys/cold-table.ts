@@ -234,8 +234,8 @@ export class ColdTable {
 
   /** Call once the removal is committed, so that no later beat lists the record. */
   #protectionOf({ record, row }: Stored): Pick<Thaw, 'standby' | 'lease'> {
-    const { peer: site, end, isPending } = record;
-    if (site === null || isPending === true) return {};
+    const { peer: site, end, isPending, owes } = record;
+    if (site === null || isPending === true || owes?.standby) return {};
     if (row.role !== 'PRIMARY') return { lease: this.leases.get(site)?.(row, record) ?? null };
     return { standby: { site, end, silentMs: this.#clock.now() - (this.#askedAt.get(site) ?? this.#since) } };
   }

@@ -162,6 +162,10 @@ export class ColdKeeper {
     const lacksMajority = ({ id }: ColdEntry): boolean =>
       speakerOf(topology, id) === null &&
       !(areLate && coldVoters(topology, id)?.includes(host.self) === true);
+    // After a restart, such a primary cannot open without its archive, and only its leader reports that.
+    const owesArchiveCheck = ({ role, owes, number }: ColdEntry): boolean =>
+      role === 'PRIMARY' && owes?.archive === true && number <= table.site.run;
+    await table.release(entries.filter(owesArchiveCheck));
     // Another site may take a tenant without a majority for dead, so it loses its clearance.
     await table.release(
       entries.filter(each => lacksMajority(each) || (each.isPending === true && each.isDue === true)),
@@ -171,12 +175,12 @@ export class ColdKeeper {
       each =>
         coldVoters(topology, each.id) === null || (each.isPending === true && isOlder(each, pendingMsMax)),
     );
-    // A tenant that is woken while its archive or its other site is away could not cool again.
-    const couldCool = (each: ColdEntry): boolean =>
+    // A wake during an outage could not check everything, and would need another when the outage ends.
+    const isReachable = (each: ColdEntry): boolean =>
       (each.peer === null || isHeard(table.site, each.peer, wall)) &&
       (table.archives[watermarkKeyOf(each) ?? '']?.problem ?? null) === null;
     const unaudited = resting
-      .filter(each => isOlder(each, auditAfterMs) && couldCool(each))
+      .filter(each => isOlder(each, auditAfterMs) && isReachable(each))
       .sort((one, other) => one.time - other.time);
     await table.flag([...unfit, ...unaudited.slice(0, 1)], { isDue: true });
     this.#reviewed = { at, servers };

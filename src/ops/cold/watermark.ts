@@ -126,7 +126,7 @@ export class ColdWatermark {
       .filter(
         ({ role, isPending, isDoubted }) => role === 'PRIMARY' && isPending !== true && isDoubted !== true,
       )
-      .map(({ number }) => number)
+      .flatMap(({ number, owes }) => (owes?.archive ? [] : number))
       .sort((one, other) => one - other);
   }
 
@@ -157,8 +157,17 @@ export class ColdWatermark {
       if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
     }
     await this.#publish(store, watermarkRoundMs * rounds);
-    if (now >= this.#roundAt) this.#roundAt = now + watermarkRoundMs;
+    if (now >= this.#roundAt) {
+      await this.wakeUnarchived(members);
+      this.#roundAt = now + watermarkRoundMs;
+    }
     this.#stepAt = now + (isCrowded ? crowdedPublishGapMs : publishGapMs);
+  }
+
+  /** A whole round has succeeded, so the tenants that cooled without this archive can use it (Z13). */
+  wakeUnarchived(members: readonly ColdEntry[]): Promise<void> {
+    const owing = members.filter(({ owes, isDue, isPending }) => owes?.archive && !isDue && !isPending);
+    return this.#options.table.flag(owing, { isDue: true });
   }
 
   /** This leadership has vouched for no tenant here, so it leaves the stored watermark as it is. */
@@ -181,7 +190,7 @@ export class ColdWatermark {
           members.some(({ archive, time }) => archive !== null && time < clock.wall() - margin)
         : (stored?.scn ?? 0) < this.#published.scn - margin;
     if (isLost) {
-      // An unmounted archive looks empty too, but nothing can repair it, and woken tenants could not cool.
+      // An unmounted archive looks empty too, but nothing can repair it.
       await mustBeMounted();
       await table.flag(members, { isDue: true });
     }

@@ -109,7 +109,7 @@ function whyUnchecked(tenant: TenantInfo, kind: JobKind, job: JobRecord, now: nu
   return `${isFirst ? 'it is cold' : 'it has not changed since its last check'}, and its turn comes every ${weeks} weeks`;
 }
 
-/** A tenant that is woken while its archive or its other site is away cannot cool until that returns. */
+/** A tenant that is woken while its archive or its other site is away must wake again when that returns. */
 function whyPutOff({ archive, followers, standby }: TenantInfo, kind: JobKind, now: number): string | null {
   if (archive?.fault === 'unavailable') return 'put off while the archive is unavailable';
   const silent = followers.find(({ connected }) => !connected);

@@ -119,8 +119,8 @@ export class ColdRoles {
   async inherit(plans: ReadonlyMap<TenantId, Inheritance>): Promise<string[]> {
     const { table, view, clock } = this.#options;
     const ids = [...plans.keys()].filter(id => view.entries.has(id));
-    const rows = await table.reprotect(ids, (row, { id, peer }) => {
-      const plan = plans.get(id);
+    const rows = await table.reprotect(ids, (row, { id, peer, owes }) => {
+      const plan = owes?.standby ? undefined : plans.get(id);
       const setting =
         plan?.standby.site === peer && isPrimaryAtRest(row) && inherited(protectionOf(row), plan);
       return setting ? withChange(row, { kind: 'set', setting }, clock.wall()) : null;
@@ -138,13 +138,13 @@ export class ColdRoles {
     return entry?.asks === 'decided' && entry.isLevel !== true;
   }
 
-  /** The cold standbys among the tenants with these names. */
+  /** The cold standbys among the tenants with these names. One whose archive may lack log needs a leader. */
   async standbys(names: ReadonlySet<string>): Promise<ColdStandby[]> {
     const { table, view, clock, random } = this.#options;
     if (names.size === 0) return [];
     const ids = [...view.entries.values()].flatMap(({ id, role }) => (role === 'STANDBY' ? id : []));
     return (await withLease(clock, () => table.standing(ids))).flatMap(({ record, row }) => {
-      if (!names.has(row.tenant) || this.#busy.has(record.id)) return [];
+      if (!names.has(row.tenant) || this.#busy.has(record.id) || record.owes !== undefined) return [];
       const terms = { id: random.uuid(), time: clock.wall(), cut: record.end, run: table.site.run };
       const request = requestOf(row, record.peer, terms);
       return request === null ? [] : { record, row, request };
@@ -298,7 +298,7 @@ export class ColdRoles {
     const offered = new Map<string, string>();
     const stored = await table.rewrite(ids, (row, record) => {
       const request = asked.get(record.token);
-      if (request === undefined || record.peer !== site) return null;
+      if (request === undefined || record.peer !== site || record.owes !== undefined) return null;
       const start = { epoch: request.epoch, site, cut: record.end };
       const next = given(row, request.oldEpoch, start, address);
       if (hasGiven(row, start)) tokens.add(record.token);

@@ -1,7 +1,8 @@
 /**
  * Cools the idle tenants that this server leads. A primary checks its replicas and its standby, stores a
  * pending record, closes them all, marks its archive, and confirms the record. The standby's leader does the
- * same at its site, where the beat confirms the record.
+ * same at its site, where the beat confirms the record. A standby or an archive that is away is left out, and
+ * the record says so.
  *
  * A request may wake the tenant at any point: its next leader removes the record, and the confirmation then
  * does nothing. Must never confirm unless the lease was held after the record was stored, and the log closed
@@ -17,7 +18,7 @@ import { isSurvivable } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type NodeId, type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
-import type { ColdBackup, ColdEntry, ColdIntent } from '../../sys/cold-record.ts';
+import type { ColdBackup, ColdDebts, ColdEntry, ColdIntent } from '../../sys/cold-record.ts';
 import type { TenantHost } from '../host.ts';
 import { destinationsOf } from '../sites/host-store.ts';
 import { lastChangeScn } from '../leader/log-suffix.ts';
@@ -25,6 +26,8 @@ import type { TenantLeader } from '../leader/tenant-leader.ts';
 import { tenantInfo } from '../tenant-info.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
+import { hasOldBlocks } from '../storage/cold-log.ts';
+import { debtsOf, oldPrimaryOf } from './debts.ts';
 import { whyWarm } from './eligibility.ts';
 import { FailureLog } from './failure-log.ts';
 import { changeSearchBytes, coolingsAtOnceMax } from './limits.ts';
@@ -47,6 +50,7 @@ export interface StandbyRequest {
   readonly end: LogPosition;
   readonly token: string | null;
   readonly archived?: ColdBackup | undefined;
+  readonly owes?: Pick<ColdDebts, 'archive'> | undefined;
 }
 
 export interface CoolerOptions {
@@ -56,6 +60,8 @@ export interface CoolerOptions {
   readonly coolAfterMs: number;
   /** The tenant's voters, or null if its placement or a server's release keeps it warm. */
   readonly votersOf: (id: TenantId) => readonly NodeId[] | null;
+  /** Whether all servers of this site know `ColdDebts`. */
+  readonly mayOwe: () => boolean;
   readonly propose: (intent: ColdIntent) => Promise<ColdEntry | null>;
   readonly settle: (entry: ColdEntry, outcome: 'confirm' | 'release') => Promise<unknown>;
   readonly askReplica: (node: NodeId, request: ReplicaRequest) => Promise<unknown>;
@@ -71,6 +77,7 @@ interface Attempt {
   readonly request: ReplicaRequest;
   readonly registered: readonly string[];
   readonly peer: string | null;
+  readonly owes: ColdDebts | undefined;
   readonly changeScn: Scn;
 }
 
@@ -130,14 +137,14 @@ export class Cooler {
   /** Returns the number of its record if it has become cold. Throws OBS_TENANT_NOT_LEADER. */
   async serveStandby(
     peer: string,
-    { name, incarnation, epoch, end, token, archived }: StandbyRequest,
+    { name, incarnation, epoch, end, token, archived, owes }: StandbyRequest,
   ): Promise<boolean | number> {
     const tenant = this.#options.registry.find(name);
     if (tenant?.record.incarnation !== incarnation) return false;
     const { row } = tenant.role.view();
     if (row.role !== 'STANDBY' || row.epoch !== epoch) return false;
     if (tenant.pull.session.connection?.peer.site !== peer) return false;
-    const attempt = await this.#prepare(tenant, end, peer);
+    const attempt = await this.#prepare(tenant, end, peer, owes);
     if (attempt === null || token === null) return attempt !== null;
     let number = 0;
     const isCold = await this.#cool(
@@ -159,13 +166,16 @@ export class Cooler {
     const { name, incarnation } = tenant.record;
     const [standby] = host.followers(incarnation);
     const { end } = tenant.log.state();
-    const attempt = await this.#prepare(tenant, end, standby?.site ?? null);
+    const peer = standby?.site ?? (await this.#absentPeerOf(tenant));
+    const owes = this.#debtsOf(tenant.lead(), peer);
+    const attempt = await this.#prepare(tenant, end, peer, owes);
     if (attempt?.leader.serves !== true) return false;
     const { epoch } = attempt.leader.role.view().row;
-    const archived = backupOf(attempt.leader);
+    const archived = owes?.archive ? undefined : backupOf(attempt.leader);
     let standbyTicket: Ticket | undefined;
     const coolStandby = async (token: string | null): Promise<boolean> => {
-      if (standby === undefined) return true;
+      if (peer === null || owes?.standby) return true;
+      if (standby === undefined) return false;
       if (standby.localTenant !== name) {
         tenant.staysWarm = 'its standby has another name';
         return false;
@@ -173,7 +183,7 @@ export class Cooler {
       const reply = await this.#attempt(
         tenant,
         'ask a standby to cool',
-        askStandby(standby.site, { name, incarnation, epoch, end, token, archived }),
+        askStandby(standby.site, { name, incarnation, epoch, end, token, archived, owes }),
       );
       if (reply === false)
         tenant.staysWarm =
@@ -196,8 +206,8 @@ export class Cooler {
         // The standby closes first, or its next login would wake this site again.
         before: () => coolStandby(token),
         after: async entry => {
-          if (location !== null && !(await this.#markArchive(tenant, entry, location, standbyTicket)))
-            return false;
+          const isMarked = location !== null && !owes?.archive;
+          if (isMarked && !(await this.#markArchive(tenant, entry, location, standbyTicket))) return false;
           await settle(entry, 'confirm');
           return true;
         },
@@ -205,13 +215,41 @@ export class Cooler {
     );
   }
 
+  /** The site that has a copy of the tenant, although it has not connected in this term. */
+  async #absentPeerOf(tenant: UserTenant): Promise<string | null> {
+    const [registered] = await this.#options.host.store.followers(tenant.record.id);
+    return registered?.site ?? oldPrimaryOf(tenant.role.view().row) ?? null;
+  }
+
+  #debtsOf({ role, archive: { dest, fault } }: TenantLeader, peer: string | null): ColdDebts | undefined {
+    const { host, view, mayOwe } = this.#options;
+    const { head } = view;
+    if (head === null || !mayOwe()) return undefined;
+    const archive =
+      dest?.enabled === true
+        ? { key: archiveKeyOf(dest.location), isUnavailable: fault === 'unavailable' }
+        : null;
+    return debtsOf({ row: role.view().row, peer, archive }, head, host.clock.wall());
+  }
+
   /** Null unless the tenant may cool, and all its replicas at this site are idle at `end`. */
-  async #prepare(tenant: UserTenant, end: LogPosition, peer: string | null): Promise<Attempt | null> {
+  async #prepare(
+    tenant: UserTenant,
+    end: LogPosition,
+    peer: string | null,
+    owes: ColdDebts | undefined,
+  ): Promise<Attempt | null> {
     const { id } = tenant.record;
     const request = { id, end, proposalId: tenant.log.state().proposalId };
-    const draft = { tenant, leader: tenant.lead(), request, peer, registered: [], changeScn: end.scn };
+    const draft = { tenant, leader: tenant.lead(), request, peer, owes, registered: [], changeScn: end.scn };
     if (this.#judge(draft) === null) return null;
     await tenant.replica.recycler.run();
+    const blockBytes = this.#options.registry.replica(id)?.file.blockBytes ?? 1;
+    // A server whose disk runs low can take such blocks only from an open log.
+    if (owes !== undefined && hasOldBlocks(tenant.log.state(), blockBytes)) {
+      tenant.staysWarm = 'it keeps whole log blocks for a standby or an archive that is away';
+      return null;
+    }
     const registered = (await this.#options.host.store.followers(id)).map(({ site }) => site);
     const attempt = { ...draft, registered, changeScn: await lastChangeScn(tenant.log, changeSearchBytes) };
     return this.#judge(attempt) !== null && (await this.#askReplicas(tenant, request)) ? attempt : null;
@@ -219,11 +257,11 @@ export class Cooler {
 
   /** The leader's status, or null if the tenant stays warm. */
   #judge(attempt: Attempt): TenantInfo | null {
-    const { tenant, leader, registered, peer, changeScn } = attempt;
+    const { tenant, leader, registered, peer, owes, changeScn } = attempt;
     tenant.staysWarm = this.#obstacleTo(attempt);
     if (tenant.staysWarm !== null) return null;
     const info = tenantInfo(this.#options.host, tenant);
-    tenant.staysWarm = whyWarm({ view: leader.role.view(), info, registered, peer });
+    tenant.staysWarm = whyWarm({ view: leader.role.view(), info, registered, peer, owes });
     if (tenant.staysWarm !== null) return null;
     return { ...info, changeScn, ...(!tenant.engine.state().mayHaveFamilies && { lacksFamilies: true }) };
   }
@@ -231,10 +269,10 @@ export class Cooler {
   /** The reasons to stay warm that the tenant's status does not show. */
   #obstacleTo(attempt: Attempt): string | null {
     const { host, view, votersOf, coolAfterMs } = this.#options;
-    const [{ tenant, peer }, { head }] = [attempt, view];
+    const [{ tenant, peer, owes }, { head }] = [attempt, view];
     if (coolAfterMs === 0) return 'its primary could become cold, but tenant.coolAfterMs is 0 at this site';
     if (head === null) return 'the root service does not respond';
-    if (peer !== null && !isHeard(head, peer, host.clock.wall()))
+    if (peer !== null && !owes?.standby && !isHeard(head, peer, host.clock.wall()))
       return 'the site of its other copy is not paired, does not respond, or runs a release before 0.4.0';
     const { members, learners, degraded, arbiter } = tenant.log.state().config;
     if (learners.length + degraded.length > 0 || arbiter !== null)
@@ -278,11 +316,18 @@ export class Cooler {
     { before, after }: Record<'before' | 'after', (entry: ColdEntry) => Promise<boolean>>,
   ): Promise<boolean> {
     const { host, registry, propose, settle } = this.#options;
-    const { tenant, leader, request, peer } = attempt;
+    const { tenant, leader, request, peer, owes } = attempt;
     const { id, end } = request;
     const info = this.#judge(attempt);
     if (info === null) return false;
-    const entry = await propose({ ...intent, id, end, peer, revision: leader.role.view().row.revision });
+    const entry = await propose({
+      ...intent,
+      id,
+      end,
+      peer,
+      owes,
+      revision: leader.role.view().row.revision,
+    });
     if (entry === null) {
       tenant.staysWarm = 'the root service has declined to record it as cold';
       return false;

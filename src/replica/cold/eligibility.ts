@@ -6,6 +6,8 @@ import { hasPendingWork } from '../../role/pending-work.ts';
 import { isSettledWith } from '../../role/protection/cold.ts';
 import { protectionOf } from '../../role/protection/record.ts';
 import type { RoleRow } from '../../role/row.ts';
+import type { ColdDebts } from '../../sys/cold-record.ts';
+import { archiveStep } from '../leader/archive-step.ts';
 
 export interface CoolingCase {
   readonly view: RoleView;
@@ -15,24 +17,35 @@ export interface CoolingCase {
   readonly registered: readonly string[];
   /** The one other site that cools with this one, or null. */
   readonly peer: string | null;
+  /** What the tenant may leave undone, because its other site or its archive is away. */
+  readonly owes?: ColdDebts | undefined;
 }
 
 /** Null if the tenant may cool. A reason names no tenant, so that `status` can count those that share it. */
-export function whyWarm({ view, info, registered, peer }: CoolingCase): string | null {
-  if (info.nextStep !== null || info.writesRefused !== null || info.settling)
+export function whyWarm({ view, info, registered, peer, owes = {} }: CoolingCase): string | null {
+  const isExpected = owes.archive && info.nextStep === archiveStep(info.name, 'unavailable');
+  if (
+    (info.nextStep !== null && !isExpected) ||
+    info.aheadSeconds !== undefined ||
+    info.writesRefused !== null ||
+    info.settling
+  )
     return 'it needs attention, or is still opening';
   if (info.group !== undefined) return 'it is in a group';
-  if (view.running !== null || !isAtRest(view.row))
+  if (view.running !== null || !isAtRest(owes.fence ? { ...view.row, unfenced: null } : view.row))
     return 'it has a recovery target, or work that is left from a role change';
+  if (owes.standby && !isSettledWith(protectionOf(view.row), null))
+    return 'its standby is away, and its protection mode or automatic failover depends on it';
   if (!isProtectionSettled(view.row, info, peer)) return 'its protection mode is not in force';
   if ([...registered, ...info.followers.map(({ site }) => site)].some(site => site !== peer))
     return 'it has several standbys, a cascaded one, or one that is away';
   if (info.role !== 'PRIMARY')
-    return follows(info, peer)
+    return follows(info, peer, owes)
       ? null
       : 'it is delayed, is not connected to its primary, or could not take over';
-  if (!isShipped(info, peer)) return 'its standby is not connected, or lacks log';
-  return isArchived(info) ? null : 'its archive is not running, or lacks log';
+  const isAlone = !info.followers.some(({ connected }) => connected);
+  if (!(owes.standby ? isAlone : isShipped(info, peer))) return 'its standby is not connected, or lacks log';
+  return owes.archive || isArchived(info) ? null : 'its archive is not running, or lacks log';
 }
 
 const isAtRest = (row: RoleRow): boolean =>
@@ -55,10 +68,10 @@ const isArchived = ({ logMode, archive, log }: TenantInfo): boolean =>
   logMode === 'NOARCHIVELOG' ||
   (archive?.state === 'DOING' && archive.fault === undefined && archive.archivedLsn === log.endLsn);
 
-const follows = ({ standby, followers }: TenantInfo, peer: string | null): boolean =>
+const follows = ({ standby, followers }: TenantInfo, peer: string | null, owes: ColdDebts): boolean =>
   peer !== null &&
   standby?.transport === 'network' &&
   standby.syncStatus === 'NORMAL' &&
   standby.applyDelayMs === 0 &&
-  standby.obstacle === undefined &&
+  (standby.obstacle === undefined || (owes.archive === true && standby.obstacle.kind === 'refused')) &&
   !followers.some(({ connected }) => connected);

@@ -6,6 +6,8 @@ export const coldPollMs = 500;
 export const coldCallMs = 5_000;
 /** A paired site counts as unreachable this long after its last beat. */
 export const beatSilenceMs = 5_000;
+/** Primaries cool without a site that has been silent this long. A restart takes less. */
+export const awayAfterMs = 30_000;
 /** A site whose release has no cold tenants logs each request, so it is asked this rarely. */
 export const beatRefusedMs = 60_000;
 /** The tokens that are kept for one paired site. */

@@ -35,6 +35,8 @@ export interface ColdStanding {
 }
 
 export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
+  // The restart check does not wait for the primary that this site has replaced.
+  if (entry.owes?.fence) return false;
   const { hasServed, confirmedBy } = clearanceOf(entry, head);
   return (
     entry.role === 'PRIMARY' && !entry.isOrdered && entry.peer !== null && !hasServed && confirmedBy === null
@@ -92,7 +94,7 @@ export function coldInfo(snapshot: TenantInfo, standing: ColdStanding, now: Wall
 
 /** The logs are equal, so the level is the mode. Maximum availability degrades only when the tenant wakes. */
 function protectionOf(last: TenantInfo, { entry, isHeard }: ColdStanding): { protection?: ProtectionInfo } {
-  if (entry.protection === undefined) return {};
+  if (entry.protection === undefined || entry.owes?.standby) return {};
   const setting = (entry.asks === 'decided' ? lowered : settingOf)(entry.protection);
   const { degraded = [] } = last.protection ?? {};
   const protection = { ...setting, level: setting.mode, degraded, waitedMs: 0, standby: null, problem: null };
@@ -123,9 +125,9 @@ const advanced = (from: Scn, { isPending }: ColdEntry, to = 0): Scn =>
 
 function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
   const { entry, head, isUnconfirmed } = standing;
-  const { peer, end } = entry;
+  const { peer, end, owes } = entry;
   const watermark = head.archives[watermarkKeyOf(entry) ?? ''];
-  const isCovered = watermark !== undefined && watermark.upTo >= entry.change;
+  const isCovered = watermark !== undefined && watermark.upTo >= entry.change && !owes?.archive;
   const problem = watermark?.problem ?? null;
   const follower = (site: string): TenantInfo['followers'][number] => ({
     address: entry.takenFrom ?? last.followers[0]?.address ?? '',
@@ -137,11 +139,12 @@ function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
     appliedScn: end.scn,
     ackedTime: head.contacts[site]?.time ?? null,
   });
+  const levelFollowers = peer === null || entry.isOrdered ? [] : [follower(peer)];
   return {
     ...last,
     syncScn: advanced(last.syncScn, entry, isUnconfirmed ? 0 : head.scn),
     standby: null,
-    followers: peer === null || entry.isOrdered ? [] : [follower(peer)],
+    followers: owes?.standby ? last.followers : levelFollowers,
     archive: last.archive && {
       ...last.archive,
       checkpointScn: advanced(last.archive.checkpointScn, entry, isCovered ? watermark.scn : 0),

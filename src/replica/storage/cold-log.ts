@@ -3,6 +3,7 @@
  * them. Releases before 0.5.0 left such blocks. A server looks at each replica once after its start, and
  * wakes one at a time.
  */
+import type { LogState } from '../../base/log-access.ts';
 import { blockIdOf } from '../../codec/block-header.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { ReplicaHost } from '../host.ts';
@@ -14,6 +15,10 @@ const wakeGapMs = 2_000;
 /** The replicas whose marks are parsed in one turn. */
 const inspectedMax = 500;
 
+/** The log has whole blocks below its checkpoint. */
+export const hasOldBlocks = ({ beginLsn, baseLsn }: LogState, blockBytes: number): boolean =>
+  blockIdOf(beginLsn, blockBytes) < blockIdOf(baseLsn, blockBytes);
+
 /** Call once the registry has found its replicas. Returns the function that stops it. */
 export function reclaimColdLog({ clock }: ReplicaHost, registry: TenantRegistry): () => void {
   const waiting = registry.replicas.flatMap(({ id, cold }) => (cold === undefined ? [] : { id, cold }));
@@ -24,8 +29,7 @@ export function reclaimColdLog({ clock }: ReplicaHost, registry: TenantRegistry)
       const replica = registry.replica(next.id);
       const log = replica?.cold === next.cold ? replica.snapshot?.log : undefined;
       if (replica === undefined || log === undefined) continue;
-      const { blockBytes } = replica.file;
-      if (blockIdOf(log.beginLsn, blockBytes) >= blockIdOf(log.baseLsn, blockBytes)) continue;
+      if (!hasOldBlocks(log, replica.file.blockBytes)) continue;
       registry.want(next.id, 'owed');
       break;
     }

@@ -65,6 +65,7 @@ const siteRequest = z.discriminatedUnion('kind', [
         purgeableFromScn: whole.transform(scn).nullish(),
       })
       .optional(),
+    owes: z.object({ archive: z.literal(true) }).optional(),
   }),
   handoverRequest,
 ]);
@@ -112,6 +113,7 @@ export class ColdComponents {
       ...options,
       view,
       votersOf,
+      mayOwe: () => allServersSupport(node.topology, 'coldDebts'),
       propose: intent => encrypted.ask(root, 'cold.propose', intent),
       settle: (entry, outcome) => encrypted.ask(root, `cold.${outcome}`, entry),
       askReplica: (to, request) => encrypted.ask(server(to), 'cold.replica', request),

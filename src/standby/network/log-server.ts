@@ -296,7 +296,7 @@ export class LogServer {
         address: 'this site',
         why: 'a credential from an invitation needs TLS, which servers of release 0.2.0 do not use for it',
       });
-    if (hello.mayWait !== true) this.#options.directory.want?.(hello.tenant);
+    this.#options.directory.want?.(hello.tenant, hello);
     // A missing tenant is reported before login, so that a standby can tell that its source was dropped.
     if (this.#options.directory.find(hello.tenant) === undefined) {
       throw new ObError('OBS_PEER_NO_SUCH_TENANT', { tenant: hello.tenant, address: 'this site' });

@@ -80,8 +80,14 @@ export interface PeerTenant {
 }
 
 export interface PeerDirectory {
-  /** Another site waits for the tenant. If it is dormant, it is opened and elects a leader. */
-  readonly want?: (tenant: string) => void;
+  /**
+   * Another site begins a login. A dormant tenant that it needs is opened and elects a leader. Throws
+   * OBS_PEER_INCARNATION if the login is meant for another tenant of that name, and this one is cold.
+   */
+  readonly want?: (
+    tenant: string,
+    login: { readonly incarnation: string | null; readonly mayWait?: boolean | undefined },
+  ) => void;
   /** Throws OBS_PEER_NOT_READY for a tenant that is here and not open. */
   find(tenant: string): PeerTenant | undefined;
   /**

@@ -6,6 +6,7 @@ import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { lsn } from '../../../src/base/scalars.ts';
 import { Vouching } from '../../../src/ops/cold/vouching.ts';
+import { ColdWatermark } from '../../../src/ops/cold/watermark.ts';
 import { ColdWatermarks } from '../../../src/ops/cold/watermarks.ts';
 import { ColdArchives } from '../../../src/ops/site/cold-archives.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
@@ -317,6 +318,45 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^L12/,
     seed: 21,
+    seedsMax,
+  },
+  {
+    mistake: 'a cold record omits that its standby was away',
+    patches: [
+      wrap(
+        ColdTable.prototype,
+        it => it.propose,
+        (real, intent) => real({ ...intent, owes: undefined }),
+      ),
+    ],
+    caughtBy: /^Z13: status/,
+    seed: 22,
+    seedsMax,
+  },
+  {
+    mistake: 'a failover accepts the marker of a later cold period',
+    patches: [
+      wrap(
+        ColdArchives.prototype,
+        it => it.isLevel,
+        (_real, _record, marker) => marker !== undefined,
+      ),
+    ],
+    caughtBy: /^Z13: a failover/,
+    seed: 22,
+    seedsMax,
+  },
+  {
+    mistake: 'the return of an archive wakes no tenant',
+    patches: [
+      wrap(
+        ColdWatermark.prototype,
+        it => it.wakeUnarchived,
+        async () => {},
+      ),
+    ],
+    caughtBy: /^Z13: an archive/,
+    seed: 23,
     seedsMax,
   },
 ];

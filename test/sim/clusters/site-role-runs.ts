@@ -12,6 +12,7 @@ import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';
 import { damagedPrimaries } from './damage-runs.ts';
 import { Violation } from './history.ts';
+import { coldWithoutArchive, coldWithoutSite } from './outage-runs.ts';
 import { absentStandby } from './recycling-runs.ts';
 import type { Site } from './server.ts';
 import { SiteRoles, unlessRefused } from './site-roles.ts';
@@ -503,6 +504,8 @@ const scripts = [
   passedCluster,
   ownAddress,
   absentStandby,
+  coldWithoutSite,
+  coldWithoutArchive,
 ];
 
 /** The first seeds run each script once on the fewest servers. Later ones give every second run a cluster. */

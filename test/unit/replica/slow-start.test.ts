@@ -160,7 +160,7 @@ test('a login, a probe, an operation and another site each open and hurry their 
   expect(() => sql.find('t2')).toThrow(expect.objectContaining({ code: 'OBS_SERVER_TENANT_CLOSED' }));
   expect(() => registry.get('t3')).toThrow(expect.objectContaining({ code: 'OBS_SERVER_TENANT_BUSY' }));
   replicas.want(firstId + 4);
-  peerDirectory({ registry }).want('t5');
+  peerDirectory({ registry }).want('t5', { incarnation: null });
   await Promise.all(['t2', 't3', 't4', 't5'].map(opened));
   await turn();
   expect([...hurried].map(String).sort()).toEqual(['t1', 't2', 't3', 't4', 't5']);

@@ -1,0 +1,41 @@
+/**
+ * Decides what an idle primary may leave undone when it cools during an outage. Pure. Must never allow a debt
+ * unless the root service will see that outage end (Z13).
+ */
+import type { WallMicros } from '../../base/scalars.ts';
+import type { RoleRow } from '../../role/row.ts';
+import type { ColdDebts, ColdHead } from '../../sys/cold-record.ts';
+import { awayAfterMs } from './limits.ts';
+
+export interface OutageCase {
+  readonly row: RoleRow;
+  readonly peer: string | null;
+  /** Null if the tenant is not archived. `key` names its watermark. */
+  readonly archive: { readonly key: string; readonly isUnavailable: boolean } | null;
+}
+
+/** The site that has yet to acknowledge this site's failover. */
+export function oldPrimaryOf({ unfenced, openings, certificate }: RoleRow): string | undefined {
+  if (unfenced?.site !== 'unknown') return unfenced?.site;
+  return openings.find(({ epoch }) => epoch === certificate?.oldEpoch)?.site;
+}
+
+export function debtsOf(
+  { row, peer, archive }: OutageCase,
+  head: ColdHead,
+  now: WallMicros,
+): ColdDebts | undefined {
+  const contact = head.contacts[peer ?? ''];
+  const isPeerAway = contact !== undefined && now - contact.time > awayAfterMs * 1_000;
+  // A root service that reaches the archive would wake the tenant again at once.
+  const isArchiveAway = archive?.isUnavailable === true && head.archives[archive.key]?.problem !== null;
+  // A standby of an earlier release would cool too, and take the archive for complete.
+  const isUnderstood = peer === null || isPeerAway || contact?.marksWakes === true;
+  const debts: ColdDebts = {
+    ...(isPeerAway && { standby: true }),
+    // Without an archive, only the tenant's own notices can stop an old primary that still runs.
+    ...(isPeerAway && archive?.isUnavailable === false && oldPrimaryOf(row) === peer && { fence: true }),
+    ...(isArchiveAway && isUnderstood && { archive: true }),
+  };
+  return Object.keys(debts).length === 0 ? undefined : debts;
+}
