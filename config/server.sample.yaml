@@ -165,6 +165,8 @@ archive:
   standbyLagTargetMs: 0
   # Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location. (inherit | new | all)
   inlineLog: "inherit"
+  # Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes. (true | false)
+  batchInDirectories: false
 
 # Background jobs. A schedule from obstandby jobs schedule overrides these defaults.
 jobs:

@@ -1,6 +1,6 @@
 /**
- * Decides whether small segments are stored inside their manifests at a location, which halves the billed
- * requests. Releases before 0.4.0 cannot read such a chain, and an archive does not know its readers. So the
+ * Decides whether small segments are stored inside their manifests at a location, which halves the
+ * writes. Releases before 0.4.0 cannot read such a chain, and an archive does not know its readers. So the
  * decision is made once, by configuration, and stored there for all servers and sites that share the
  * location.
  */
@@ -12,9 +12,9 @@ export type InlineLog = 'inherit' | 'new' | 'all';
 
 const decisions = new WeakMap<ObjectStore, Promise<boolean>>();
 
-/** Throws what the store throws. */
-export async function inlinesLog(store: ObjectStore, setting: InlineLog): Promise<boolean> {
-  if (store.traits?.isBilled !== true) return false;
+/** `setting` is null where it does not apply. Throws what the store throws. */
+export async function inlinesLog(store: ObjectStore, setting: InlineLog | null): Promise<boolean> {
+  if (setting === null) return false;
   const deciding = decisions.get(store) ?? decide(store, setting);
   decisions.set(store, deciding);
   // Only a conversion is final.

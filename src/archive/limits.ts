@@ -98,6 +98,8 @@ export const callAwaitedMs = 15_000;
 export const overloadedCollectMs = 5_000;
 /** An archiver goes quiet when its log has stood still for this long. */
 export const archiverQuietMs = 2_000;
+/** After a shorter pause than this, a quiet archiver continues from the head that it knows. */
+export const shortQuietMs = 30_000;
 /** Interval at which a watermark writer looks for notices and renews its watermark. */
 export const watermarkRoundMs = 10_000;
 /** The same after a failure. */

@@ -47,6 +47,7 @@ export interface TenantSettings {
   readonly archiveLagTargetMs: number;
   readonly archiveStandbyLagTargetMs?: number;
   readonly archiveInlineLog?: InlineLog;
+  readonly archiveBatchInDirectories?: boolean;
   readonly drainMs: number;
   readonly catchUpMs: number;
   readonly recoverMs: number;

@@ -1,9 +1,8 @@
 /**
  * What each operation on one small tenant may cost, at both sites together and with the work that follows it.
  */
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
-import { FileObjectStore } from '../../src/archive/file/object-store.ts';
 import { isBeacon } from '../../src/archive/watermark/beacon.ts';
 import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
 import { must } from '../../src/base/assert.ts';
@@ -64,7 +63,8 @@ const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
   flush: { rest: 0, idle: 0, commitEvery1s: 8.2, commitEvery10s: 8.5 },
   sysCommit: { rest: 0.25, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.06 },
   login: { rest: 0, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
-  archive: { rest: 0.4, idle: 0.05, commitEvery1s: 7, commitEvery10s: 29 },
+  archive: { rest: 0, idle: 0, commitEvery1s: 0.2, commitEvery10s: 1.5 },
+  watermark: { rest: 0.4, idle: 0.05, commitEvery1s: 0.21, commitEvery10s: 2.1 },
   call: { rest: 31, idle: 0.1, commitEvery1s: 0.1, commitEvery10s: 0.5 },
   timer: { rest: 93, idle: 1.5, commitEvery1s: 10.5, commitEvery10s: 42 },
 };
@@ -77,7 +77,7 @@ test('an ordinary day stays within its budgets', async () => {
       const details = day.details[load].filter(line => line.startsWith(kind)).join(', ');
       expect.soft(day.work[load][kind], `${kind} of ${load} (${details})`).toBeLessThanOrEqual(budget);
     }
-    const isCounted = day.work.rest[kind] + day.work.commitEvery1s[kind] > 0;
+    const isCounted = day.work.rest[kind] + day.work.commitEvery1s[kind] + day.work.commitEvery10s[kind] > 0;
     expect.soft(isCounted, `${kind} is counted`).toBe(kind !== 'login');
   }
 });
@@ -126,10 +126,8 @@ test('status names a tenant whose mode is pending after a failover', async () =>
 const tenantAt = (sites: MeasuredSites, server: Server) =>
   sites.call(server, 'tenant-show', { name }) as Promise<TenantInfo>;
 
-/** Runs `script` while a busy primary holds its log back from a billed archive. */
+/** Runs `script` while a busy primary holds its log back from its archive. */
 async function whileHoldingBack(script: (sites: MeasuredSites) => Promise<void>): Promise<void> {
-  Object.assign(FileObjectStore.prototype, { traits: { isBilled: true } });
-  onTestFinished(() => void Reflect.deleteProperty(FileObjectStore.prototype, 'traits'));
   const world = new MeasuredSites(async sites => {
     const { a, b, scheduler } = sites;
     await sites.adopt(name);
@@ -145,7 +143,7 @@ async function whileHoldingBack(script: (sites: MeasuredSites) => Promise<void>)
     await script(sites);
   });
   for (const { config } of [world.a, world.b])
-    Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog: 'new' });
+    Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog: 'new', batchInDirectories: true });
   await world.run();
 }
 

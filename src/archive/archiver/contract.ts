@@ -26,9 +26,10 @@ export interface ArchiverOptions extends ArchiveAccess {
   readonly binding: 'Optional' | 'Mandatory';
   readonly pieceSwitchIntervalMs: number;
   readonly lagTargetMs: number;
-  /** These two apply only to a store that bills its requests. */
+  /** These two apply only to a store that bills its requests, unless `batchInDirectories` is set. */
   readonly longLag?: LongLagTerms;
   readonly inlineLog?: InlineLog;
+  readonly batchInDirectories?: boolean;
   /** Starts a new round even if an open one could continue (ALTER SYSTEM ARCHIVELOG). */
   readonly newRound?: boolean;
   readonly idleMs?: number;

@@ -202,9 +202,9 @@ export class ArchiveCore {
 
   #onCommitted(end: LogPosition, now: ArchiverTime): void {
     this.#committed = end;
+    // A claim of an earlier release leaves no notice. After a short pause, the next manifest runs into it.
+    this.#headIsStale ||= this.#quiet.isLong(now.mono);
     this.#quiet.moved(now.mono);
-    // A claim of an earlier release leaves no notice.
-    this.#headIsStale ||= this.#quiet.isOn;
     const archived = this.#archivedEnd();
     if (this.#pendingSince === null && end.lsn > archived) this.#pendingSince = now.mono;
   }

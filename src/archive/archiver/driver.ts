@@ -123,9 +123,13 @@ export class Archiver {
     });
   }
 
+  get #savesRequests(): boolean {
+    return this.#meter !== null || this.#options.batchInDirectories === true;
+  }
+
   #createLongLag(): LongLag | null {
     const { longLag, lagTargetMs, watermark: writer, store, tenant, log, epoch, clock } = this.#options;
-    if (!longLag || longLag.ms <= lagTargetMs || writer === undefined || this.#meter === null) return null;
+    if (!longLag || longLag.ms <= lagTargetMs || writer === undefined || !this.#savesRequests) return null;
     return new LongLag({
       ...longLag,
       writer,
@@ -200,6 +204,13 @@ export class Archiver {
   flushBeforeSeal(withinMs: number): Promise<void> {
     const to = this.#options.log.state().end.lsn;
     return this.#wait(withinMs, token => ({ kind: 'flush', token, to, precedesSeal: true }));
+  }
+
+  /** Returns to the usual lag until the next batch. */
+  endLongLag(): void {
+    if (this.#longLag === null) return;
+    this.#longLag.end();
+    this.#step({ kind: 'wake' });
   }
 
   /** Inspects the whole archive and repairs it where possible. A later `flushTo` waits for that. */
@@ -369,10 +380,7 @@ export class Archiver {
         this.#answer(effect.token, effect.outcome);
         return;
       case 'stateChanged':
-        if (effect.state !== 'DOING' && this.#longLag !== null) {
-          this.#longLag.end();
-          this.#step({ kind: 'wake' });
-        }
+        if (effect.state !== 'DOING') this.endLongLag();
         this.#logState(effect.state, effect.comment);
         return;
       case 'fenced':
@@ -388,7 +396,7 @@ export class Archiver {
     const { store, tenant, recent, inlineLog = 'inherit' } = this.#options;
     const inherited = known ?? recent?.within(store, checkKeptMs) ?? null;
     if (!this.#formatIsChecked) {
-      this.#inlinesLog = await inlinesLog(this.#sharedStore, inlineLog);
+      this.#inlinesLog = await inlinesLog(this.#sharedStore, this.#savesRequests ? inlineLog : null);
       await (inherited === null ? ensureFormat : checkFormat)(store, tenant);
     }
     this.#formatIsChecked = true;

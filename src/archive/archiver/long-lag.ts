@@ -6,10 +6,10 @@
  */
 import type { Lsn, WallMicros } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { Periodic } from '../../platform/periodic.ts';
 import { confirmationMsMin, longLagPauseMs } from '../limits.ts';
 import { beaconEnd } from '../watermark/beacon.ts';
 import { QuietPeriod, type QuietPeriodOptions } from './quiet-period.ts';
+import { SharedChecks } from './shared-checks.ts';
 
 interface Standby {
   readonly connected: boolean;
@@ -43,7 +43,7 @@ function confirmations(standbys: readonly Standby[], end: number, lostBefore: nu
 
 export class LongLag {
   readonly #options: LongLagOptions;
-  readonly #checks: Periodic;
+  #endChecks: (() => void) | null = null;
   #beacon: QuietPeriod | null = null;
   #pausedUntil = Number.NEGATIVE_INFINITY;
   /** The confirming standbys and the end of the log, at the last check. */
@@ -55,9 +55,6 @@ export class LongLag {
 
   constructor(options: LongLagOptions) {
     this.#options = options;
-    this.#checks = new Periodic(options.clock, Math.max(confirmationMsMin, options.confirmMs), () =>
-      this.#check(),
-    );
   }
 
   /** The longer lag, while it is in force. */
@@ -67,7 +64,7 @@ export class LongLag {
 
   /** Call after each batch. Returns true if it has stored a beacon. Throws what the store throws. */
   async archived(from: number, to: number): Promise<boolean> {
-    const { clock, onExpelled } = this.#options;
+    const { clock, writer, confirmMs, onExpelled } = this.#options;
     this.#archived = to;
     if (this.#beacon !== null || clock.now() < this.#pausedUntil) return false;
     const standbys = this.#confirmations(from);
@@ -93,12 +90,14 @@ export class LongLag {
     if (this.#beacon !== beacon) return false;
     this.#standbys = standbys;
     this.#checkedEnd = to;
-    this.#checks.start();
+    const checks = SharedChecks.of(writer, clock, Math.max(confirmationMsMin, confirmMs));
+    this.#endChecks = checks.add(() => this.#check());
     return true;
   }
 
   end(): void {
-    this.#checks.stop();
+    this.#endChecks?.();
+    this.#endChecks = null;
     this.#beacon?.close();
     this.#beacon = null;
     this.#standbys = 0;

@@ -1,6 +1,6 @@
 /** Tracks for how long an archiver's log has stood still, and whether the archiver is quiet. Pure. */
 import { type MonoMs, monoMs } from '../../base/scalars.ts';
-import { slowQuietMs } from '../limits.ts';
+import { shortQuietMs, slowQuietMs } from '../limits.ts';
 import type { ArchiverSettings } from './language.ts';
 
 export class Quiescence {
@@ -34,6 +34,10 @@ export class Quiescence {
 
   get isOn(): boolean {
     return this.#isOn;
+  }
+
+  isLong(now: MonoMs): boolean {
+    return this.#isOn && now - this.#stillSince >= shortQuietMs;
   }
 
   get dueAt(): MonoMs | null {

@@ -164,6 +164,7 @@ export class Cooler {
   async #coolPrimary(tenant: UserTenant): Promise<boolean> {
     const { host, askStandby, settle } = this.#options;
     const { name, incarnation } = tenant.record;
+    if (tenant.archive.holdsLogBack) await tenant.archive.flushHeldLog();
     const [standby] = host.followers(incarnation);
     const { end } = tenant.log.state();
     const peer = standby?.site ?? (await this.#absentPeerOf(tenant));

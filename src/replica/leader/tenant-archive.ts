@@ -133,12 +133,23 @@ export class TenantArchive implements ArchiveFence {
     this.#archiver?.inspect();
   }
 
+  get holdsLogBack(): boolean {
+    return this.status()?.holdsLogBack === true;
+  }
+
+  /** Tries briefly to archive the whole log. A failure shows in the archiver's status. */
+  async flushHeldLog(): Promise<void> {
+    const archiver = this.#archiver;
+    if (archiver === null) return;
+    await unlessFailed(archiver.flushTo(this.#options.log.state().end.lsn, archiverStopMs));
+    archiver.endLongLag();
+  }
+
   /** Replaces the destination; the archiver of the old one is closed, its round stays as it is. */
   setDest(dest: StoredArchiveDest | null): Promise<void> {
     return this.#turns.run(async () => {
       // Otherwise log that was held back might never reach the old destination.
-      if (this.#archiver?.status().holdsLogBack === true)
-        await unlessFailed(this.#archiver.flushTo(this.#options.log.state().end.lsn, archiverStopMs));
+      if (this.holdsLogBack) await this.flushHeldLog();
       const wasRunning = this.#archiver !== null;
       if (wasRunning && (dest === null || dest.location !== this.#dest?.location || !dest.enabled))
         await this.#closeArchiver('stop');
@@ -407,6 +418,7 @@ export class TenantArchive implements ArchiveFence {
         standbys: () => host.followers(tenant.incarnation).filter(({ site }) => site !== host.siteId),
       },
       inlineLog: host.settings.archiveInlineLog ?? 'inherit',
+      batchInDirectories: host.settings.archiveBatchInDirectories ?? false,
       newRound,
       isOverloaded: () => host.load.wasSaturated,
       // At most half of the quota, so that an unreachable Optional archive never stops the primary.

@@ -59,10 +59,13 @@ cluster:
 archive:
   # Every tenant archives its log here and gets a base backup every day. Without it there are no backups.
   ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}
-  # These two save requests in S3. While a standby at another site has the log, the archive may lag by this much.
+  # While a standby at another site has the log, the archive may lag by this much, which saves requests.
+  # If both sites are destroyed together, the commits of that time are lost.
   standbyLagTargetMs: 60s
   # Store small batches of log with one request in a new location (new), or where another server does (inherit).
   inlineLog: ${settings.isFirstSite === true ? 'new' : 'inherit'}
+  # These two settings apply to a directory as they do to S3.
+  batchInDirectories: true
 jobs:
   # Any moment within this window can be restored. Older backups and log are deleted.
   retentionMs: ${scalar(keep)}

@@ -50,5 +50,6 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
   archiveLagTargetMs: config.archive.lagTargetMs,
   archiveStandbyLagTargetMs: config.archive.standbyLagTargetMs,
   archiveInlineLog: config.archive.inlineLog,
+  archiveBatchInDirectories: config.archive.batchInDirectories,
   restartFencing: config.role.restartFencing,
 });

@@ -295,6 +295,10 @@ export const configSchema = z.strictObject({
             'Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), ' +
             'empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location.',
         }),
+      batchInDirectories: z.boolean().default(false).register(notes, {
+        description:
+          'Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes.',
+      }),
     },
     'Log archiving.',
   ),

@@ -50,6 +50,7 @@ const sharedSettings = ({ sql, libsql, log, tenant, archive, jobs, role }: Serve
   'tenant.collation': tenant.collation ?? presence(null),
   'archive.lagTargetMs': archive.lagTargetMs,
   'archive.standbyLagTargetMs': archive.standbyLagTargetMs,
+  'archive.batchInDirectories': archive.batchInDirectories,
   'jobs.retentionMs': jobs.retentionMs,
   'jobs.restoreTests': jobs.restoreTests,
   'role.restartFencing': role.restartFencing,

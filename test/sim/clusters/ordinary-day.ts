@@ -10,6 +10,7 @@ import { NodeLinks } from '../../../src/rpc/node-links.ts';
 import { PeerChannel } from '../../../src/standby/network/peer-channel.ts';
 import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { settingsOfInit } from '../../support/temperature.ts';
 import { applyPatches, type Patch, wrap } from '../patch.ts';
 import { ColdSites } from './cold-sites.ts';
 
@@ -17,6 +18,7 @@ import { ColdSites } from './cold-sites.ts';
  * `entry` counts each log entry once, and `call` is a request between the servers of a site. `siteMessage`
  * leaves out the beats of the shared link, whose number does not depend on the tenants.
  * `scrub` has the worker requests of each server's rotation, which has a fixed pace.
+ * `watermark` has the archive requests of each server's watermark writer, whose pace is fixed too.
  */
 const workKinds = [
   'entry',
@@ -28,6 +30,7 @@ const workKinds = [
   'sysCommit',
   'login',
   'archive',
+  'watermark',
   'call',
   'timer',
 ] as const;
@@ -44,6 +47,8 @@ const tenants = 6;
 const coolAfterMs = 300_000;
 /** A multiple of the periods of the background work. */
 const windowMs = 30_000;
+/** A watermark writer's own objects, and its audit of one idle tenant a minute. */
+const writerRequest = /^\w+ watermarks\/|^list tenant-[^/]+\/$/;
 
 export class OrdinaryDay extends ColdSites {
   readonly work = {} as Record<DayLoad, Work>;
@@ -55,6 +60,8 @@ export class OrdinaryDay extends ColdSites {
 
   constructor() {
     super([3, 1], new SimRandom(1));
+    for (const { config } of this.servers)
+      Object.assign(config.archive, { ...settingsOfInit('warm').archive, standbyLagTargetMs: 60_000 });
   }
 
   override async run(): Promise<Record<string, number>> {
@@ -86,7 +93,8 @@ export class OrdinaryDay extends ColdSites {
       ['commitEvery10s', 10_000],
       ['commitEvery1s', 1_000],
     ] as const) {
-      await this.#commitEvery(periodMs, load === 'commitEvery10s' ? windowMs : 5_000);
+      // Each tenant archives once a minute. The first window has its second batch, when the restart is over.
+      await this.#commitEvery(periodMs, load === 'commitEvery10s' ? 110_000 : 5_000);
       await measure(load, windowMs / periodMs, () => this.#commitEvery(periodMs, windowMs));
     }
     await scheduler.sleep(70_000);
@@ -120,7 +128,12 @@ export class OrdinaryDay extends ColdSites {
     this.#seen = [];
     const costs = await this.scheduler.costs.during(run);
     for (const undo of undos) undo();
-    const names = [...this.#seen, ...costs.map(({ kind, what }) => `${kind} ${what.split(' ')[0]}`)];
+    const names = [
+      ...this.#seen,
+      ...costs.map(
+        ({ kind, what }) => `${writerRequest.test(what) ? 'watermark' : kind} ${what.split(' ')[0]}`,
+      ),
+    ];
     return new Map([...Map.groupBy(names, name => name)].map(([name, { length }]) => [name, length]));
   }
 

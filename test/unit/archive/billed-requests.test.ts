@@ -1,6 +1,6 @@
 /** Inline log and the longer lag, on a store that bills its requests, in virtual time. */
 import { readFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { ArchiverOptions } from '../../../src/archive/archiver/contract.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { ManifestChain } from '../../../src/archive/chain/manifest-chain.ts';
@@ -11,6 +11,7 @@ import {
   inlineBytesMax,
   manifestMilestone,
   oldManifestKeepMs,
+  shortQuietMs,
   watermarkRoundMs,
 } from '../../../src/archive/limits.ts';
 import { verifyArchive } from '../../../src/archive/verify.ts';
@@ -190,6 +191,51 @@ describe('inline log', () => {
   });
 });
 
+describe('a directory', () => {
+  function directoryServer() {
+    const server = billedServer();
+    server.store.traits.isBilled = false;
+    return server;
+  }
+
+  test.each([false, true])('follows the settings for S3 only with consent (%s)', async batchInDirectories => {
+    const { primary, versions } = directoryServer();
+    const { archiver, standbys, archive } = primary({ batchInDirectories });
+    standbys.push({ connected: true });
+    for (let turn = 0; turn < 3; turn += 1) await archive();
+    expect(archiver.status()).toMatchObject({ holdsLogBack: batchInDirectories, requestsPerMinute: null });
+    expect(versions().includes(2)).toBe(batchInDirectories);
+  });
+
+  test('takes at most 1.5 requests for a commit every 10 s, with merges and the work of the server', async () => {
+    const { world, store, primary } = directoryServer();
+    const all = Array.from({ length: 30 }, (_, at) =>
+      primary({ batchInDirectories: true, tenant: { ...tenant, incarnation: `t${at}` } }),
+    );
+    for (const { standbys } of all) standbys.push({ connected: true });
+    const rounds = 300;
+    for (let round = 0; round < rounds; round += 1) {
+      for (const { commit } of all) commit();
+      await world.time.run(10_000);
+    }
+    expect(store.requests / rounds / all.length).toBeLessThanOrEqual(1.5);
+  });
+
+  test.each([
+    [10_000, false],
+    [shortQuietMs + 1_000, true],
+  ])('after a pause of %i ms, a commit reloads the chain: %s', async (pauseMs, reloads) => {
+    const { world, store, primary } = directoryServer();
+    const { archive, commit } = primary();
+    await archive();
+    await world.time.run(pauseMs);
+    const get = vi.spyOn(store, 'get');
+    commit();
+    await world.time.run(1_000);
+    expect(get.mock.calls.some(([key]) => key === layout.head)).toBe(reloads);
+  });
+});
+
 describe('the longer lag', () => {
   async function holdingBack() {
     const server = billedServer();
@@ -275,7 +321,11 @@ describe('the longer lag', () => {
     const usual = { archive: { lagTargetMs: 1_000, requestsPerMinute: 30 } };
     const longer = { archive: { lagTargetMs: 60_000, holdsLogBack: true, requestsPerMinute: 1.25 } };
     expect(archiveCostText([usual, longer, longer, { archive: null }])).toBe(
-      '32.5 PUT and LIST requests a minute; lag target 1 s (1 tenant), 60 s while a standby has the log (2 tenants)',
+      '32.5 PUT and LIST requests a minute; lag target 1 s (1 tenant), 60 s while a standby has the log (2 tenants); if both sites are destroyed, the commits of that time are lost',
+    );
+    expect(archiveCostText([{ archive: { lagTargetMs: 1_000 } }])).toBe(null);
+    expect(archiveCostText([{ archive: { lagTargetMs: 60_000, holdsLogBack: true } }])).toBe(
+      'lag target 60 s while a standby has the log; if both sites are destroyed, the commits of that time are lost',
     );
   });
 });
