@@ -14,7 +14,7 @@ import type { ArchiveState } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchiveAccess } from './archive-format.ts';
 import { backupIds, chooseBackup, listBaseBackups, readBackupFile } from './backup/base-backup.ts';
-import { inlineRange, ownerOf, removableBelow } from './chain/chain-core.ts';
+import { type ChainHead, inlineRange, ownerOf, removableBelow } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listAll } from './store/listing.ts';
 import { manifestRaceMax } from './limits.ts';
@@ -168,7 +168,7 @@ async function retire(
         {
           kind: 'purged',
           below,
-          keys: [...keys, ...inlineCopies(state, below).map(number => layout.manifest(number))],
+          keys: [...keys, ...inlineCopies(head, below).map(number => layout.manifest(number))],
         },
       ],
     });
@@ -182,12 +182,13 @@ async function retire(
 }
 
 /** The manifests that hold purged log and are not about to be deleted. Retiring one removes only that log. */
-function inlineCopies({ segments, forked, number }: ArchiveState, below: Lsn): number[] {
+function inlineCopies(head: ChainHead, below: Lsn): number[] {
+  const { segments, forked, number } = head.state;
   const all = [...segments, ...forked];
   const copies = new Set<number>();
   for (const segment of all.filter(({ end }) => end.lsn <= below)) {
     const { first, last } = inlineRange([segment]) ?? { first: 1, last: 0 };
-    for (let at = Math.max(first, removableBelow(number)); at <= Math.min(last, number); at += 1)
+    for (let at = Math.max(first, removableBelow(head)); at <= Math.min(last, number); at += 1)
       copies.add(at);
   }
   for (const { end, inManifest = 0 } of all) if (end.lsn > below) copies.delete(inManifest);

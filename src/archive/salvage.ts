@@ -12,10 +12,11 @@ import { type Lsn, lsn, type Scn } from '../base/scalars.ts';
 import type { ArchiveState, Manifest, SegmentRecord } from '../codec/manifest.ts';
 import { listBaseBackups } from './backup/base-backup.ts';
 import { type ArchiveHead, stretchesOf } from './chain/archive-head.ts';
-import { type ChainHead, cutOff, headEpochOf, removableBelow } from './chain/chain-core.ts';
+import { type ChainHead, cutOff, headEpochOf, milestoneOf } from './chain/chain-core.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
 import { missingPieces, missingSegments, type TenantObjects } from './inspection.ts';
 import { TenantLayout } from './layout.ts';
+import { manifestMilestone } from './limits.ts';
 import { ArchiveReader, type ArchiveReaderOptions } from './restore-reader.ts';
 import { QuietMarkers } from './watermark/quiet-markers.ts';
 
@@ -163,7 +164,7 @@ async function presentSegments(
   if (missing.length === 0) return head.state.segments;
   const records = new Map<string, SegmentRecord>();
   const merges = new Map<string, readonly string[]>();
-  for await (const manifest of chain.readableAfter(removableBelow(head.state.number))) {
+  for await (const manifest of chain.readableAfter(milestoneOf(head.state.number) - manifestMilestone)) {
     for (const segment of [...(manifest.state?.segments ?? []), ...segmentsOf(manifest)])
       records.set(segment.key, segment);
     for (const record of manifest.records)

@@ -1,6 +1,6 @@
 /**
- * Audits an archive using only the store: folds the chain from its oldest full state, compares each later
- * full state, and reads every segment and base backup.
+ * Audits an archive using only the store: folds the chain from a full state before its oldest log, compares
+ * each later full state, and reads every segment and base backup.
  *
  * For a caller that has the log, this proves H1 to H4: an unbroken checksum chain, no gap within a round, no
  * write by an older epoch after a claim, and every referenced object present and unaltered. The archive may
@@ -17,6 +17,7 @@ import { type ArchiveHead, headOf } from './chain/archive-head.ts';
 import { auditBackups } from './backup/catalog.ts';
 import { applyManifest, type ChainHead } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
+import { manifestWalkMin } from './limits.ts';
 import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
 import { findSalvage, type Salvage } from './salvage.ts';
 import { SegmentShelf } from './segment-shelf.ts';
@@ -29,7 +30,7 @@ interface ArchiveHole {
 
 export interface ArchiveAudit {
   readonly head: ArchiveHead;
-  /** The number of manifests read. Older ones have been deleted. */
+  /** The number of manifests read. Older ones have been deleted, or describe only purged log. */
   readonly manifests: number;
   readonly segments: number;
   readonly logBytes: number;
@@ -85,10 +86,25 @@ async function auditChain(chain: ManifestChain): Promise<ChainAudit> {
   for (;;) {
     const newest = await chain.newest();
     const oldest = await chain.oldest(newest);
-    const audit = await foldFrom(chain, oldest, newest);
+    const first = await orDamage(() => firstOfRetainedLog(chain, oldest, newest));
+    // The fold reports the damage.
+    const audit = await foldFrom(chain, isObError(first) ? oldest : first, newest);
     // The audit is repeated if old manifests were deleted before it could read them.
     if (audit.problems.length === 0 || (await chain.oldest(await chain.newest())) === oldest) return audit;
   }
+}
+
+/** The newest full state that precedes all log of the archive. A short chain is cheaper to read whole. */
+async function firstOfRetainedLog(chain: ManifestChain, oldest: number, newest: number): Promise<number> {
+  if (newest - oldest < 2 * manifestWalkMin) return oldest;
+  const { segments, end } = (await chain.load()).state;
+  const begin = (segments[0]?.start ?? end)?.lsn ?? 0;
+  for (let number = newest; begin > 0 && number > oldest; ) {
+    const { state, fullAt } = (await chain.required(number)).manifest;
+    if (state !== null && (state.end?.lsn ?? 0) <= begin) return number;
+    number = Math.min(fullAt, number - 1);
+  }
+  return oldest;
 }
 
 async function foldFrom(chain: ManifestChain, oldest: number, newest: number): Promise<ChainAudit> {

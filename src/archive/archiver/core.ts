@@ -99,7 +99,7 @@ export class ArchiveCore {
   readonly #quiet: Quiescence;
   #compaction = new Compaction();
   #integrity = new Integrity();
-  readonly #oldObjects = new OldObjects();
+  #oldObjects = new OldObjects();
   readonly #waiters = new Waiters();
   #suspendBy: MonoMs | null = null;
   #sealAwaitedUntil = monoMs(0);
@@ -250,6 +250,7 @@ export class ArchiveCore {
         if (this.#failing?.canRead !== true || result.head.state.number !== this.#head?.state.number)
           this.#failing = null;
         this.#onLoaded(result.head);
+        this.#oldObjects.note(result.head, now);
         return;
       case 'inspected':
         this.#integrity.inspected(result.found, must(this.#head, 'a chain').state, now.mono);
@@ -346,6 +347,7 @@ export class ArchiveCore {
       this.#effects.push({ kind: 'putBack', from: known.state.number, to: head.state.number });
       this.#integrity = new Integrity();
       this.#compaction = new Compaction();
+      this.#oldObjects = new OldObjects();
       this.#held = null;
       this.#gapTo = null;
       this.#roundSeen = null;
@@ -648,7 +650,7 @@ export class ArchiveCore {
       this.#effects.push({ kind: 'merge', generation: this.#next(), merge, epoch: this.#settings.epoch });
       return;
     }
-    const removal = this.#oldObjects.plan(state, now);
+    const removal = this.#oldObjects.plan(head, now);
     if (removal.kind === 'objects') {
       this.#activity = { kind: 'delete', keys: removal.keys };
       this.#effects.push({ kind: 'deleteObjects', generation: this.#next(), keys: removal.keys });

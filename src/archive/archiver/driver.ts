@@ -354,9 +354,12 @@ export class Archiver {
         });
       case 'deleteManifests':
         return this.#work(effect.generation, async () => {
-          const { from, below } = effect.range;
-          const end = from === null ? below : Math.min(below, from + manifestDeletionsMax);
-          await this.#shelf.moveOut(effect.head.state, from ?? 1, end);
+          const { below } = effect.range;
+          const from = effect.range.from ?? (await this.#chain.firstLeft(below));
+          // A store that was put back may need these manifests again.
+          if (from < below && !(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };
+          const end = Math.min(below, from + manifestDeletionsMax);
+          await this.#shelf.moveOut(effect.head.state, from, end);
           return {
             kind: 'manifestsDeleted',
             next: await this.#chain.removeOld(from, below, manifestDeletionsMax),

@@ -7,9 +7,8 @@
  * time.
  */
 import { type MonoMs, monoMs } from '../../base/scalars.ts';
-import type { ArchiveState } from '../../codec/manifest.ts';
 import type { ArchiverTime, ManifestRange } from './language.ts';
-import { removableBelow } from '../chain/chain-core.ts';
+import { type ChainHead, removableBelow } from '../chain/chain-core.ts';
 import { deletionsMax, oldManifestKeepMs, retiredKeepMs } from '../limits.ts';
 
 export type Removal =
@@ -23,14 +22,21 @@ export class OldObjects {
   #next: number | null = null;
   #waiting: { readonly below: number; readonly dueAt: MonoMs } | null = null;
 
+  /** The wait counts from when the head was written, because a tenant may never be awake for all of it. */
+  note(head: ChainHead, now: ArchiverTime): void {
+    const below = removableBelow(head);
+    if (this.#waiting !== null || below <= (this.#next ?? 0)) return;
+    const ageMs = Math.max(0, now.wall - head.state.wall) / 1_000;
+    this.#waiting = { below, dueAt: monoMs(now.mono + Math.max(0, oldManifestKeepMs - ageMs)) };
+  }
+
   /** Decides what to delete next, according to the newest manifest. */
-  plan({ retired, number }: ArchiveState, now: ArchiverTime): Removal {
+  plan(head: ChainHead, now: ArchiverTime): Removal {
+    const { retired } = head.state;
     const oldest = now.wall - retiredKeepMs * 1_000;
     const keys = retired.filter(({ wall }) => wall <= oldest).map(({ key }) => key);
     if (keys.length > 0) return { kind: 'objects', keys: keys.slice(0, deletionsMax) };
-    const below = removableBelow(number);
-    if (this.#waiting === null && below > (this.#next ?? 0))
-      this.#waiting = { below, dueAt: monoMs(now.mono + oldManifestKeepMs) };
+    this.note(head, now);
     if (this.#waiting !== null && now.mono >= this.#waiting.dueAt)
       return { kind: 'manifests', range: { from: this.#next, below: this.#waiting.below } };
     const times: number[] = this.#waiting === null ? [] : [this.#waiting.dueAt];

@@ -19,7 +19,14 @@ import type {
   RoundRecord,
   SegmentRecord,
 } from '../../codec/manifest.ts';
-import { archiveEpochsMax, archiveRoundsMax, forkedSegmentsMax, manifestMilestone } from '../limits.ts';
+import {
+  archiveEpochsMax,
+  archiveRoundsMax,
+  forkedSegmentsMax,
+  manifestMilestone,
+  manifestWalkMax,
+  manifestWalkMin,
+} from '../limits.ts';
 
 /** The newest manifest seen, and the state of the chain up to it. */
 export interface ChainHead {
@@ -57,12 +64,18 @@ export type PieceRule = Pick<RoundRecord, 'startScn' | 'basePieceId' | 'pieceSwi
 export const pieceOf = (round: PieceRule, scn: number): number =>
   round.basePieceId + Math.max(0, Math.floor((scn - round.startScn) / round.pieceSwitchMicros));
 
+export const milestoneOf = (number: number): number => number - (number % manifestMilestone);
+
+/** The number of manifests from one full state to the next. */
+export const walkOf = ({ segments }: ArchiveState): number =>
+  Math.min(manifestWalkMax, Math.max(manifestWalkMin, segments.length >>> 3));
+
 /**
- * Manifests below this number may be removed once a manifest `number` is there: any newer head folds from a
- * full state that is at most `manifestWalkMax` older than its milestone. 0 when all must stay.
+ * Manifests below this milestone may be removed, because neither this head nor a newer one folds from them.
+ * An older full state stays too, for a salvage. 0 when all must stay.
  */
-export const removableBelow = (number: number): number =>
-  Math.max(0, number - (number % manifestMilestone) - manifestMilestone);
+export const removableBelow = ({ state, fullAt }: ChainHead): number =>
+  milestoneOf(Math.max(0, Math.min(fullAt, state.number - 2 * walkOf(state))));
 
 /** The manifests that were written with the log of these adjacent segments inside them. */
 export function inlineRange(segments: readonly SegmentRecord[]): { first: number; last: number } | null {

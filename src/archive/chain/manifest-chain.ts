@@ -27,7 +27,7 @@ import {
   splitManifest,
 } from '../../codec/manifest.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
-import { applyManifest, type ChainHead, emptyArchive } from './chain-core.ts';
+import { applyManifest, type ChainHead, emptyArchive, milestoneOf, walkOf } from './chain-core.ts';
 import type { TenantLayout } from '../layout.ts';
 import { manifestMilestone, manifestWalkMax, manifestWalkMin } from '../limits.ts';
 import { type ArchivedLog, sha256 } from '../segment-file.ts';
@@ -52,8 +52,6 @@ export interface ManifestLink {
 const parallelReads = 16;
 
 const hashOf = (stored: Uint8Array): string => sha256(splitManifest(stored).manifest);
-
-const milestoneOf = (number: number): number => number - (number % manifestMilestone);
 
 const orDamage = <Result>(work: Promise<Result>): Promise<Result | ObError> =>
   work.catch((error: unknown) => {
@@ -85,7 +83,8 @@ export class ManifestChain {
         return await this.#fold(newest);
       } catch (error) {
         // A reader so slow that what it folds is removed meanwhile begins anew.
-        if (!isObError(error) || error.kind !== 'corrupt' || !(await this.#isPassed(newest))) throw error;
+        if (!isObError(error) || error.kind !== 'corrupt') throw error;
+        if (!(await this.#exists(newest + manifestWalkMin)) && !(await this.#isPassed(newest))) throw error;
       }
     }
   }
@@ -195,8 +194,7 @@ export class ManifestChain {
       throw new ObError('OBS_ARCHIVE_DIVERGED', { dest: this.#store.name, lsn: first.cut.lsn });
     }
     const { state } = step;
-    const walk = Math.min(manifestWalkMax, Math.max(manifestWalkMin, state.segments.length >>> 3));
-    const isFull = head.fullAt === 0 || number - head.fullAt >= walk;
+    const isFull = head.fullAt === 0 || number - head.fullAt >= walkOf(state);
     const fullAt = isFull ? number : head.fullAt;
     const manifest = encodeManifest({ ...link, fullAt, state: isFull ? state : null });
     const bytes = inline === undefined ? manifest : Buffer.concat([manifest, inline]);
@@ -217,7 +215,7 @@ export class ManifestChain {
    */
   async removeOld(from: number | null, below: number, max: number): Promise<number> {
     assert(below % manifestMilestone === 0, 'whole stretches are removed');
-    const start = from ?? (await this.#firstLeft(below));
+    const start = from ?? (await this.firstLeft(below));
     const end = Math.min(below, start + max);
     for (let number = start; number < end; number += 1)
       if (number % manifestMilestone !== 0) await this.#store.delete(this.#layout.manifest(number));
@@ -237,11 +235,15 @@ export class ManifestChain {
     return Math.max(1, at);
   }
 
-  async #firstLeft(below: number): Promise<number> {
+  /** Where the removal of the manifests below this milestone continues. */
+  async firstLeft(below: number): Promise<number> {
     let at = below;
     // Highest are removed last.
     while (at > 0 && (await this.#exists(at - 1))) at -= manifestMilestone;
-    return at + 1;
+    if (at === below || (await this.#exists(at + 1))) return at + 1;
+    // A tenant may cool before a whole stretch is removed, so the next archiver must not begin it again.
+    const [left] = await this.#listAfter(at);
+    return Math.min(left ?? below, at + manifestMilestone - 1);
   }
 
   /** Reads more manifests at a time the further the chain has moved, or its hint says that it has. */

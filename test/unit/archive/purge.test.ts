@@ -116,6 +116,20 @@ test('purged log also goes from the manifests that contain it, merged or not', a
   expect(await world.audit()).toMatchObject({ problems: [], segments: 2 });
 });
 
+test('an audit skips the manifests of purged log, and reads all others', async () => {
+  const { world, write, take, purge } = await archived(1);
+  for (let turn = 0; turn < 200; turn += 1) await write();
+  const { minimum } = await take();
+  const { manifests: before } = await world.audit();
+  await purge(minimum.scn);
+  for (let turn = 0; turn < 70; turn += 1) await write();
+  const { problems, manifests, head } = await world.audit();
+  expect(problems).toEqual([]);
+  expect(head.manifestNumber - manifests).toBeGreaterThanOrEqual(128);
+  world.medium.objects.delete(new TenantLayout(tenant.incarnation).manifest(before));
+  expect((await world.audit()).problems).not.toEqual([]);
+});
+
 test('what no time of the window needs goes, later and by itself; each time of it can be restored at any moment', async () => {
   const { world, log, archiver, write, purge, first, second, third } = await archived(1);
   const windowStart = scn(second.minimum.scn + 1);

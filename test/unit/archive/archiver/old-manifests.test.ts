@@ -7,7 +7,7 @@ import { ensureFormat } from '../../../../src/archive/archive-format.ts';
 import type { ChainHead } from '../../../../src/archive/chain/chain-core.ts';
 import { EpochFence } from '../../../../src/archive/chain/epoch-fence.ts';
 import { TenantLayout } from '../../../../src/archive/layout.ts';
-import { manifestMilestone, oldManifestKeepMs } from '../../../../src/archive/limits.ts';
+import { manifestMilestone, manifestWalkMin, oldManifestKeepMs } from '../../../../src/archive/limits.ts';
 import { emptyChain, ManifestChain } from '../../../../src/archive/chain/manifest-chain.ts';
 import { openObjectStore } from '../../../../src/archive/store/open.ts';
 import { must } from '../../../../src/base/assert.ts';
@@ -96,6 +96,47 @@ test('an archiver removes manifests that no reader needs, a while after; the cha
   await world.time.run(2 * oldManifestKeepMs);
   expect(requests.requests).toBeLessThan(100);
   next.close();
+});
+
+/** A chain that has just become long enough to lose its first stretch. */
+function pastFirstMilestone(): ArchiveWorld {
+  const world = grown(5);
+  for (let number = manifestMilestone + 2 * manifestWalkMin + 1; number <= newest; number += 1)
+    world.medium.objects.delete(layout.manifest(number));
+  return world;
+}
+
+test('a tenant that is only ever awake for seconds removes its old manifests', async () => {
+  const world = pastFirstMilestone();
+  const log = new MemoryClog();
+  const store = world.store('archiver');
+  store.faults = { refused: 0, answerLost: 0, late: 0, latencyMsMax: 20 };
+  for (let wake = 0; wake < 8; wake += 1) {
+    await world.time.run(2 * oldManifestKeepMs);
+    const archiver = world.archiver(log, store);
+    archiver.start();
+    await world.time.until(archiver.flushTo(world.write(log, 1).lsn, 10_000));
+    await world.time.run(5_000);
+    archiver.close();
+  }
+  expect(manifestsOf(world)[0]).toBe(manifestMilestone);
+  expect((await world.audit()).problems).toEqual([]);
+  for (const at of [1, manifestMilestone - 2, manifestMilestone]) {
+    const late = chainOf(world, 'sleeper').append(must(heads[at], 'a head'), draftOf(world, [nothing]));
+    expect(await world.time.until(late)).toBe('lost');
+  }
+  expect(world.fatal).toBe(null);
+});
+
+test('an archive that is put back keeps the manifests that its older head needs', async () => {
+  const world = pastFirstMilestone();
+  const archiver = world.archiver(new MemoryClog(), world.store('archiver'));
+  archiver.start();
+  await world.time.run(5_000);
+  for (const number of manifestsOf(world).slice(100)) world.medium.objects.delete(layout.manifest(number));
+  await world.time.run(2 * oldManifestKeepMs);
+  archiver.close();
+  expect(manifestsOf(world).length).toBeGreaterThanOrEqual(100);
 });
 
 test('a writer that slept on a head whose next number was removed has not won that number', async () => {
