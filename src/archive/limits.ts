@@ -57,6 +57,8 @@ export const storeObjectBytesMax = 268_435_456;
 /** Concurrent calls in the media process of one mount, each on its own thread, and their total size. */
 export const mediaCallsMax = 32;
 export const mediaBytesMax = 134_217_728;
+/** A larger read or write goes to the thread pool, also on a local file system. */
+export const directBytesMax = 262_144;
 export const mediaProcessesMax = 8;
 export const mediaIdleMs = 60_000;
 /** How long log that contains only keep-alives may stay unarchived. */

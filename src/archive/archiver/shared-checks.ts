@@ -1,4 +1,4 @@
-/** Runs the periodic checks of all tenants at a destination from one timer, which stops while there are none. */
+/** Runs the periodic checks of all tenants at a destination from one timer, while there are any. */
 import type { Clock } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 

@@ -9,19 +9,16 @@
  * anyway, the directory listing is a second source: a name that is listed is never reported as missing. A
  * local file system needs none of this.
  */
-import { open, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises';
+import { open, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import { codeOf } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { absent } from './errno.ts';
+import { type FileCalls, isLocal, pooledCalls } from './file-calls.ts';
 
 const listingsMax = 16;
 /** Directory timestamps are coarse: a change this soon after another may leave them as they are. */
 const timestampTickMs = 50;
-/** Linux's `statfs` types of ext4, XFS, Btrfs, ZFS, F2FS and tmpfs. Any other may be remote. */
-const localTypes: ReadonlySet<number> = new Set([
-  0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0x01021994,
-]);
 
 interface Listing {
   /** The directory's identity and timestamps. */
@@ -41,14 +38,19 @@ export class FreshLookup {
   }
 
   /** The result of `access`, or undefined if the server lacks `path`. Throws if the client cannot tell. */
-  async find<T>(path: string, access: () => Promise<T>): Promise<T | undefined> {
+  async find<T>(
+    path: string,
+    access: () => Promise<T>,
+    calls: FileCalls = pooledCalls,
+  ): Promise<T | undefined> {
     // ESTALE: another client replaced or deleted the file after it was opened.
     const attempt = (): Promise<T | undefined> =>
       access()
         .catch((error: unknown) => (codeOf(error) === 'ESTALE' ? access() : Promise.reject(error)))
         .catch(absent);
     const found = await attempt();
-    if (found !== undefined || (await this.#isLocal())) return found;
+    // Objects are linked into place, so they are on the root's file system.
+    if (found !== undefined || (await isLocal(calls, this.#root))) return found;
     if (!(await this.#isListed(path))) return attempt();
     const revalidated = await attempt();
     if (revalidated !== undefined) return revalidated;
@@ -57,14 +59,6 @@ export class FreshLookup {
     this.#listings.delete(dirname(path));
     if (last !== undefined || !(await this.#isListed(path))) return last;
     throw hidden(path);
-  }
-
-  /**
-   * Checks on every call, because mounts may change. Objects are linked into place, so they are on the root's
-   * file system.
-   */
-  async #isLocal(): Promise<boolean> {
-    return localTypes.has((await statfs(this.#root).catch(absent))?.type ?? 0);
   }
 
   /** Revalidates each directory down to `path`, and looks for it in the last one. */

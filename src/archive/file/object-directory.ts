@@ -10,18 +10,7 @@
  *
  * Runs in a child process, where a hung call does not affect the server (`media.ts`).
  */
-import {
-  chmod,
-  type FileHandle,
-  link,
-  mkdir,
-  open,
-  readdir,
-  rename,
-  rmdir,
-  stat,
-  unlink,
-} from 'node:fs/promises';
+import { chmod, link, mkdir, readdir, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf, ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
@@ -31,6 +20,7 @@ import { sameBytes } from '../store/object-key.ts';
 import type { StoreAccess } from '../store/location.ts';
 import { mustBeApart } from './apart.ts';
 import { absent } from './errno.ts';
+import { callChooser, type FileCalls, type OpenFile, pooledCalls } from './file-calls.ts';
 import { FreshLookup } from './fresh-lookup.ts';
 
 const staging = '.staging';
@@ -45,6 +35,7 @@ export class ObjectDirectory {
   readonly #directory: string;
   readonly #knownDirectories = new Set<string>();
   readonly #lookup: FreshLookup;
+  readonly #chooseCalls: () => Promise<FileCalls>;
   readonly #givenMode: number | undefined;
   #inheritedMode: number | undefined;
 
@@ -52,6 +43,7 @@ export class ObjectDirectory {
     this.#givenMode = mode;
     this.#directory = directory;
     this.#lookup = new FreshLookup(directory);
+    this.#chooseCalls = callChooser(directory);
     this.name = `file://${directory}`;
   }
 
@@ -104,19 +96,21 @@ export class ObjectDirectory {
     await this.#sweepStaging();
   }
 
-  get(key: string): Promise<Uint8Array | undefined> {
+  async get(key: string): Promise<Uint8Array | undefined> {
     const path = this.path(key);
-    return this.#lookup.find(path, () => readWhole(path, storeObjectBytesMax));
+    const calls = await this.#chooseCalls();
+    return this.#lookup.find(path, () => readWhole(path, storeObjectBytesMax, calls), calls);
   }
 
-  getRange(key: string, start: number, length: number): Promise<Uint8Array | undefined> {
+  async getRange(key: string, start: number, length: number): Promise<Uint8Array | undefined> {
     const path = this.path(key);
-    return this.#lookup.find(path, () => readPart(path, start, length));
+    const calls = await this.#chooseCalls();
+    return this.#lookup.find(path, () => readPart(path, start, length, calls), calls);
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<'created' | 'exists'> {
     const path = this.path(key);
-    const outcome = await this.#place(path, bytes, draft => outcomeOfLink(link(draft, path)));
+    const outcome = await this.#place(path, bytes, (draft, calls) => outcomeOfLink(calls.link(draft, path)));
     if (outcome === 'created') return outcome;
     const there = await this.get(key);
     if (there === undefined || !sameBytes(there, bytes)) return 'exists';
@@ -127,8 +121,8 @@ export class ObjectDirectory {
 
   async put(key: string, bytes: Uint8Array): Promise<void> {
     const path = this.path(key);
-    await this.#place(path, bytes, async draft => {
-      await rename(draft, path);
+    await this.#place(path, bytes, async (draft, calls) => {
+      await calls.rename(draft, path);
       return 'created';
     });
   }
@@ -160,22 +154,23 @@ export class ObjectDirectory {
   async #place(
     path: string,
     bytes: Uint8Array,
-    publish: (draft: string) => Promise<'created' | 'exists'>,
+    publish: (draft: string, calls: FileCalls) => Promise<'created' | 'exists'>,
   ): Promise<'created' | 'exists'> {
     const folder = join(this.#directory, staging);
-    await this.#requireDirectory(folder);
+    const calls = await this.#chooseCalls();
+    await this.#requireDirectory(folder, calls);
     await this.#makeDirectory(dirname(path));
     const draft = join(folder, nodeRandom.uuid());
     try {
-      await writeFlushed(draft, bytes, await this.#mode());
-      const outcome = await publish(draft);
-      await flushDirectory(dirname(path));
+      await writeFlushed(draft, bytes, await this.#mode(), calls);
+      const outcome = await publish(draft, calls);
+      await flushDirectory(dirname(path), calls);
       return outcome;
     } catch (error) {
       this.#knownDirectories.clear();
       throw error;
     } finally {
-      await removeFile(draft);
+      await removeFile(draft, calls);
     }
   }
 
@@ -184,8 +179,8 @@ export class ObjectDirectory {
    * itself is the archive, an empty directory is left of it: so writes ask for the staging directory, which
    * only the first preflight makes.
    */
-  async #requireDirectory(directory: string): Promise<void> {
-    const found = await this.#lookup.find(directory, () => stat(directory));
+  async #requireDirectory(directory: string, calls: FileCalls = pooledCalls): Promise<void> {
+    const found = await this.#lookup.find(directory, () => calls.stat(directory), calls);
     if (found?.isDirectory() !== true) throw new ObError('OBS_ARCHIVE_NO_DESTINATION', { dest: this.name });
   }
 
@@ -283,8 +278,8 @@ const outcomeOfLink = async (linked: Promise<void>): Promise<'created' | 'exists
   }
 };
 
-const removeFile = async (path: string): Promise<void> => {
-  await unlink(path).catch(absent);
+const removeFile = async (path: string, calls: FileCalls = pooledCalls): Promise<void> => {
+  await calls.unlink(path).catch(absent);
 };
 
 async function removeEmpty(directory: string): Promise<void> {
@@ -293,8 +288,13 @@ async function removeEmpty(directory: string): Promise<void> {
   if ((await readdir(directory)).length === 0) await rmdir(directory);
 }
 
-async function writeFlushed(path: string, bytes: Uint8Array, directoryMode: number): Promise<void> {
-  const file = await open(path, 'wx', directoryMode & 0o666);
+async function writeFlushed(
+  path: string,
+  bytes: Uint8Array,
+  directoryMode: number,
+  calls: FileCalls = pooledCalls,
+): Promise<void> {
+  const file = await calls.open(path, 'wx', directoryMode & 0o666);
   try {
     // Not `writeFile`, which goes to the thread pool for every 512 KiB.
     for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done)).bytesWritten;
@@ -304,8 +304,8 @@ async function writeFlushed(path: string, bytes: Uint8Array, directoryMode: numb
   }
 }
 
-async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>): Promise<T> {
-  const file = await open(path, 'r');
+async function withFile<T>(path: string, calls: FileCalls, use: (file: OpenFile) => Promise<T>): Promise<T> {
+  const file = await calls.open(path, 'r');
   try {
     return await use(file);
   } finally {
@@ -313,22 +313,23 @@ async function withFile<T>(path: string, use: (file: FileHandle) => Promise<T>):
   }
 }
 
-const flushDirectory = (path: string): Promise<void> => withFile(path, directory => directory.sync());
+const flushDirectory = (path: string, calls: FileCalls = pooledCalls): Promise<void> =>
+  withFile(path, calls, directory => directory.sync());
 
-const readWhole = (path: string, bytesMax: number): Promise<Uint8Array> =>
-  withFile(path, async file => {
+const readWhole = (path: string, bytesMax: number, calls: FileCalls = pooledCalls): Promise<Uint8Array> =>
+  withFile(path, calls, async file => {
     const { size } = await file.stat();
     if (size > bytesMax) throw new Error(`${path} has ${size} bytes, more than ${bytesMax}`);
     return readAt(file, 0, size);
   });
 
-const readPart = (path: string, start: number, length: number): Promise<Uint8Array> =>
-  withFile(path, async file => {
+const readPart = (path: string, start: number, length: number, calls: FileCalls): Promise<Uint8Array> =>
+  withFile(path, calls, async file => {
     const { size } = await file.stat();
     return readAt(file, start, Math.max(0, Math.min(length, size - start)));
   });
 
-async function readAt(file: FileHandle, start: number, length: number): Promise<Uint8Array> {
+async function readAt(file: OpenFile, start: number, length: number): Promise<Uint8Array> {
   const bytes = new Uint8Array(length);
   let done = 0;
   while (done < length) {

@@ -2,10 +2,13 @@
  * A call to a dead NFS mount never returns, and no signal but the last ends who waits in it. Here it is the
  * opening of a pipe that nobody writes to, which holds its thread in the same way.
  */
+import { AsyncLocalStorage, createHook } from 'node:async_hooks';
 import { execFileSync } from 'node:child_process';
 import { closeSync, constants, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { isLocal, pooledCalls } from '../../../src/archive/file/file-calls.ts';
+import { ObjectDirectory } from '../../../src/archive/file/object-directory.ts';
 import { deepestMount } from '../../../src/archive/file/mount-point.ts';
 import { FileObjectStore } from '../../../src/archive/file/object-store.ts';
 import { logStreamId } from '../../../src/base/scalars.ts';
@@ -79,6 +82,41 @@ test('while a mount does not answer one call tries it and others are refused at 
     new Uint8Array([7]),
     new Uint8Array([7]),
   ]);
+});
+
+test('a call that hangs does not hold up the others', async () => {
+  const mount = temporaryDirectory();
+  const store = storeOn(mount, 60_000);
+  await until(() => store.preflight('begin'));
+  const release = hang(mount, ['hanging']);
+  const hanging = store.get('hanging');
+  await store.put('there', Uint8Array.of(7));
+  expect(await store.get('there')).toEqual(Uint8Array.of(7));
+  release();
+  await hanging;
+});
+
+test('on a local file system, a request uses the thread pool once, and once for each flush', async ({
+  skip,
+}) => {
+  const root = temporaryDirectory();
+  skip(!(await isLocal(pooledCalls, root)), 'the temporary directory may be remote');
+  const directory = new ObjectDirectory(root);
+  await directory.preflight('begin', false);
+  await directory.put('first', Uint8Array.of(1));
+  const handOffs = async (request: () => Promise<unknown>) => {
+    const inRequest = new AsyncLocalStorage();
+    let count = 0;
+    const init = (_: number, type: string) => {
+      if (/^FSREQ|CLOSEREQ/.test(type) && inRequest.getStore()) count += 1;
+    };
+    const hook = createHook({ init }).enable();
+    await inRequest.run(true, request).finally(() => hook.disable());
+    return count;
+  };
+  expect(await handOffs(() => directory.get('first'))).toBe(1);
+  expect(await handOffs(() => directory.getRange('second', 0, 1))).toBe(1);
+  expect(await handOffs(() => directory.putIfAbsent('second', Uint8Array.of(2)))).toBe(3);
 });
 
 test('a path is on the deepest mount above it', () => {
