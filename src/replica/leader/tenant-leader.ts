@@ -11,7 +11,7 @@ import type { ProtectionInfo } from '../../api/site/protection-types.ts';
 import { addressText } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
-import { type Lsn, type Scn, scn } from '../../base/scalars.ts';
+import { lsn, type Lsn, type Scn, scn } from '../../base/scalars.ts';
 import type { RoleView } from '../../role/core.ts';
 import { type ApplyBound, applyBoundOf, type Membership } from '../../role/group/membership.ts';
 import { isSynchronous } from '../../role/protection/record.ts';
@@ -104,7 +104,8 @@ export class TenantLeader extends LeaderServices implements Leadership {
         clock: host.clock,
         log,
         shipped: () => {
-          const archived = leader.archive.status()?.archivedLsn;
+          // An archive that holds log back stays behind, or each batch would make the followers poll.
+          const archived = leader.archive.holdsLogBack ? lsn(0) : leader.archive.status()?.archivedLsn;
           const acked = host.followers(record.incarnation).map(({ ackedLsn }) => ackedLsn);
           return archived === undefined ? acked : [archived, ...acked];
         },

@@ -93,8 +93,8 @@ export class OrdinaryDay extends ColdSites {
       ['commitEvery10s', 10_000],
       ['commitEvery1s', 1_000],
     ] as const) {
-      // Each tenant archives once a minute. The first window has its second batch, when the restart is over.
-      await this.#commitEvery(periodMs, load === 'commitEvery10s' ? 110_000 : 5_000);
+      // Each tenant archives once a minute. The first window must include that batch.
+      await this.#commitEvery(periodMs, load === 'commitEvery10s' ? 50_000 : 5_000);
       await measure(load, windowMs / periodMs, () => this.#commitEvery(periodMs, windowMs));
     }
     await scheduler.sleep(70_000);
