@@ -28,16 +28,17 @@ is_replaced() {
     [ "${state% *}" != "$1" ] && [ "${state#* }" = "$3" ]
 }
 
-pods=$(kube get pods --selector app.kubernetes.io/name=obstandby --output "jsonpath={range .items[*]}$ready,{.metadata.name}{'\n'}{end}")
+pods=$(kube get pods --selector app.kubernetes.io/name=obstandby --output "jsonpath={range .items[*]}$ready,$started,{.metadata.name}{'\n'}{end}")
 [ -n "$pods" ] || { echo "Namespace $namespace has no obstandby pods." >&2; exit 1; }
-# A pod that is not ready goes first, because the change may be what repairs it.
+# A pod that is not ready goes first, because the change may be what repairs it. Of those, one that has not
+# started goes first: the other two may still be the majority of most tenants.
 pods=$(echo "$pods" | LC_ALL=C sort)
 for entry in $pods; do
-  pod=${entry#*,}
+  pod=${entry##*,}
   old=$(kube get pod "$pod" --output 'jsonpath={.metadata.uid}')
   echo "Restarting $pod"
   retry evict
-  if [ "${entry%,*}" = True ]; then
+  if [ "${entry%%,*}" = True ]; then
     retry is_replaced "$old" "$ready" True
   else
     # It may need a majority to become ready, and so the repair of the next pod.
@@ -45,6 +46,6 @@ for entry in $pods; do
   fi
 done
 for entry in $pods; do
-  pod=${entry#*,}
+  pod=${entry##*,}
   retry is_replaced none "$ready" True
 done

@@ -41,7 +41,7 @@ test('restart.sh replaces all pods when none is ready, and none becomes ready wi
   // An evicted pod has a file, and is ready once two have one.
   const kubectl = `#!/bin/sh
     case "$*" in
-      *'get pods'*) printf 'False,obstandby-%s\\n' 0 1 2 ;;
+      *'get pods'*) printf 'False,%s,obstandby-%s\\n' true 0 true 1 false 2 ;;
       *eviction*) touch "$(basename "$(dirname "$5")")" ;;
       *Ready*) [ "$(ls | wc -l)" -ge 2 ] && echo 'new True' ;;
       *started*) [ -e "$5" ] && echo 'new true' ;;
@@ -50,7 +50,8 @@ test('restart.sh replaces all pods when none is ready, and none becomes ready wi
   writeFileSync(join(containers.volume('bin'), 'kubectl'), kubectl, { mode: 0o700 });
   const mounts = { [image.directory]: containers.volume('pods') };
   const script = ['sh', join(root, 'deploy/kubernetes/restart.sh'), 'rome'];
-  await succeeds(containers.run({ host: 'operator', mounts, environment: {} }, script));
+  const output = await succeeds(containers.run({ host: 'operator', mounts, environment: {} }, script));
+  expect(output).toMatch(/obstandby-2\n.*obstandby-0\n.*obstandby-1\n/);
   expect(readdirSync(containers.volume('pods'))).toEqual(['obstandby-0', 'obstandby-1', 'obstandby-2']);
 });
 
