@@ -159,6 +159,8 @@ columnstore:
 archive:
   # Every primary without a destination archives here and gets a first base backup: a directory or s3://bucket/prefix. Use the same value on all servers. obstandby archive default overrides it.
   location: null
+  # An archive key that invited servers and sites receive. A server that accepts an invitation stores the key here. To encrypt with it, name it as key_file in the location.
+  sharedKeyFile: null
   # Default target for the maximum archive lag. (10 … 7200000)
   lagTargetMs: 1000
   # If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. A destination with its own LAG_TARGET keeps that. (0 … 7200000)

@@ -6,7 +6,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { isObError, messageOf, ObError, reviveError } from '../base/errors.ts';
 import { checkedArchive, readConfig } from '../server/config/server-config.ts';
 import { usageError } from './exit-codes.ts';
@@ -35,6 +35,8 @@ const services = {
   observer: { unit: 'obstandby-observer', words: 'observer' },
 } as const;
 const user = 'obstandby';
+/** While a program joins, its log goes to the operator's terminal. */
+const quiet = { OBSTANDBY_LOG_LEVEL: 'warn', OBSTANDBY_OBSERVER_LOG_LEVEL: 'warn' };
 
 const thisMachine: Machine = {
   root: '/',
@@ -43,8 +45,8 @@ const thisMachine: Machine = {
   isAdministrator: process.getuid?.() === 0,
 };
 
-/** Throws OBS_CLI_SERVICE, and the errors of the command. */
-export function installService(output: Output, setUp: SetUp, machine: Machine = thisMachine): void {
+/** Returns the service's directory. Throws OBS_CLI_SERVICE, and the errors of the command. */
+export function installService(output: Output, setUp: SetUp, machine: Machine = thisMachine): string {
   const service = new Service(setUp.program, machine);
   const words = wordsOf(setUp);
   try {
@@ -52,7 +54,7 @@ export function installService(output: Output, setUp: SetUp, machine: Machine = 
     const exists = existsSync(service.config);
     if (exists) output.note(`${service.config} exists, so it counts instead of the options.`);
     if (!exists || setUp.command === 'join') service.runAsUser(words, setUp.invitation);
-    service.install();
+    service.install(output);
   } catch (error) {
     throw isObError(error) ? error : service.failure(messageOf(error), 'correct that', error);
   }
@@ -61,6 +63,7 @@ export function installService(output: Output, setUp: SetUp, machine: Machine = 
     { ok: true, unit, config },
     `The service ${unit} is running, and starts at boot. Its configuration is ${config}, and its log: journalctl --unit ${unit}`,
   );
+  return dirname(config);
 }
 
 function wordsOf({ command, options }: SetUp): string[] {
@@ -69,6 +72,7 @@ function wordsOf({ command, options }: SetUp): string[] {
     if (['systemd', 'json', 'exit', 'invitationFile'].includes(name)) return [];
     // The unit can write only its state directory, and the command runs there.
     if (name === 'config' || name === 'data') throw usageError(`specify only one of --systemd and ${flag}`);
+    if (name === 'caFile') return [`${flag}=${resolve(String(value))}`];
     return value === true ? [flag] : [`${flag}=${String(value)}`];
   });
   return [command, ...flags, '--json', ...(command === 'join' ? ['--exit'] : [])];
@@ -139,7 +143,7 @@ class Service {
     const line = ['setpriv', `--reuid=${user}`, `--regid=${user}`, '--init-groups', 'obstandby', ...words];
     const { status, stdout } = spawnSync('env', line, {
       cwd: dirname(this.config),
-      env: { PATH: this.#machine.searchPath, ...Object.fromEntries(awsVariables()) },
+      env: { PATH: this.#machine.searchPath, ...quiet, ...Object.fromEntries(awsVariables()) },
       input,
       stdio: ['pipe', 'pipe', 'inherit'],
       encoding: 'utf8',
@@ -154,10 +158,10 @@ class Service {
     );
   }
 
-  install(): void {
+  install(output: Output): void {
     const start = `/usr/bin/env obstandby ${services[this.#program].words} --config ${this.config}`;
     const lines = ['[Service]', 'ExecStart=', `ExecStart=${start}`];
-    if (this.#program === 'server') lines.push(...this.#archiveAccess());
+    if (this.#program === 'server') lines.push(...this.#archiveAccess(output));
     const header = '# Written by obstandby --systemd. Make local changes with: systemctl edit';
     write(this.#dropIn, `${header} ${this.unit}\n${lines.join('\n')}\n`);
     write(
@@ -169,10 +173,12 @@ class Service {
   }
 
   /** Stores the credentials of S3, and returns the unit's setting for a directory archive. */
-  #archiveAccess(): string[] {
+  #archiveAccess(output: Output): string[] {
     const file = join(this.#machine.root, 'etc/obstandby/environment');
     const variables = awsVariables().map(([name, value]) => `${name}=${quoted(value)}\n`);
     if (variables.length > 0 && !existsSync(file)) write(file, variables.join(''), 0o600);
+    if (variables.some(line => !readFileSync(file, 'utf8').includes(line)))
+      output.note(`${file} exists, so it counts instead of this command's AWS variables.`);
     const config = readConfig(this.config, { variables: {} });
     // A location in S3 could not be checked without its credentials.
     const store = config.archive.location?.startsWith('file:') === true ? checkedArchive(config) : null;

@@ -23,6 +23,11 @@ export async function startServer(options: StartOptions): Promise<RunningServer 
   return (await import('./compose.ts')).startServer(options);
 }
 
+/** Makes a new data directory a cluster of one server. Throws OBS_SERVER_DIRECTORY_*, OBS_CLUSTER_*. */
+export async function createCluster(config: StartOptions['config']): Promise<void> {
+  return (await import('./directory/one-server-cluster.ts')).createCluster(config);
+}
+
 /** The records of a file that obstandby wrote. Throws OBS_DUMP_UNREADABLE, OBS_DUMP_UNKNOWN_FORMAT. */
 export async function* dumpFile(
   path: string,

@@ -100,6 +100,7 @@ const refusal = (machine, invitation) =>
     () => 'joined',
     error => error.code,
   );
+const archiveKey = `${'5a'.repeat(32)}\n`;
 let ofB;
 let ofProxy;
 let proxyPort;
@@ -119,12 +120,18 @@ const untilWritable = user =>
 beforeAll(async () => {
   mkdirSync(a.home);
   writeFileSync(join(a.home, 'secret'), clusterSecret(true), { mode: 0o600 });
+  writeFileSync(join(a.home, 'key'), archiveKey);
   const port = await freePort();
   const cluster = { port, secretFile: 'secret' };
   const config = { clusterName: 'a', dataDirectory: 'data', sql: { port: 0 }, http: { port: 0 }, cluster };
   writeFileSync(
     a.configFile,
-    JSON.stringify({ ...config, peer: await relayedPeer(peer => peer), jobs: { retentionMs: '3d' } }),
+    JSON.stringify({
+      ...config,
+      peer: await relayedPeer(peer => peer),
+      jobs: { retentionMs: '3d' },
+      archive: { sharedKeyFile: 'key' },
+    }),
   );
   const next = a.launch(['server', '--config', a.configFile]);
   await next();
@@ -181,7 +188,8 @@ test('an empty machine becomes the standby site, and a second cannot use its inv
   expect(await b.join(ofB)).toMatchObject({ site: 'a', tenants: ['shop'] });
   await untilFollowing(b, 1);
   expect(await refusal(c, ofB)).toBe('OBS_INVITATION_USED');
-  expect(readdirSync(b.home).sort()).toEqual(['data', 'obstandby.yaml', 'sys.password']);
+  expect(readdirSync(b.home).sort()).toEqual(['archive.key', 'data', 'obstandby.yaml', 'sys.password']);
+  expect(readFileSync(join(b.home, 'archive.key'), 'utf8')).toBe(archiveKey);
   const events = await until(
     'the audit records',
     async () => JSON.stringify(await a.api.call('event-list', { module: 'AUDIT' })),
@@ -228,6 +236,7 @@ test('a server joins the cluster, also after it was killed on the way, and takes
   expect(await refusal(c, invitation)).toBe('OBS_INVITATION_USED');
   expect(await a2.join(invitation)).toMatchObject({ site: 'a', zone: 'zone2' });
   expect(readFileSync(a2.configFile, 'utf8')).toContain('retentionMs: 259200000');
+  expect(readFileSync(join(a2.home, 'archive.key'), 'utf8')).toBe(archiveKey);
   await a2.kill();
   await a2.join(invitation, 'ready');
   // Each change may move the root service, which interrupts the call.

@@ -13,6 +13,7 @@ import { durationMs } from '../options/times.ts';
 import { addArbiterOf } from './cluster-arbiter.ts';
 import { addBalance } from './cluster-balance.ts';
 import { addRecover } from './cluster-recover.ts';
+import { addReplicate } from './cluster-replicate.ts';
 
 const pollMs = 100;
 
@@ -85,6 +86,7 @@ export function addCluster(program: CliCommand): void {
   addArbiterOf(cluster);
   addRecover(cluster);
   addSet(cluster);
+  addReplicate(cluster);
   addBalance(cluster);
   addAcceptClock(cluster);
 

@@ -4,7 +4,12 @@ import { withOwnAddress } from '../../server/network/own-address.ts';
 import type { Diagnosis } from '../../server/doctor/checks.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { configDefaultText, configPath, processEnvironment } from '../options/program-options.ts';
+import {
+  configDefaultText,
+  configPath,
+  findServerConfig,
+  processEnvironment,
+} from '../options/program-options.ts';
 import { connectTarget } from '../options/target.ts';
 
 const exitGraceMs = 1_000;
@@ -32,7 +37,7 @@ export function addDoctor(program: CliCommand): void {
         '\n\nExamples:\n  obstandby doctor --production\n  obstandby doctor --config site-a.yaml --archive file:///mnt/archive/orders',
     )
     .run(async (output, options: DoctorOptions) => {
-      const path = configPath(options, 'server');
+      const path = findServerConfig(options) ?? configPath(options, 'server');
       const config = await withOwnAddress(readConfig(path, processEnvironment));
       const target = { data: config.dataDirectory };
       const { diagnose } = await import('../../server/doctor/checks.ts');

@@ -1,12 +1,12 @@
-/** `obstandby init`: writes one server's configuration and root@sys password. Must never overwrite a file. */
+/** `obstandby init`: writes one server's configuration and secrets. Must never overwrite a file. */
 import { randomBytes } from 'node:crypto';
 import { lstatSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { parseDuration } from '../../base/duration.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { type FirstSettings, firstConfigText } from '../../server/config/first-config.ts';
-import { checkedArchive, parseConfig } from '../../server/config/server-config.ts';
-import { publicLocation } from '../../server/entry.ts';
+import { archiveUri, checkedArchive, parseConfig } from '../../server/config/server-config.ts';
+import { clusterSecret, createCluster, publicLocation, readConfig } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
@@ -18,6 +18,8 @@ interface InitOptions {
   readonly archive?: string;
   readonly keep: string;
   readonly libsql?: boolean;
+  readonly cluster?: boolean;
+  readonly encrypt?: boolean;
   readonly systemd?: boolean;
   readonly host: string;
   readonly port: string;
@@ -26,6 +28,12 @@ interface InitOptions {
 export const defaultKeep = '14d';
 const passwordFile = 'sys.password';
 const passwordBytes = 24;
+export const clusterSecretFile = 'cluster.secret';
+export const archiveKeyFile = 'archive.key';
+const keyBytes = 32;
+
+const keyAdvice = (directory: string): string =>
+  `Keep a copy of ${join(directory, archiveKeyFile)} elsewhere. Without it nothing can be restored.`;
 
 export function addInit(program: CliCommand): void {
   program
@@ -37,6 +45,8 @@ export function addInit(program: CliCommand): void {
       '--archive <uri>',
       'where every tenant is archived and backed up: a directory or s3://bucket/prefix',
     )
+    .option('--encrypt', 'encrypt the archive with a new key, which invited servers and sites receive')
+    .option('--cluster', 'start as a cluster of one, which can invite servers; --host cannot change later')
     .option('--keep <duration>', 'how far back a tenant can be restored', defaultKeep)
     .option('--host <address>', 'address at which other sites and servers reach this machine', '127.0.0.1')
     .option('--port <port>', 'port for MySQL clients; the other ports keep their distance from it', '2881')
@@ -52,7 +62,8 @@ export function addInit(program: CliCommand): void {
       if (options.systemd !== true) return init(output, directory, options);
       if (directory !== '.') throw usageError('specify only one of a directory and --systemd');
       const { installService } = await import('../systemd-service.ts');
-      installService(output, { program: 'server', command: 'init', options });
+      const home = installService(output, { program: 'server', command: 'init', options });
+      if (options.encrypt === true) output.note(keyAdvice(home));
     });
 }
 
@@ -63,12 +74,12 @@ export function portsFrom(text: string): FirstSettings['ports'] {
   return { sql, peer: sql + 1, cluster: sql + 4, http: sql + 5, libsql: sql + 9 };
 }
 
-/** Returns the paths of the configuration and of the password, and the archive's location. */
+/** Returns the paths of the configuration, the password and any other secrets, and the archive's location. */
 export function writeFirstFiles(
   directory: string,
-  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'isFirstSite'>,
-): { readonly files: readonly [string, string]; readonly location: string | null } {
-  const { name, data, archive = null, keep, host } = options;
+  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'isFirstSite' | 'sharedKeyFile'>,
+): { readonly files: readonly [string, string, ...string[]]; readonly location: string | null } {
+  const { name, data, archive = null, keep, host, cluster = false, encrypt = false } = options;
   const ports = portsFrom(options.port);
   if (parseDuration(keep) === null) throw usageError('--keep must be a duration such as 14d');
   const text = firstConfigText({
@@ -80,11 +91,15 @@ export function writeFirstFiles(
         'obstandby'),
     dataDirectory: data === undefined ? 'data' : resolve(data),
     sysPasswordFile: passwordFile,
-    archive,
+    archive: encrypt
+      ? encryptedLocation(archiveUri(resolve(directory), archive), resolve(directory, archiveKeyFile))
+      : archive,
+    sharedKeyFile: encrypt ? archiveKeyFile : options.sharedKeyFile,
+    clusterSecretFile: cluster ? clusterSecretFile : undefined,
     keep,
     libsql: options.libsql === true,
     host,
-    routeTo: options.routeTo,
+    routeTo: cluster ? undefined : options.routeTo,
     isFirstSite: options.isFirstSite,
     ports,
   });
@@ -94,19 +109,38 @@ export function writeFirstFiles(
   if (store?.kind === 'file' && overlap(store.directory, parsed.dataDirectory))
     throw usageError('the archive and the data directory must not contain each other');
   const [config, password] = [join(directory, defaultFiles.server), join(directory, passwordFile)];
+  const secrets = new Map<string, string>();
+  if (cluster) secrets.set(join(directory, clusterSecretFile), `${clusterSecret(true)}\n`);
+  if (encrypt) secrets.set(join(directory, archiveKeyFile), `${randomBytes(keyBytes).toString('hex')}\n`);
   createAll(
     [directory, ...(store?.kind === 'file' ? [store.directory] : [])],
     new Map([
       [config, text],
       [password, `${randomBytes(passwordBytes).toString('base64url')}\n`],
+      ...secrets,
     ]),
   );
-  return { files: [config, password], location };
+  return { files: [config, password, ...secrets.keys()], location };
 }
 
-function init(output: Output, directory: string, options: InitOptions): void {
+/** The location with `key_file`, which only a URI can have. */
+function encryptedLocation(location: string | null, keyFile: string): string {
+  if (location === null) throw usageError('--encrypt requires --archive');
+  if (/[?&]key_file=/.test(location)) throw usageError('specify only one of --encrypt and key_file=');
+  const path = keyFile.split('/').map(encodeURIComponent).join('/');
+  return `${location}${location.includes('?') ? '&' : '?'}key_file=${path}`;
+}
+
+async function init(output: Output, directory: string, options: InitOptions): Promise<void> {
   const { files, location } = writeFirstFiles(directory, { ...options, isFirstSite: true });
   const [config, password] = files;
+  try {
+    if (options.cluster === true) await createCluster(readConfig(config));
+  } catch (error) {
+    for (const file of files) rmSync(file);
+    throw error;
+  }
+  if (options.encrypt === true) output.note(keyAdvice(directory));
   const isHere = resolve(directory) === process.cwd();
   const next = `${isHere ? '' : `cd ${shellWord(directory)} && `}obstandby server`;
   output.result(

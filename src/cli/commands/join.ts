@@ -15,7 +15,7 @@ import { countText } from '../../base/quantities.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
 import type { ServerConfig } from '../../server/config/schema.ts';
 import { checkedArchive } from '../../server/config/server-config.ts';
-import { readConfig } from '../../server/entry.ts';
+import { createCluster, readConfig } from '../../server/entry.ts';
 import type * as invited from '../../server/joining/invited.ts';
 import { readObserverConfig } from '../../server/observer/config.ts';
 import { proxyConfigText } from '../../server/proxy/entry.ts';
@@ -33,7 +33,7 @@ import {
 } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
 import type { Output } from '../output.ts';
-import { defaultKeep, portsFrom, writeFirstFiles } from './init.ts';
+import { archiveKeyFile, clusterSecretFile, defaultKeep, portsFrom, writeFirstFiles } from './init.ts';
 import { localSettings, runProxyCommand } from './proxy.ts';
 import { serve } from './server.ts';
 
@@ -91,16 +91,19 @@ export function addJoin(program: CliCommand): void {
       '--keep <duration>',
       `for a site: how far back a tenant can be restored (default: as at the inviting site, or ${defaultKeep})`,
     )
+    .option('--cluster', 'for a site: start as a cluster of one, which can invite servers')
     .option('--exit', 'stop when the machine has joined, for a supervisor to start the program')
     .option('--systemd', 'as root: join in /var/lib, and install and start a systemd service')
     .option('--json', 'print one line of JSON when ready, and one when joined')
     .description('Accept an invitation, and run the standby site, server, proxy or observer that it is for')
     .addHelpText(
       'after',
-      '\n--host, --port, --libsql, --ca-file, --data, --archive and --keep count only while there is no configuration.',
+      '\n--host, --port, --libsql, --ca-file, --data, --archive, --keep and --cluster count only while there is no configuration.',
     )
     .examples('join', 'join oslo --invitation-file oslo.invitation --port 3881')
-    .run(async (output, directory: string | undefined, options: JoinOptions) => {
+    .run(async (given, directory: string | undefined, options: JoinOptions) => {
+      // `--systemd` runs this with `--exit --json`, and its operator must still see the warnings.
+      const output = options.exit === true ? { ...given, note: console.error } : given;
       if (directory?.startsWith('obinv_') === true)
         throw usageError(
           'other users can read arguments; revoke this invitation, and pass the next in a file or on standard input',
@@ -115,7 +118,8 @@ export function addJoin(program: CliCommand): void {
         if (directory !== undefined) throw usageError('specify only one of a directory and --systemd');
         const { installService } = await import('../systemd-service.ts');
         const own = programOf(invitation.kind);
-        return installService(output, { program: own, command: 'join', options, invitation: text });
+        installService(output, { program: own, command: 'join', options, invitation: text });
+        return 0;
       }
       const found = directory === undefined ? existingConfig(options, invitation.kind) : undefined;
       const path =
@@ -164,6 +168,7 @@ async function joinAsSite(joining: Joining): Promise<number> {
       host: options.host ?? machine.host,
       routeTo: routeTo(joining),
       port: options.port ?? '2881',
+      sharedKeyFile: machine.inviterKeyFile === undefined ? undefined : archiveKeyFile,
     };
     written = writeFirstFiles(dirname(newFile), { ...options, ...own }).files;
   }
@@ -196,9 +201,9 @@ async function joinAsServer(joining: Joining): Promise<number> {
   const { output, options, invitation, steps, machine, path, newFile } = joining;
   if (newFile !== null) {
     const ports = portsFrom(options.port ?? '2881');
-    const secretFile = 'cluster.secret';
+    const secretFile = clusterSecretFile;
     const settings = await withRetries(joining, () =>
-      machine.fetchSecret(join(dirname(newFile), secretFile)),
+      machine.fetchSecrets(join(dirname(newFile), secretFile), resolve(dirname(newFile), archiveKeyFile)),
     );
     const dataDirectory = options.data === undefined ? 'data' : resolve(options.data);
     const own = { host: options.host ?? machine.host, ports, dataDirectory, secretFile };
@@ -212,7 +217,7 @@ async function joinAsServer(joining: Joining): Promise<number> {
   }
   const isMember = await machine.isMember(config);
   if (!isMember && newFile === null)
-    await withRetries(joining, () => machine.fetchSecret(secretFile, config));
+    await withRetries(joining, () => machine.fetchSecrets(secretFile, config.archive.sharedKeyFile, config));
   const address = advertise ?? addressText(config.cluster);
   let refusal: unknown = null;
   let isWaiting = true;
@@ -231,7 +236,7 @@ async function joinAsServer(joining: Joining): Promise<number> {
   if (!isMember) {
     output.result(
       { ok: true, joined: true, site: invitation.site, zone: config.zone },
-      `Joined ${invitation.site} in ${config.zone}. To place replicas here: obstandby tenant alter TENANT --locality LOCALITY`,
+      `Joined ${invitation.site} in ${config.zone}. Once there are three zones, give the tenants their replicas: obstandby cluster replicate`,
     );
   }
   return untilEnd(joining, server);
@@ -337,7 +342,7 @@ async function untilEnd(
 
 /** Removes the new files if their ports are in use, so the command can be repeated with another `--port`. */
 async function checkedConfig(
-  { output, steps, path }: Joining,
+  { output, options, invitation, steps, machine, path }: Joining,
   written: readonly string[],
 ): Promise<ServerConfig> {
   try {
@@ -345,9 +350,14 @@ async function checkedConfig(
     checkedArchive(config);
     if (written.length > 0) {
       await steps.checkPorts(config);
-      output.note(
-        `Wrote ${written.join(' and ')}. Later, obstandby server in that directory starts this server too.`,
-      );
+      if (invitation.kind === 'site' && options.cluster === true) await createCluster(config);
+      const [theirs, own] = [machine.inviterKeyFile, config.archive.sharedKeyFile];
+      if (theirs !== undefined && theirs !== own && !existsSync(theirs))
+        output.note(`Warning: this server cannot use the archive until ${theirs} is a link to ${own}.`);
+      if (options.exit !== true)
+        output.note(
+          `Wrote ${written.join(' and ')}. Later, obstandby server in that directory starts this server too.`,
+        );
     }
     return config;
   } catch (error) {

@@ -13,10 +13,11 @@ export interface FileOptions {
   readonly archive?: string;
   readonly keep?: string;
   readonly libsql?: boolean;
+  readonly cluster?: boolean;
   readonly caFile?: string;
 }
 
-const fileOptions = ['host', 'port', 'data', 'archive', 'keep', 'libsql', 'caFile'] as const;
+const fileOptions = ['host', 'port', 'data', 'archive', 'keep', 'libsql', 'cluster', 'caFile'] as const;
 
 /** The key that each option sets. */
 const keys: Readonly<Record<Kind, { readonly [Option in keyof FileOptions]?: string }>> = {

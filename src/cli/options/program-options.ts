@@ -45,6 +45,14 @@ export function findConfig({ config }: ProgramOptions, program: Program): string
   return process.env[required] || process.env[`${required}_FILE`] ? null : undefined;
 }
 
+/** As `findConfig`, for a command that talks to a server. The last resort is the one of `--systemd`. */
+export function findServerConfig(options: ProgramOptions): string | null | undefined {
+  const found = findConfig(options, 'server');
+  return found === undefined && existsSync('/etc/systemd/system/obstandby.service.d/installed.conf')
+    ? `/var/lib/obstandby/${defaultFiles.server}`
+    : found;
+}
+
 /** Null if the environment is the whole configuration. Throws OBS_CLI_USAGE. */
 export function configPath(options: ProgramOptions, program: Program): string | null {
   const path = findConfig(options, program);

@@ -15,7 +15,7 @@ import { readConfig } from '../../server/config/server-config.ts';
 import { readValue } from '../../server/config/variables.ts';
 import { readAuthorities } from '../../server/security/authorities.ts';
 import { usageError } from '../exit-codes.ts';
-import { findConfig } from './program-options.ts';
+import { findServerConfig } from './program-options.ts';
 
 export interface TargetOptions {
   readonly config?: string | undefined;
@@ -79,7 +79,7 @@ function localServer(options: TargetOptions, token: string | undefined): Target 
 }
 
 function dataDirectoryOf({ config }: TargetOptions): string {
-  const path = findConfig({ config }, 'server');
+  const path = findServerConfig({ config });
   if (path === undefined) throw new ObError('OBS_CLI_NO_SERVER');
   const { dataDirectory } = readConfig(path);
   // The variable may be left over from work with another server, which must not get this command.

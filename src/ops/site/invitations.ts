@@ -38,6 +38,8 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly advertise: () => string | null;
   /** `jobs.retentionMs`, which a new site copies. */
   readonly retentionMs: number;
+  /** `archive.sharedKeyFile`, which a new server or site copies. */
+  readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
   /** What a new server needs; null on a standalone server. */
   readonly cluster: {
     readonly secret: string;
@@ -155,7 +157,7 @@ export class Invitations implements InvitationOperations {
     if (request.kind !== 'check') return audited(() => this.#grant(user, request));
     const refusal = this.#refusal(this.#get(user), null);
     return refusal === null
-      ? { retentionMs: this.#options.ports.retentionMs }
+      ? { retentionMs: this.#options.ports.retentionMs, keyFile: this.#options.ports.sharedKey?.file }
       : audited(() => Promise.reject(refusal));
   }
 
@@ -183,14 +185,15 @@ export class Invitations implements InvitationOperations {
       await store.update(() => ({ observer: { address: request.address, secret: request.secret } }));
       return {};
     }
+    const archiveKey = ports.sharedKey && { file: ports.sharedKey.file, key: await ports.sharedKey.read() };
     if (request.kind === 'server') {
       if (request.address !== null) await operations.addServer(request.address, invitee, () => {});
-      return { secret: ports.cluster?.secret, settings: ports.cluster?.settings };
+      return { secret: ports.cluster?.secret, settings: ports.cluster?.settings, archiveKey };
     }
     const secret = store.state.pairings.find(each => each.secret?.startsWith(`obsite_${id}_`))?.secret;
     // The pairing was ended since.
     if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
-    return { secret };
+    return { secret, archiveKey };
   }
 
   #refusal(stored: StoredInvitation, claimed: string | null): ObError | null {

@@ -6,6 +6,8 @@ export interface FirstSettings {
   readonly dataDirectory: string;
   readonly sysPasswordFile: string;
   readonly archive: string | null;
+  readonly sharedKeyFile?: string | undefined;
+  readonly clusterSecretFile?: string | undefined;
   /** No server of an earlier release can be using the archive. */
   readonly isFirstSite?: boolean | undefined;
   readonly keep: string;
@@ -19,12 +21,26 @@ export interface FirstSettings {
 
 const scalar = (text: string): string => stringify(text, { lineWidth: 0, blockQuote: false }).trimEnd();
 
+const optionalKey = (key: string, value: string | undefined, comment: string): string =>
+  value === undefined ? '' : `\n  # ${comment}\n  ${key}: ${scalar(value)}`;
+
 export function firstConfigText(settings: FirstSettings): string {
   const { clusterName, dataDirectory, sysPasswordFile, archive, keep, libsql, host, ports } = settings;
-  const route =
-    settings.routeTo === undefined
-      ? ''
-      : `\n  # If this machine loses that address, the server uses the one that leads to this site.\n  routeTo: ${scalar(settings.routeTo)}`;
+  const route = optionalKey(
+    'routeTo',
+    settings.routeTo,
+    'If this machine loses that address, the server uses the one that leads to this site.',
+  );
+  const secret = optionalKey(
+    'secretFile',
+    settings.clusterSecretFile,
+    'Invited servers receive this secret. The address above identifies this server, and cannot change.',
+  );
+  const key = optionalKey(
+    'sharedKeyFile',
+    settings.sharedKeyFile,
+    'Invited servers and sites receive this key. Keep a copy elsewhere: a restore needs it.',
+  );
   return `# obstandby server configuration. obstandby server --sample lists every key.
 # Paths are relative to this file. A variable such as OBSTANDBY_SQL_PORT overrides its key.
 
@@ -54,11 +70,11 @@ peer:
 # The other servers of this site, if you add any.
 cluster:
   host: ${scalar(host)}
-  port: ${ports.cluster}
+  port: ${ports.cluster}${secret}
 
 archive:
   # Every tenant archives its log here and gets a base backup every day. Without it there are no backups.
-  ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}
+  ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}${key}
   # While a standby at another site has the log, the archive may lag by this much, which saves requests.
   # If both sites are destroyed together, the commits of that time are lost.
   standbyLagTargetMs: 60s

@@ -279,6 +279,10 @@ export const configSchema = z.strictObject({
         'Every primary without a destination archives here and gets a first base backup: a directory or s3://bucket/prefix. ' +
           'Use the same value on all servers. obstandby archive default overrides it.',
       ),
+      sharedKeyFile: filePath(
+        'An archive key that invited servers and sites receive. A server that accepts an invitation stores the key here. ' +
+          'To encrypt with it, name it as key_file in the location.',
+      ),
       lagTargetMs: whole(10, 7_200_000, 1000, 'Default target for the maximum archive lag.'),
       standbyLagTargetMs: whole(
         0,

@@ -32,7 +32,11 @@ export function parseConfig(
     ...config,
     dataDirectory: configPath(baseDirectory, config.dataDirectory),
     sysPasswordFile: optionalPath(baseDirectory, config.sysPasswordFile),
-    archive: { ...config.archive, location: archiveUri(baseDirectory, config.archive.location) },
+    archive: {
+      ...config.archive,
+      location: archiveUri(baseDirectory, config.archive.location),
+      sharedKeyFile: optionalPath(baseDirectory, config.archive.sharedKeyFile),
+    },
     sql: withTlsPaths(baseDirectory, config.sql),
     libsql: withTlsPaths(baseDirectory, config.libsql),
     peer: withTlsPaths(baseDirectory, config.peer),
@@ -53,7 +57,7 @@ export const readConfig = (
     ? parseConfig('', process.cwd(), environment)
     : parseConfig(readSource(path), dirname(resolve(path)), environment);
 
-function archiveUri(baseDirectory: string, location: string | null): string | null {
+export function archiveUri(baseDirectory: string, location: string | null): string | null {
   if (location === null) return null;
   return (
     locationUri(/^(\.\.?|~)\//.test(location) ? configPath(baseDirectory, location) : location) ?? location

@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { type SiteAccess, siteAccessSchema } from '../../api/proxy/proxy-access.ts';
@@ -13,9 +13,9 @@ import { isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts
 import { isObError, ObError } from '../../base/errors.ts';
 import { pinnedUrl } from '../../client/pinned-url.ts';
 import { describeSite } from '../../client/site-description.ts';
-import { type Invitation, refusedError } from '../../ops/site/invitation-text.ts';
+import type { Invitation } from '../../ops/site/invitation-text.ts';
 import { SiteKeys } from '../../ops/site/site-keys.ts';
-import { codeOf, nodeDisk } from '../../platform/disk.ts';
+import { nodeDisk } from '../../platform/disk.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import { type Net, nodeNet } from '../../platform/net.ts';
 import { nodeRandom } from '../../platform/random.ts';
@@ -24,15 +24,17 @@ import { readCertificates } from '../security/certificates.ts';
 import type { FirstSettings } from '../config/first-config.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import { callInviter } from './invitation-call.ts';
+import { onFile, readText, storeSecret, writePrivate } from './private-file.ts';
 import { listening } from '../network/listening.ts';
 import type { ProxySite } from '../proxy/config.ts';
 
 export { parseInvitation } from '../../ops/site/invitation-text.ts';
-export type { Invitation };
+export { type Invitation, readText, writePrivate };
 
 const section = z.record(z.string(), z.unknown());
 const clusterAccess = z.object({
   secret: z.string(),
+  archiveKey: z.object({ file: z.string(), key: z.string() }).optional(),
   /** The settings that should be the same on all servers. */
   settings: z.object({ palf: section, role: section, archive: section, jobs: section, tenant: section }),
 });
@@ -50,6 +52,8 @@ interface ProxySites {
 export class InvitedMachine {
   /** This machine's address on its last connection to the inviting site. */
   host = '127.0.0.1';
+  /** The inviting server's `archive.sharedKeyFile`, once it has reported one. */
+  inviterKeyFile: string | undefined;
   readonly #invitation: Invitation;
   readonly #net: Net = {
     ...nodeNet,
@@ -65,19 +69,21 @@ export class InvitedMachine {
   }
 
   /** Throws unless the invitation is open. `retentionMs` is 0 if the inviting site reports no window. */
-  check(): Promise<{ readonly retentionMs: number }> {
-    const response = z.object({ retentionMs: z.int().min(0).default(0) });
-    return callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net });
+  async check(): Promise<{ readonly retentionMs: number }> {
+    const response = z.object({ retentionMs: z.int().min(0).default(0), keyFile: z.string().optional() });
+    const site = await callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net });
+    this.inviterKeyFile = site.keyFile;
+    return site;
   }
 
-  /** Stores the cluster secret, and returns the cluster's settings. */
-  async fetchSecret(secretFile: string, config?: ServerConfig): Promise<object> {
-    const { secret, settings } = await this.#askAsServer(secretFile, null, config);
-    const known = await readText(secretFile);
-    if (known === undefined) await writePrivate(secretFile, `${secret}\n`);
-    else if (known !== secret)
-      throw refusedError(`${secretFile} has the secret of another cluster`, 'move that file away');
-    return settings;
+  /** Stores the cluster secret and a shared archive key, and returns the cluster's settings. */
+  async fetchSecrets(secretFile: string, keyFile: string | null, config?: ServerConfig): Promise<object> {
+    const { secret, settings, archiveKey } = await this.#askAsServer(secretFile, null, config);
+    await storeSecret(secretFile, secret, 'cluster');
+    if (archiveKey === undefined || keyFile === null) return settings;
+    await storeSecret(keyFile, archiveKey.key, 'archive');
+    this.inviterKeyFile = archiveKey.file;
+    return { ...settings, archive: { ...settings.archive, sharedKeyFile: keyFile } };
   }
 
   /** Has the root service add this server, which must be waiting at `address`. */
@@ -208,30 +214,6 @@ export async function checkPorts({ sql, libsql, peer, http, cluster }: ServerCon
   for (const [name, address] of Object.entries(used)) {
     const open = () => nodeNet.listen(address, { connectionsMax: 1 }, each => each.destroy());
     await (await listening(name, address, open)).close();
-  }
-}
-
-export async function readText(path: string): Promise<string | undefined> {
-  const bytes = await onFile(path, () => nodeDisk.readFile(path));
-  return bytes && Buffer.from(bytes).toString().trim();
-}
-
-/** Atomic, durable, and with mode 0600. */
-export const writePrivate = (path: string, text: string): Promise<void> =>
-  onFile(path, async () => {
-    await nodeDisk.makeDirectory(dirname(path));
-    await nodeDisk.replaceFile(path, Buffer.from(text));
-  });
-
-async function onFile<Result>(path: string, use: () => Promise<Result>): Promise<Result> {
-  try {
-    return await use();
-  } catch (error) {
-    throw new ObError(
-      'OBS_CLI_USAGE',
-      { what: `cannot use ${path}: ${codeOf(error) ?? String(error)}` },
-      error,
-    );
   }
 }
 

@@ -18,6 +18,7 @@ import type { Certificates } from '../security/certificates.ts';
 import type { ClusterIdentity } from '../directory/cluster-identity.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
+import { becomeCluster } from '../directory/one-server-cluster.ts';
 import { httpAnnouncement, httpListener } from '../network/http-listener.ts';
 
 export interface JoinClusterOptions {
@@ -59,10 +60,7 @@ export async function joinCluster(options: JoinClusterOptions): Promise<JoinedCl
     random,
   });
   if (directory.cluster === null && (await directory.contents()) !== null) {
-    const servers = [{ nodeId, address, zone, region }];
-    const sysNodes = [nodeId];
-    const cluster = { clusterId: directory.siteId, nodeId, servers, sysNodes, firstSysNodes: sysNodes };
-    await directory.join(cluster, directory.secretKey);
+    await becomeCluster(directory, address, config);
     logger.info(
       { cluster: directory.siteId },
       'this server is now a one-server cluster; more servers can be added',

@@ -51,6 +51,7 @@ import type { ServerConfig } from '../config/schema.ts';
 import type { ServerSettings } from '../config/shared-settings.ts';
 import { sealForFleet } from '../security/fleet-keys.ts';
 import { callInviter, redeemOp } from '../joining/invitation-call.ts';
+import { readSharedKey, storeSecret } from '../joining/private-file.ts';
 import { leadCatalogue, serveCatalogue } from './catalogue.ts';
 import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
 import { KeyExchange } from './key-exchange.ts';
@@ -377,11 +378,15 @@ export class SiteComponents {
       if (this.#control !== null) this.keys.use(this.#control.keyState);
       return this.keys.pin;
     };
-    const { palf, role, archive, jobs, tenant } = config;
+    const { palf, role, jobs, tenant } = config;
+    const { sharedKeyFile, ...archive } = config.archive;
     return {
       name: host.clusterName,
       advertise: () => host.advertise(),
       retentionMs: jobs.retentionMs,
+      ...(sharedKeyFile !== null && {
+        sharedKey: { file: sharedKeyFile, read: () => readSharedKey(sharedKeyFile) },
+      }),
       get pin() {
         return pin();
       },
@@ -419,14 +424,15 @@ export class SiteComponents {
           .update(`obstandby claim ${invitation.id}`)
           .digest('hex');
         const own = { tls: host.peerTls, advertise: host.advertise() };
-        return (
-          await callInviter(
-            invitation,
-            { kind: 'site', claim, pin: pin() },
-            z.object({ secret: z.string() }),
-            own,
-          )
-        ).secret;
+        const response = z.object({
+          secret: z.string(),
+          archiveKey: z.object({ key: z.string() }).optional(),
+        });
+        const request = { kind: 'site', claim, pin: pin() } as const;
+        const { secret, archiveKey } = await callInviter(invitation, request, response, own);
+        if (archiveKey !== undefined && sharedKeyFile !== null)
+          await storeSecret(sharedKeyFile, archiveKey.key, 'archive');
+        return secret;
       },
       requestListing: (from, secret, body) =>
         client.ask({ from, secret }, { op: siteOps.list, body, timeoutMs: listingCallMs }),

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CliCommand } from '../../../../src/cli/cli-command.ts';
 import { addInit } from '../../../../src/cli/commands/init.ts';
-import { firstSysPassword, readConfig } from '../../../../src/server/config/server-config.ts';
+import { checkedArchive, firstSysPassword, readConfig } from '../../../../src/server/config/server-config.ts';
 
 let parent: string;
 beforeEach(() => void (parent = mkdtempSync(join(tmpdir(), 'obstandby-init-'))));
@@ -90,4 +90,21 @@ test.each([
 test('an archive that contains the data directory is refused', async () => {
   expect((await init(parent, '--archive', parent)).text).toContain('must not contain each other');
   expect(readdirSync(parent)).toEqual([]);
+});
+
+test('--cluster and --encrypt make their secrets, and the directory is a cluster of one', async () => {
+  const site = join(parent, 'r&d');
+  expect(await init(site, '--encrypt')).toMatchObject({ exitCode: 2 });
+  expect(await init(site, '--encrypt', '--archive', 's3://backups?key_file=/key')).toMatchObject({
+    exitCode: 2,
+  });
+  const words = [site, '--cluster', '--encrypt', '--archive', './archive'];
+  writeFileSync(join(parent, 'file'), '');
+  expect((await init(...words, '--data', join(parent, 'file'))).exitCode).not.toBe(0);
+  expect(await init(...words)).toMatchObject({ exitCode: 0, text: expect.stringContaining('Keep a copy') });
+  const config = readConfig(join(site, 'obstandby.yaml'));
+  expect(checkedArchive(config).keyFile).toBe(config.archive.sharedKeyFile);
+  for (const file of [config.archive.sharedKeyFile, config.cluster.secretFile])
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+  expect(readFileSync(join(site, 'data/cluster.json'), 'utf8')).toContain('127.0.0.1:2885');
 });
