@@ -40,6 +40,7 @@ test.each([
   ['config/observer.sample.yaml', sampleObserverConfig],
   ['config/proxy.sample.yaml', sampleProxyConfig],
   ['deploy/kubernetes/production.env', productionVariables],
+  ['deploy/helm/production.env', productionVariables],
   ['docs/reference/cli.md', cliReference],
   ['docs/reference/configuration.md', configurationReference],
   ['docs/reference/errors.md', errorReference],

@@ -70,8 +70,9 @@ export interface DataDirectory {
   release(): void;
 }
 
-/** The files that an interrupted first start may have left. */
+/** The files that an interrupted first start may have left, and a token that the operator has chosen. */
 const leftOfFirstStart: ReadonlySet<string> = new Set([
+  'http.token',
   'server.lock',
   'server.lock-journal',
   'site.json.tmp',

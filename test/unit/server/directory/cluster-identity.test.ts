@@ -196,3 +196,9 @@ test('a key handed over opens with the same secret and for the same cluster alon
   expect(() => joinBox('secret two', clusterId, nodeRandom).open(sealed, 'join')).toThrow();
   expect(() => joinBox('secret one', 'other', nodeRandom).open(sealed, 'join')).toThrow();
 });
+
+test('a new directory keeps an admin token that was put there', async () => {
+  mkdirSync(join(root, 'a'));
+  writeFileSync(join(root, 'a/http.token'), 'chosen');
+  expect((await directoryAt('a')).httpToken).toBe('chosen');
+});
