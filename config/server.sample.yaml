@@ -122,7 +122,7 @@ log:
   diskBytesMax: 8589934592
   # Interval between the keep-alive entries that follow a write. (10 … 60000)
   keepAliveMs: 500
-  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. (0 … 86400000)
+  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. Up to log.keepAliveMs, it writes none; set that only when all servers of all sites run 0.5.0 or later. (0 … 86400000)
   quiesceAfterMs: 1000
 
 # The SQLite engine.

@@ -84,6 +84,8 @@ export interface MetaImage {
   readonly replacedEnd?: Lsn | undefined;
   /** Counts this replica's losses of durable log. An acknowledgement from before a loss is void. */
   readonly mendings: number;
+  /** Tells this log's stamps from those of an earlier log in its directory. Releases before 0.5.0 drop it. */
+  readonly createdAt?: number;
 }
 
 export function encodeMeta(image: MetaImage, sequence: number): Uint8Array {
@@ -170,5 +172,6 @@ function reviveMeta(value: unknown): MetaImage {
     impaired,
     ...(raw['replacedEnd'] === undefined ? {} : { replacedEnd: lsn(reviveWhole(raw['replacedEnd'])) }),
     mendings: reviveWhole(raw['mendings']),
+    ...(raw['createdAt'] === undefined ? {} : { createdAt: reviveWhole(raw['createdAt']) }),
   };
 }

@@ -26,6 +26,8 @@ export const committedWaitersMax = 65_536;
 export const committedListenersMax = 256;
 /** A log disk is reported as full if a write of this size does not fit, though smaller ones briefly may. */
 export const writeRoomBytes = 65_536;
+/** A durable write is in its server's record of durable ends after this long. */
+export const durableEndsSaveMs = 1_000;
 /** Delay before retrying a write to a full disk. */
 export const diskFullRetryMs = 500;
 /** Log bytes requested from another replica in one repair request. A single larger group is allowed. */

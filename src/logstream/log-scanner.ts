@@ -4,8 +4,9 @@
  * A crash may interrupt the last write anywhere, with its sectors written in any order. An invalid record
  * there is a torn tail, and may be truncated because none of it was acknowledged. It is corruption, and never
  * treated as unwritten, if anything proves that the bytes were once durable: a later block exists, a later
- * group or the meta image records a commit beyond this position, or the record has no hole. Log is written
- * only over zeros, so a torn write leaves a hole: a sector, or the end of the record, that is still zero.
+ * group, the meta image or the server (`durable-ends.ts`) records an end beyond this position, or the record
+ * has no hole. Log is written only over zeros, so a torn write leaves a hole: a sector, or the end of the
+ * record, that is still zero.
  */
 import { must } from '../base/assert.ts';
 import { flushBytesMax, groupBytesMax } from '../base/limits.ts';

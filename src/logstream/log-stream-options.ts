@@ -16,6 +16,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { Disk } from '../platform/disk.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
+import type { DurableEnds } from './durable-ends.ts';
 import type { StreamServices } from './stream-services.ts';
 
 /** The role and the leader known to this replica, reported whenever either changes. */
@@ -74,6 +75,8 @@ export interface LogStreamOptions {
   readonly net?: MemberNet | null;
   /** Required for `timing.quiesceAfterMs`. Without them, elections are not limited either. */
   readonly services?: StreamServices;
+  /** Without it, only a later write or a close proves that a write was durable. */
+  readonly durableEnds?: DurableEnds | undefined;
   readonly late?: LateOpen | undefined;
   /** The open file and the caches are released after this long without a write. The default is never. */
   readonly releaseAfterMs?: number;

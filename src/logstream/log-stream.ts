@@ -168,6 +168,7 @@ export class LogStream implements LogAccess, ReplicatedLog {
       stream,
       files: this.#files,
       metaFile: recovered.metaFile,
+      endRecord: options.durableEnds?.of(options.directory),
       peers: net === undefined || net === null || key === undefined ? null : { net, key },
       services,
       releaseAfterMs: options.releaseAfterMs,

@@ -6,6 +6,7 @@
  * Otherwise damage to the newer copy would leave only the stale one, and later promises would be forgotten
  * (E5).
  */
+import { must } from '../base/assert.ts';
 import { metaImageBytesMax } from '../base/limits.ts';
 import { isProblem } from '../codec/clog.ts';
 import { type DecodedMeta, decodeMeta, encodeMeta, type MetaImage } from '../codec/meta-image.ts';
@@ -25,6 +26,13 @@ export type FoundMeta =
   | { readonly kind: 'newer'; readonly version: number }
   | { readonly kind: 'corrupt'; readonly what: string };
 
+/** An image that is durable in both copies. */
+export interface StoredMeta {
+  readonly image: MetaImage;
+  /** Differs from that of every other image that its directory has had. */
+  readonly stamp: string;
+}
+
 export class MetaFile {
   readonly #disk: Disk;
   readonly #path: string;
@@ -32,10 +40,16 @@ export class MetaFile {
   /** The file's name is durable. */
   #isMade = false;
   #isAllocated = false;
+  #stored: StoredMeta | undefined;
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
     this.#path = `${directory}/${metaFileName}`;
+  }
+
+  /** The image that was last read or written. */
+  get stored(): StoredMeta {
+    return must(this.#stored, 'a stored meta image');
   }
 
   /** Returns the newest valid copy, and repairs the other. Call once, before `write`. */
@@ -86,5 +100,6 @@ export class MetaFile {
     } finally {
       await file.close();
     }
+    this.#stored = { image, stamp: `${image.createdAt ?? image.promised}-${this.#sequence}` };
   }
 }

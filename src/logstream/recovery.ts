@@ -24,6 +24,7 @@ import { type MetaImage, metaVersion } from '../codec/meta-image.ts';
 import { cutHistory } from '../palf/proposal-history.ts';
 import { votersOf } from '../palf/quorum.ts';
 import { BlockStore, type BlockStoreOptions } from './block-store.ts';
+import type { DurableEnds } from './durable-ends.ts';
 import { type Mend, scanLog } from './log-scanner.ts';
 import type { InitialLog } from './log-stream-options.ts';
 import { MetaFile } from './meta-file.ts';
@@ -40,6 +41,7 @@ export interface RecoveryOptions extends BlockStoreOptions {
   readonly initial: InitialLog;
   /** Fetches the groups after a position from other nodes. Null if there is no network. */
   readonly fetch: RangeRepair['fetch'] | null;
+  readonly durableEnds?: DurableEnds | undefined;
 }
 
 export interface RecoveredLog {
@@ -74,7 +76,8 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
   // lists as degraded.
   const isAlone = votersOf(meta.config).join() === self;
   const mend = others.length === 0 ? undefined : mendFrom(options, store, others, meta.cutApplied);
-  const scan = await scanLog(store, meta, mend);
+  const durableEnd = options.durableEnds?.of(directory).proven(metaFile.stored) ?? meta.durableEnd;
+  const scan = await scanLog(store, { ...meta, durableEnd }, mend);
   let damage: RecoveredLog['damage'] = null;
   switch (scan.kind) {
     case 'foreign':
@@ -181,6 +184,7 @@ async function readMeta(metaFile: MetaFile, options: RecoveryOptions): Promise<M
     truncateTo: null,
     impaired: null,
     mendings: 0,
+    ...(options.durableEnds === undefined ? {} : { createdAt: options.clock.wall() }),
   };
   await metaFile.write(image);
   return image;

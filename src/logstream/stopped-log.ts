@@ -7,7 +7,7 @@ import { asSoleMember, whyNotWhole } from '../palf/sole-survivor.ts';
 import { BlockReader } from './block-reader.ts';
 import type { BlockStoreOptions } from './block-store.ts';
 import { MetaFile } from './meta-file.ts';
-import { recoverLog } from './recovery.ts';
+import { type RecoveryOptions, recoverLog } from './recovery.ts';
 
 export interface StoppedLog extends Pick<LogReader, 'read'> {
   readonly beginLsn: Lsn;
@@ -17,7 +17,9 @@ export interface StoppedLog extends Pick<LogReader, 'read'> {
 }
 
 /** Recovers the files as a start does, and keeps none open. Throws OBS_REPLICA_NOT_WHOLE, OBS_LOG_*. */
-export async function openStoppedLog(options: BlockStoreOptions): Promise<StoppedLog> {
+export async function openStoppedLog(
+  options: BlockStoreOptions & Required<Pick<RecoveryOptions, 'durableEnds'>>,
+): Promise<StoppedLog> {
   const { disk, directory, stream } = options;
   const found = await new MetaFile(disk, directory).read();
   if (found.kind !== 'found')

@@ -30,6 +30,7 @@ import type { MemberNet, StreamKey } from '../rpc/member-net.ts';
 import { WriteGivenUp } from './block-store.ts';
 import { CommitNotices } from './commit-notices.ts';
 import { DelayedPushes } from './delayed-pushes.ts';
+import type { LogEndRecord } from './durable-ends.ts';
 import { type ElectingStream, ElectionTurn } from './election-turn.ts';
 import { delayingStreamsMin } from './limits.ts';
 import type { LogFiles } from './log-files.ts';
@@ -63,6 +64,7 @@ export interface DriverOptions {
   readonly stream: LogStreamId;
   readonly files: LogFiles;
   readonly metaFile: MetaFile;
+  readonly endRecord: LogEndRecord | undefined;
   /** Null if there are no other members. */
   readonly peers: { readonly net: MemberNet; readonly key: StreamKey } | null;
   readonly services: StreamServices | undefined;
@@ -196,6 +198,8 @@ export class StreamDriver {
       if (input.kind === 'finishRebuild') this.#committed = undefined;
       for (const effect of effects) if (effect.kind === 'commitTo') this.#committed = effect.end;
       if (input.kind === 'boot') this.rest?.start();
+      if (input.kind === 'boot' || input.kind === 'ioDone')
+        this.#options.endRecord?.note(this.#options.metaFile.stored, this.#core.flushedLsn);
       this.watch.compare(this.outline);
       this.#carryOutAll(effects);
       this.turn?.review(this.#steppedAt);

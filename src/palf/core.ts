@@ -17,7 +17,7 @@
  * proposal that is not durable (E5); count anything from a term that has ended.
  */
 import { assert, unreachable } from '../base/assert.ts';
-import { lsn, type MonoMs, monoMs, type NodeId, type ProposalId } from '../base/scalars.ts';
+import { type Lsn, lsn, type MonoMs, monoMs, type NodeId, type ProposalId } from '../base/scalars.ts';
 import type { PalfMessage, PalfMessageOf } from '../codec/palf-message.ts';
 import { Arbitration } from './arbitration.ts';
 import { Candidacy } from './candidacy.ts';
@@ -122,6 +122,10 @@ export class PalfCore {
   /** The leader, if that is another node. */
   get followed(): NodeId | null {
     return this.#isLeader ? null : (this.#parts?.replica.leader ?? null);
+  }
+
+  get flushedLsn(): Lsn {
+    return this.#booted.replica.log.flushed.lsn;
   }
 
   get #booted(): Parts {

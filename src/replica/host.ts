@@ -6,6 +6,7 @@ import type { TenantInfo } from '../api/tenant-types.ts';
 import type { InlineLog } from '../archive/inline-log.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
+import type { DurableEnds } from '../logstream/durable-ends.ts';
 import type { StreamServices } from '../logstream/stream-services.ts';
 import type { PalfSettings } from '../palf/settings.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -120,6 +121,8 @@ export interface ReplicaHost {
   readonly clock: Clock;
   readonly disk: Disk;
   readonly logger: Logger;
+  /** Undefined where logs need not survive a crash. */
+  readonly durableEnds: DurableEnds | undefined;
   readonly observer: ReplicaObserver;
   readonly pool: WorkerPool;
   /** Limits on the work done when a server fails or returns and thousands of leaders move. */

@@ -9,7 +9,7 @@ export interface EngineLimits {
   readonly keepAliveMs: number;
   /**
    * Keep-alives stop this long after the last other entry; 0: never. The default leaves time for one, whose
-   * group records that the last write was durable (L10).
+   * group records that the last write was durable (L10). Only replicas before 0.5.0 need that.
    */
   readonly quiesceAfterMs: number;
   /** A checkpoint is due when the WAL reaches this size. */

@@ -99,6 +99,8 @@ beforeAll(async () => {
   await site.kill();
   for (const tenant of tenants) blocks.set(tenant, await readBlock(tenant));
 
+  // A write that was really torn would not be in the server's record.
+  for (const copy of [0, 1]) rmSync(join(site.dataDirectory, `durable-ends-${copy}`), { force: true });
   // The last group carries no client's change, and nothing after it proves that it was ever whole.
   truncateSync(blockOf('cut').path, blockOf('cut').at(blockOf('cut').last.endLsn) - 1);
   rewrite('hollow', (bytes, { at, last }) => bytes.fill(0, at(last.startLsn) + 40, at(last.endLsn)));

@@ -55,13 +55,14 @@ test('each operation stays within its budget', async () => {
  * remainder is of that kind.
  */
 const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
-  entry: { rest: 0.5, idle: 0, commitEvery1s: 2.1, commitEvery10s: 2.1 },
-  paxos: { rest: 16, idle: 0, commitEvery1s: 12.5, commitEvery10s: 12.5 },
-  siteMessage: { rest: 10.5, idle: 0.02, commitEvery1s: 6.1, commitEvery10s: 6.3 },
-  workerRequest: { rest: 4.5, idle: 0.1, commitEvery1s: 7.3, commitEvery10s: 8.5 },
+  entry: { rest: 0.25, idle: 0, commitEvery1s: 1.1, commitEvery10s: 1.1 },
+  paxos: { rest: 16, idle: 0, commitEvery1s: 6.5, commitEvery10s: 6.5 },
+  siteMessage: { rest: 10.5, idle: 0, commitEvery1s: 3.5, commitEvery10s: 3.5 },
+  workerRequest: { rest: 4.5, idle: 0.1, commitEvery1s: 5, commitEvery10s: 5 },
   scrub: { rest: 0.5, idle: 0.3, commitEvery1s: 0.3, commitEvery10s: 3 },
-  flush: { rest: 0, idle: 0, commitEvery1s: 8.2, commitEvery10s: 8.5 },
-  sysCommit: { rest: 0.25, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.06 },
+  // Four are the commit's. Each server also saves its durable ends, which only the commits of one second share.
+  flush: { rest: 0.5, idle: 0, commitEvery1s: 5, commitEvery10s: 8 },
+  sysCommit: { rest: 0.25, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.05 },
   login: { rest: 0, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
   archive: { rest: 0, idle: 0, commitEvery1s: 0.2, commitEvery10s: 1.5 },
   watermark: { rest: 0.4, idle: 0.05, commitEvery1s: 0.21, commitEvery10s: 2.1 },

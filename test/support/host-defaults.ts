@@ -40,6 +40,7 @@ export const ungrantedLease = (clock: Clock, onFatal: (error: unknown) => void):
 export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
   return {
     ...processDefaults(clock),
+    durableEnds: undefined,
     takeovers: new TaskLimiter(takeoversAtOnceMax),
     returns: new TaskLimiter(returnsAtOnceMax),
     forkCopies: new TaskLimiter(1),

@@ -9,7 +9,7 @@ export type Temperature = 'warm' | 'cold';
 
 /** The sections that `init` writes, without an archive location. Cold tenants cool in seconds, not minutes. */
 export function settingsOfInit(temperature: Temperature) {
-  const { archive, jobs, role, tenant } = parse(
+  const { archive, jobs, log, role, tenant } = parse(
     firstConfigText({
       clusterName: 'unused',
       dataDirectory: 'unused',
@@ -22,7 +22,13 @@ export function settingsOfInit(temperature: Temperature) {
       ports: { sql: 0, libsql: 0, peer: 0, cluster: 0, http: 0 },
     }),
   );
-  return { archive, jobs, role, tenant: temperature === 'cold' ? { ...tenant, coolAfterMs: 1_500 } : tenant };
+  return {
+    archive,
+    jobs,
+    log,
+    role,
+    tenant: temperature === 'cold' ? { ...tenant, coolAfterMs: 1_500 } : tenant,
+  };
 }
 
 /** In a cold run, waits until these sites' tenants are cold: all of them, or the named ones. */

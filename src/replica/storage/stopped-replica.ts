@@ -11,7 +11,7 @@ import { sysLogStream, userLogStream } from './replica-log.ts';
 import { tenantPaths } from './tenant-paths.ts';
 import { emptyDatabase, redoFromLog } from '../transfer/database-copy.ts';
 
-export type StoppedHost = Pick<ReplicaHost, 'disk' | 'clock' | 'logger' | 'dataDirectory'>;
+export type StoppedHost = Pick<ReplicaHost, 'disk' | 'clock' | 'logger' | 'dataDirectory' | 'durableEnds'>;
 
 export class StoppedReplica {
   readonly #host: StoppedHost;

@@ -91,6 +91,9 @@ role:
   # When this site takes over from a paired one, it also takes its job schedules and accepts its API tokens.
   inheritSettings: true
 
+log:
+  # No keep-alive entry follows a commit. Remove this while a server at any of your sites runs 0.4.0 or older.
+  quiesceAfterMs: 1
 tenant:
   # Tenants that are created empty compare text as MySQL does. Adopted SQLite files keep their own rules.
   collation: utf8mb4_0900_ai_ci

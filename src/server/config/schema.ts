@@ -198,7 +198,8 @@ export const configSchema = z.strictObject({
         0,
         86_400_000,
         1000,
-        'Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never.',
+        'Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. ' +
+          'Up to log.keepAliveMs, it writes none; set that only when all servers of all sites run 0.5.0 or later.',
       ),
     },
     'The commit log.',

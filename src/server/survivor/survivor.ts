@@ -18,6 +18,7 @@ import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../bas
 import { nodeId, sysTenantId, type TenantId, tenantId } from '../../base/scalars.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import { serverDescriptionSchema } from '../../cluster/join/join-plan.ts';
+import { DurableEnds } from '../../logstream/durable-ends.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeDisk } from '../../platform/disk.ts';
 import { silentLogger } from '../../platform/logger.ts';
@@ -36,7 +37,7 @@ import { type DataDirectory, openDataDirectory } from '../directory/data-directo
 import { accountFor, type CatalogueAccount } from './catalogue-account.ts';
 import { emptySys, readSysSnapshot, type SysSnapshot } from './sys-snapshot.ts';
 
-interface Ports extends Omit<StoppedHost, 'dataDirectory'> {
+interface Ports extends Omit<StoppedHost, 'dataDirectory' | 'durableEnds'> {
   readonly net: Net;
   readonly random: Random;
 }
@@ -71,7 +72,8 @@ export class Survivor implements Disposable {
 
   private constructor(config: ServerConfig, ports: Ports, directory: DataDirectory) {
     this.#config = config;
-    this.#host = { ...ports, dataDirectory: directory.path };
+    const host = { ...ports, dataDirectory: directory.path };
+    this.#host = { ...host, durableEnds: new DurableEnds(host) };
     this.#directory = directory;
   }
 
@@ -94,7 +96,8 @@ export class Survivor implements Disposable {
 
   /** Lists the sys tenant, every tenant that it names, and every other replica in the directory. */
   async tenants(): Promise<SurvivingTenant[]> {
-    const { disk, dataDirectory } = this.#host;
+    const { disk, dataDirectory, durableEnds } = this.#host;
+    await durableEnds?.load();
     const open = (id: TenantId): Promise<StoppedReplica | ObError | null> =>
       StoppedReplica.open(this.#host, id).catch(catalogued);
     const sys = await open(sysTenantId);

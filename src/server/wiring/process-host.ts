@@ -15,6 +15,7 @@ type WiredLater =
   | 'settings'
   | 'sightings'
   | 'siteId'
+  | 'durableEnds'
   | 'siteLease'
   | 'siteMoves'
   | 'sourceContacts'

@@ -26,6 +26,7 @@ import type { GroupRequest } from '../../ops/group/group-control.ts';
 import { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { Transfers } from '../../ops/transfer-routes.ts';
 import { within } from '../../platform/clock.ts';
+import { DurableEnds } from '../../logstream/durable-ends.ts';
 import { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
 import { streamServices } from '../../logstream/stream-services.ts';
 import { nodeRandom } from '../../platform/random.ts';
@@ -164,6 +165,7 @@ export class TenantComponents {
       self,
       siteId,
       cluster: cluster === null ? null : this.#ports(cluster.links),
+      durableEnds: new DurableEnds({ ...options.host, dataDirectory: config.dataDirectory }),
       sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
       store: sysClient({
         local: () => this.replicas.sys?.store ?? null,
@@ -319,6 +321,7 @@ export class TenantComponents {
     await this.#rejoin.removeLeftovers();
     await this.host.sourceContacts.load();
     await this.#ceiling.load();
+    await this.host.durableEnds?.load();
     await this.replicas.openSys(members.includes(nodeId) ? first : null);
     await this.registry.openAll();
     this.#opened.resolve();
@@ -394,6 +397,7 @@ export class TenantComponents {
     ]);
     for (const stop of this.#stops) stop();
     await this.replicas.close();
+    await this.host.durableEnds?.close();
     this.#lease.stop();
     await this.transfers.staging.clear();
   }

@@ -60,8 +60,10 @@ export class OrdinaryDay extends ColdSites {
 
   constructor() {
     super([3, 1], new SimRandom(1));
-    for (const { config } of this.servers)
+    for (const { config } of this.servers) {
       Object.assign(config.archive, { ...settingsOfInit('warm').archive, standbyLagTargetMs: 60_000 });
+      Object.assign(config.log, settingsOfInit('warm').log);
+    }
   }
 
   override async run(): Promise<Record<string, number>> {
@@ -116,14 +118,20 @@ export class OrdinaryDay extends ColdSites {
   /** Returns how often each kind of work occurred, by names such as `siteMessage ack`. */
   async #count(run: () => Promise<unknown>): Promise<Map<string, number>> {
     const undos = this.servers.map(({ serving }) => {
-      const { clock } = must(serving, 'a server').process;
+      const { clock, disk } = must(serving, 'a server').process;
       const { after } = clock;
       clock.after = (ms, fire) =>
         after(ms, () => {
           this.#seen.push('timer');
           fire();
         });
-      return () => Object.assign(clock, { after });
+      // Each save of the durable ends opens its file once. The costs have only the flushes of tenants' files.
+      const { open } = disk;
+      disk.open = (path, options) => {
+        if (path.includes('durable-ends')) this.#seen.push('flush durable-ends');
+        return open(path, options);
+      };
+      return () => [Object.assign(clock, { after }), Object.assign(disk, { open })];
     });
     this.#seen = [];
     const costs = await this.scheduler.costs.during(run);

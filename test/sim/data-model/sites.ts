@@ -70,8 +70,8 @@ export abstract class DataSites extends ColdSites {
         host,
         ports: portsFrom('2881'),
       });
-      const { archive, jobs, role, tenant } = parseConfig(text, this.directory);
-      Object.assign(config, { archive, jobs, role, tenant: { ...tenant, coolAfterMs } });
+      const { archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
+      Object.assign(config, { archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } });
     }
     await this.start(site);
   }

@@ -9,12 +9,14 @@ import { type Lsn, logStreamId, lsn, type MonoMs, type NodeId, tenantId } from '
 import { isProblem } from '../../../src/codec/clog.ts';
 import type { ConfigRecord } from '../../../src/codec/config-record.ts';
 import { EntryAssembler, type LogEntry } from '../../../src/codec/entry-assembler.ts';
+import { DurableEnds } from '../../../src/logstream/durable-ends.ts';
 import type { LogStream } from '../../../src/logstream/log-stream.ts';
 import type { LogStreamOptions } from '../../../src/logstream/log-stream-options.ts';
 import { palfSettingsDefault } from '../../../src/palf/settings.ts';
 import type { PalfView } from '../../../src/palf/view.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
 import { codeOf, type Disk } from '../../../src/platform/disk.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
 import type { StreamKey } from '../../../src/rpc/member-net.ts';
 import { type ClockFaults, driftingClock } from '../../support/sim/clock.ts';
 import { SimDisk } from '../../support/sim/disk.ts';
@@ -225,10 +227,15 @@ export class GroupNode {
     };
     const open = async () => {
       const late = { closedSince: clock.now(), messages: new Map(), onListening: () => {} };
-      const { opensLate = false } = this.#options;
+      const { opensLate = false, recordsEnds = false } = this.#options;
+      const durableEnds = recordsEnds
+        ? new DurableEnds({ disk, clock, logger: silentLogger, dataDirectory: '.' })
+        : undefined;
+      if (durableEnds !== undefined) await durableEnds.load();
       if (opensLate)
         await new Promise<void>(resolve => clock.after(this.#random.between(0, leaseMs), resolve));
       const log = await this.#open({
+        durableEnds,
         late: opensLate ? late : undefined,
         disk,
         clock,

@@ -161,8 +161,8 @@ export class Story extends ColdSites {
         host,
         ports: portsFrom('2881'),
       });
-      const { archive, jobs, role, tenant } = parseConfig(text, this.directory);
-      Object.assign(config, { clusterName, archive, jobs, role, tenant: { ...tenant, coolAfterMs } });
+      const { archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
+      Object.assign(config, { clusterName, archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } });
     }
   }
 

@@ -1,6 +1,8 @@
 /** Mistakes of replicas that have lost log: damaged, rebuilt or recreated ones. */
 import { lsn, proposalId } from '../../../../src/base/scalars.ts';
 import { noVersion } from '../../../../src/codec/config-record.ts';
+import { DurableEnds } from '../../../../src/logstream/durable-ends.ts';
+import { MetaFile } from '../../../../src/logstream/meta-file.ts';
 import { RangeRepair } from '../../../../src/logstream/range-repair.ts';
 import { StreamDriver } from '../../../../src/logstream/stream-driver.ts';
 import { Candidacy } from '../../../../src/palf/candidacy.ts';
@@ -19,6 +21,8 @@ import {
   rebuildOnSlowDisk,
   recreatedLearner,
   repairFromMissedFlashback,
+  restartBelowRecordedEnd,
+  zeroedLastWrite,
 } from './scripts.ts';
 
 /** To a damaged replica, the leader that it has accepted seems new. */
@@ -99,6 +103,32 @@ export const repairMutants = ofCore([
     ],
     caughtBy: /^(L[137]|L10):/,
     seed: 5,
+  },
+  {
+    mistake: 'nothing records that the last write was durable',
+    patches: [
+      wrap(
+        DurableEnds.prototype,
+        it => it.of,
+        (real, directory) => ({ ...real(directory), note: () => {} }),
+      ),
+    ],
+    alter: zeroedLastWrite,
+    caughtBy: /^(L3|L10):/,
+    seed: 1,
+  },
+  {
+    mistake: 'a recorded end outlives a flashback',
+    patches: [
+      misreport(
+        MetaFile.prototype,
+        it => it.stored,
+        ({ image }) => ({ image: { ...image, durableEnd: lsn(0) }, stamp: 'any' }),
+      ),
+    ],
+    alter: restartBelowRecordedEnd,
+    caughtBy: /^L10: \S+ (calls its log damaged|boots with a damaged log)/,
+    seed: 1,
   },
   {
     mistake: 'a voter that lost log counts for any candidate',

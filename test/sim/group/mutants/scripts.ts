@@ -5,6 +5,7 @@
 import { must } from '../../../../src/base/assert.ts';
 import { blockFileName, blockIdOf, positionInBlock } from '../../../../src/codec/block-header.ts';
 import { compareVersions } from '../../../../src/codec/config-record.ts';
+import { durableEndsSaveMs } from '../../../../src/logstream/limits.ts';
 import { perfectNet } from '../../../support/sim/member-net.ts';
 import { Director, logOf } from '../director.ts';
 import { deadlineFromNow } from '../ending.ts';
@@ -211,6 +212,38 @@ function writeAndRot(run: Director, leader: GroupNode, follower: GroupNode): voi
   follower.disk.flipBit(`${logDirectory}/${block}`, 8 * (positionInBlock(lsn, options.blockBytes) + 16));
   follower.boot();
 }
+
+const untilEndsAreSaved = (run: Director): void => run.world.runFor(1.1 * durableEndsSaveMs);
+
+/** The last write turns to zeros at the only follower that has it, and the leader dies. */
+export const zeroedLastWrite = scripted({ recordsEnds: true }, (run, a, b, c) => {
+  const { counts, options } = run.world;
+  const { lsn } = b.platter.end();
+  run.lose({ kinds: ['push'], to: c });
+  run.write(a);
+  untilEndsAreSaved(run);
+  const zeros = new Uint8Array(b.platter.end().lsn - lsn);
+  run.kill(a);
+  run.kill(b);
+  counts.rots += 1;
+  b.isRotten = true;
+  const block = blockFileName(blockIdOf(lsn, options.blockBytes));
+  b.disk.overwrite(`${logDirectory}/${block}`, positionInBlock(lsn, options.blockBytes), zeros);
+  b.boot();
+  run.world.stepUntil(() => !b.isBooting);
+  run.wait(4);
+});
+
+/** A follower restarts after a flashback has removed log whose end its server had recorded. */
+export const restartBelowRecordedEnd = scripted({ recordsEnds: true }, (run, a, b) => {
+  const { scn } = logOf(a).state().end;
+  run.write(a, 3);
+  untilEndsAreSaved(run);
+  run.changeModes(a, 'RAW_WRITE', 'FLASHBACK');
+  run.flashback(a, scn);
+  run.changeModes(a, 'APPEND');
+  run.restart(b);
+});
 
 /** A follower loses committed log to rot. It hears from its leader again, but gets no log for a while. */
 export const damagedFollowerWithoutLog = scripted({}, (run, a, b, c) => {
