@@ -13,7 +13,8 @@
  * over thousands of streams at once.
  *
  * Must never transfer to a member that lacks the agreed record: no replica that has the record would vote for
- * it.
+ * it. A member that has just restarted accepts log, but may not be a candidate yet (E4). So a transfer also
+ * waits for a recent grant of the lease from its target (E13).
  */
 import { type Lsn, type MonoMs, monoMs, type NodeId } from '../base/scalars.ts';
 import { compareVersions } from '../codec/config-record.ts';
@@ -47,6 +48,8 @@ const settledLeases = 4;
 const settledPatiences = 16;
 /** The number of consecutive responses in which a member must qualify as better. */
 const sightings = 2;
+/** The target's grant may precede the start of the transfer by this many renewals. */
+const grantAgeRenewals = 2;
 
 export class HandOver {
   readonly #replica: Replica;
@@ -122,7 +125,7 @@ export class HandOver {
 
   /** Completes the transfer if the target has caught up. Call at the end of each step. */
   advance(): void {
-    const { log, out, now } = this.#replica;
+    const { log, out, now, settings } = this.#replica;
     if (log.maxLsn !== this.#seenEnd) this.seek();
     this.#seenEnd = log.maxLsn;
     const transfer = this.#transfer;
@@ -131,7 +134,10 @@ export class HandOver {
     if (this.#stays && transfer.isOptional) return this.abandon();
     const isReady = transfer.isUrgent || this.#leadership.isDrained;
     const peer = this.#leadership.peer(target);
-    if (isReady && peer !== undefined && this.#mayWin(peer) && peer.flushed >= log.tail.lsn) {
+    const grantedSince = transfer.deadline - settings.leaseMs - grantAgeRenewals * settings.renewMs;
+    // An automatic transfer begins with a grant.
+    const isVoting = token === undefined || peer?.hasGrantedSince(grantedSince) === true;
+    if (isReady && isVoting && peer !== undefined && this.#mayWin(peer) && peer.flushed >= log.tail.lsn) {
       this.#transfer = undefined;
       this.#host.handOver(target);
       if (token !== undefined) out.reply(token, { kind: 'transferred', to: target });

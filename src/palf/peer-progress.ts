@@ -171,4 +171,8 @@ export class PeerProgress {
     if (compareVersions(version, this.version) > 0) this.version = version;
     if (asMember) this.hasAccepted = true;
   }
+
+  hasGrantedSince(time: number): boolean {
+    return this.grantedAt !== undefined && this.grantedAt >= time;
+  }
 }

@@ -404,8 +404,8 @@ export class TenantNodes {
   }
 
   /**
-   * Transfers leadership to the node until it is ready, by default for writes. One transfer may not be
-   * enough, because another node can win the election.
+   * Transfers leadership to the node until it is ready, by default for writes. A transfer is refused while
+   * the node catches up, and on a busy machine the new leader can lose its lease.
    */
   async leadAt(node: TenantNode, isReady = () => node.isWritable): Promise<void> {
     const deadline = nodeClock.now() + deadlineMs;

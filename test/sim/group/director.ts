@@ -128,6 +128,11 @@ export class Director {
     return this.#finish(change.kind, log.changeConfig(change, log.state().config.version));
   }
 
+  /** Returns false if the leader refuses. */
+  transfer(leader: GroupNode, target: GroupNode): boolean {
+    return this.#finish('a transfer', logOf(leader).transfer(target.id));
+  }
+
   changeModes(leader: GroupNode, ...modes: readonly AccessMode[]): void {
     const log = logOf(leader);
     for (const to of modes) {

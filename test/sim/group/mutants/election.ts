@@ -10,6 +10,7 @@ import { HandOver } from '../../../../src/palf/hand-over.ts';
 import { LeaderRequests } from '../../../../src/palf/leader-requests.ts';
 import { Leadership } from '../../../../src/palf/leadership.ts';
 import { LeasePromise } from '../../../../src/palf/lease.ts';
+import { PeerProgress } from '../../../../src/palf/peer-progress.ts';
 import { Replica } from '../../../../src/palf/replica.ts';
 import { during, misreport, pretend, wrap } from '../../patch.ts';
 import { MachineFaults } from '../faults.ts';
@@ -21,6 +22,7 @@ import {
   restartsWithOtherLeases,
   staleMemberMeetsRecreated,
   stuckLeaderDisk,
+  transferToRestarted,
 } from './scripts.ts';
 
 const ignoresLease = wrap(
@@ -288,5 +290,18 @@ export const electionMutants = ofCore([
     ],
     caughtBy: /^(E10|K1):/,
     seed: 22,
+  },
+  {
+    mistake: 'a leader hands over to a member that is silent after its restart',
+    patches: [
+      wrap(
+        PeerProgress.prototype,
+        it => it.hasGrantedSince,
+        () => true,
+      ),
+    ],
+    alter: transferToRestarted,
+    caughtBy: /^E13: \S+ has stepped down/,
+    seed: 1,
   },
 ]);

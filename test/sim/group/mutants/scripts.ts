@@ -11,6 +11,7 @@ import { Director, logOf } from '../director.ts';
 import { deadlineFromNow } from '../ending.ts';
 import { g1 } from '../invariants/g1-a-leader-in-time.ts';
 import { g8 } from '../invariants/g8-no-dead-end.ts';
+import { hold } from '../invariants/invariant.ts';
 import type { GroupNode } from '../node.ts';
 import { logDirectory } from '../platter.ts';
 import type { Alteration, SwarmOptions } from '../swarm.ts';
@@ -94,6 +95,18 @@ export const restartsWithOtherLeases = scripted({ hasShortLeases: true }, (run, 
     run.until('a renewal', () => leader.view?.leaseUntil !== leaseUntil);
     for (const node of nodes) run.restart(node);
   }
+});
+
+/** The target of a transfer has restarted. It has the log again, but is still silent. */
+export const transferToRestarted = scripted({}, (run, a, b) => {
+  run.kill(b);
+  run.wait(2);
+  run.start(b);
+  run.write(a);
+  run.wait(0.6);
+  hold('E13', run.transfer(a, b), () => `the transfer to ${b.id} was refused`);
+  run.wait(0.2);
+  hold('E13', logOf(b).state().isActive, () => `${a.id} has stepped down, and ${b.id} does not lead`);
 });
 
 export const stuckLeaderDisk = scripted({}, (run, a) => {
