@@ -66,8 +66,8 @@ const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
   login: { rest: 0, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
   archive: { rest: 0, idle: 0, commitEvery1s: 0.2, commitEvery10s: 1.5 },
   watermark: { rest: 0.4, idle: 0.05, commitEvery1s: 0.21, commitEvery10s: 2.1 },
-  call: { rest: 31, idle: 0.1, commitEvery1s: 0.1, commitEvery10s: 0.5 },
-  timer: { rest: 93, idle: 1.5, commitEvery1s: 10.5, commitEvery10s: 42 },
+  call: { rest: 23, idle: 0.1, commitEvery1s: 0.35, commitEvery10s: 2.2 },
+  timer: { rest: 90, idle: 1.5, commitEvery1s: 9.5, commitEvery10s: 33 },
 };
 
 test('an ordinary day stays within its budgets', async () => {

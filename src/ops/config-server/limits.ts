@@ -8,6 +8,8 @@ export const changeSampleTenants = 5;
 /** Intervals at which the topology, and the active tenants with the lag of their replicas, are sampled. */
 export const topologySampleMs = 200;
 export const tenantSampleMs = 1_000;
+/** Replicas that were level with an unchanged leader are asked again only at this interval. */
+export const levelSampleMs = 10_000;
 /** The pause after a round grows by this much for each sampled tenant, up to the maximum. */
 export const tenantSampleMsPerTenant = 1;
 export const tenantSampleMsMax = 5_000;

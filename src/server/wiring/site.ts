@@ -232,6 +232,8 @@ export class SiteComponents {
 
   /** Whether `user` is a site credential that has not been revoked. */
   async isPaired(user: string): Promise<boolean> {
+    // Every beat asks, so the root service does not encrypt a request to itself.
+    if (this.#control !== null && isSiteUser(user)) return this.#control.secretOf(user) !== null;
     return (await this.#secretOf(user)) !== null;
   }
 
