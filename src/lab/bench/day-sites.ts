@@ -34,10 +34,10 @@ interface DayOptions {
 function settingsOfInit(location: string, isFirstSite: boolean, coolAfterMs: number): Record<string, object> {
   const ports = { sql: 0, libsql: 0, peer: 0, cluster: 0, http: 0 };
   const unused = { clusterName: '', dataDirectory: '', sysPasswordFile: '', host: '', libsql: false, ports };
-  const { archive, jobs, role, tenant } = parse(
+  const { archive, jobs, log, role, tenant } = parse(
     firstConfigText({ ...unused, archive: location, isFirstSite, keep: '14d' }),
-  ) as Record<'archive' | 'jobs' | 'role' | 'tenant', object>;
-  return { archive, jobs, role, tenant: { ...tenant, coolAfterMs } };
+  ) as Record<'archive' | 'jobs' | 'log' | 'role' | 'tenant', object>;
+  return { archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } };
 }
 
 export class DaySites implements DaySystem, AsyncDisposable {
