@@ -22,6 +22,7 @@ import type { ColdBackup, ColdDebts, ColdEntry, ColdIntent } from '../../sys/col
 import type { TenantHost } from '../host.ts';
 import { destinationsOf } from '../sites/host-store.ts';
 import { lastChangeScn } from '../leader/log-suffix.ts';
+import { archiveBefore } from '../leader/next-step.ts';
 import type { TenantLeader } from '../leader/tenant-leader.ts';
 import { tenantInfo } from '../tenant-info.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
@@ -222,15 +223,23 @@ export class Cooler {
     return registered?.site ?? oldPrimaryOf(tenant.role.view().row) ?? null;
   }
 
-  #debtsOf({ role, archive: { dest, fault } }: TenantLeader, peer: string | null): ColdDebts | undefined {
+  #debtsOf(
+    { role, pull, archive: { dest, fault } }: TenantLeader,
+    peer: string | null,
+  ): ColdDebts | undefined {
     const { host, view, mayOwe } = this.#options;
     const { head } = view;
     if (head === null || !mayOwe()) return undefined;
+    const { row } = role.view();
     const archive =
       dest?.enabled === true
-        ? { key: archiveKeyOf(dest.location), isUnavailable: fault === 'unavailable' }
+        ? {
+            key: archiveKeyOf(dest.location),
+            isUnavailable: fault === 'unavailable',
+            isShared: archiveBefore(row, pull.archive) === publicLocation(dest.location),
+          }
         : null;
-    return debtsOf({ row: role.view().row, peer, archive }, head, host.clock.wall());
+    return debtsOf({ row, peer, archive }, head, host.clock.wall());
   }
 
   /** Null unless the tenant may cool, and all its replicas at this site are idle at `end`. */

@@ -10,8 +10,14 @@ import { awayAfterMs } from './limits.ts';
 export interface OutageCase {
   readonly row: RoleRow;
   readonly peer: string | null;
-  /** Null if the tenant is not archived. `key` names its watermark. */
-  readonly archive: { readonly key: string; readonly isUnavailable: boolean } | null;
+  /** Null if the tenant is not archived. */
+  readonly archive: {
+    /** Names its watermark. */
+    readonly key: string;
+    readonly isUnavailable: boolean;
+    /** The previous primary archived there too. */
+    readonly isShared: boolean;
+  } | null;
 }
 
 /** The site that has yet to acknowledge this site's failover. */
@@ -31,10 +37,11 @@ export function debtsOf(
   const isArchiveAway = archive?.isUnavailable === true && head.archives[archive.key]?.problem !== null;
   // A standby of an earlier release would cool too, and take the archive for complete.
   const isUnderstood = peer === null || isPeerAway || contact?.marksWakes === true;
+  // Without a shared archive, only the tenant's own notices can stop an old primary that still runs.
+  const isClaimSeen = archive !== null && archive.isShared && !archive.isUnavailable;
   const debts: ColdDebts = {
     ...(isPeerAway && { standby: true }),
-    // Without an archive, only the tenant's own notices can stop an old primary that still runs.
-    ...(isPeerAway && archive?.isUnavailable === false && oldPrimaryOf(row) === peer && { fence: true }),
+    ...(isPeerAway && isClaimSeen && oldPrimaryOf(row) === peer && { fence: true }),
     ...(isArchiveAway && isUnderstood && { archive: true }),
   };
   return Object.keys(debts).length === 0 ? undefined : debts;
