@@ -76,14 +76,15 @@ export class ManifestChain {
       const followed = await this.#follow(known);
       if (followed !== undefined) return followed;
     }
-    for (;;) {
+    for (let tried = 0; ; ) {
       const newest = await this.newest();
       if (newest === 0) return emptyChain;
       try {
         return await this.#fold(newest);
       } catch (error) {
         // A reader so slow that what it folds is removed meanwhile begins anew.
-        if (!isObError(error) || error.kind !== 'corrupt') throw error;
+        if (!isObError(error) || error.kind !== 'corrupt' || newest <= tried) throw error;
+        tried = newest;
         if (!(await this.#exists(newest + manifestWalkMin)) && !(await this.#isPassed(newest))) throw error;
       }
     }
