@@ -214,7 +214,10 @@ function siteAnswerAtPrimary(info: TenantInfo, unready: readonly UnreadyTenant[]
   const archived = lagsOf(info).archive;
   const [state, fix] =
     followers.length === 0
-      ? ['No standby is connected', 'Add a standby site: obstandby invite site NAME']
+      ? [
+          'No standby is connected',
+          'Start its standby site, or add one if it has none: obstandby invite site NAME',
+        ]
       : ['The standby is disconnected', `Start the standby site, or run obstandby status ${name} there.`];
   if (!isArchiving(archive) || archived === null) return no(`${state}, and no archive is current.`, fix);
   if (isOnServer(archive.dest)) return no(`${state}, and the archive is on this site's own servers.`, fix);
