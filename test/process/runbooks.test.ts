@@ -264,7 +264,7 @@ async function onlyBucketIsLeft(temperature: Temperature): Promise<void> {
   const fates = ['dropped', 'rewound', 'created again'];
   await Promise.all(names.map((name, at) => turns.run(() => live(name, fates[at % 10] ?? 'plain'))));
   for (const name of living.keys()) await untilArchived(name);
-  // The standby of a dropped tenant stays warm, and keeps calling a tenant that has taken its name.
+  // The standby of a dropped tenant stays warm.
   const neverDropped = names.filter((_, at) => !['dropped', 'created again'].includes(fates[at % 10]));
   await coolDown(temperature, [a, b], neverDropped);
   // Without a standby, the archive does not lag on purpose.

@@ -29,7 +29,9 @@ async function survivors(deployment: Deployment, asked: Site, primary: Site, que
     const info = status.tenants?.find(({ name }) => name === history.tenant);
     const answer = info?.survival[question];
     if (answer?.verdict !== 'yes' || (info.role === 'PRIMARY') !== (asked === primary)) return [];
-    return { history, status, askedMs, lossMs: (answer.lossSeconds ?? 0) * 1_000 };
+    // An export obtains the log that a living primary holds back on purpose.
+    const isWhole = question === 'mistake' && info.archive?.holdsLogBack === true;
+    return { history, status, askedMs, lossMs: isWhole ? 0 : (answer.lossSeconds ?? 0) * 1_000 };
   });
   deployment.note(`  ${asked.name} says yes for: ${claims.map(({ history }) => history.tenant).join(', ')}`);
   return claims;
