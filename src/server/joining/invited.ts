@@ -36,7 +36,15 @@ const clusterAccess = z.object({
   secret: z.string(),
   archiveKey: z.object({ file: z.string(), key: z.string() }).optional(),
   /** The settings that should be the same on all servers. */
-  settings: z.object({ palf: section, role: section, archive: section, jobs: section, tenant: section }),
+  settings: z.object({
+    palf: section,
+    role: section,
+    archive: section,
+    jobs: section,
+    /** Releases before 0.5.0 omit it. */
+    log: section.optional(),
+    tenant: section,
+  }),
 });
 const proxyAccess = z.object({ sites: z.array(siteAccessSchema.extend({ token: z.string() })) });
 

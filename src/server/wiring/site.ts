@@ -380,7 +380,7 @@ export class SiteComponents {
       if (this.#control !== null) this.keys.use(this.#control.keyState);
       return this.keys.pin;
     };
-    const { palf, role, jobs, tenant } = config;
+    const { palf, role, jobs, log, tenant } = config;
     const { sharedKeyFile, ...archive } = config.archive;
     return {
       name: host.clusterName,
@@ -411,6 +411,7 @@ export class SiteComponents {
                 role,
                 archive,
                 jobs,
+                log: { quiesceAfterMs: log.quiesceAfterMs },
                 tenant: { collation: tenant.collation, coolAfterMs: tenant.coolAfterMs },
               },
               isEncrypted: clusterSecret.startsWith(tlsSecretPrefix) || config.cluster.tlsCertFile !== null,
