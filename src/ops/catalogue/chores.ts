@@ -30,6 +30,11 @@ export class Chores {
     this.#startedAt = ports.clock.now();
   }
 
+  /** How long this server has led the root service. */
+  get ledMs(): number {
+    return this.#ports.clock.now() - this.#startedAt;
+  }
+
   get findings(): SiteFinding[] {
     return [...this.#attempts.failures].flatMap(([key, { error }]) => {
       const subject = this.#ports.store.entry(key)?.cleanup?.names[0];
@@ -103,7 +108,7 @@ export class Chores {
       };
     }
     const keepMs = store.copiesOf(key).some(({ isPrimary }) => isPrimary) ? null : this.keepMs(record);
-    if (keepMs === null || clock.now() - this.#startedAt < Math.min(keepMs, expiryGraceMs)) return null;
+    if (keepMs === null || this.ledMs < Math.min(keepMs, expiryGraceMs)) return null;
     if (earliestWall(clock) < dropTimeOf(record) + keepMs * 1_000) return null;
     const expired = {
       ...record,

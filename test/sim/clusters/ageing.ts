@@ -1,6 +1,8 @@
 /** Two paired sites with the jobs that `init` turns on, whose calendar a test advances by days. */
 import type { JobList } from '../../../src/api/cluster/job-types.ts';
+import { Chores } from '../../../src/ops/catalogue/chores.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { applyPatches, misreport } from '../patch.ts';
 import { paceScratchWork } from '../twins/twins.ts';
 import { ColdSites, coolAfterMs, ofTenants, servingAt } from './cold-sites.ts';
 import type { Cost } from './costs.ts';
@@ -32,20 +34,42 @@ export class AgeingSites extends ColdSites {
     }
   }
 
+  /** Gives the archive the settings of `init` and `join`. */
+  withBatching(): this {
+    for (const { config, site } of this.servers) {
+      const inlineLog = site === this.a ? 'new' : 'inherit';
+      Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog, batchInDirectories: true });
+    }
+    return this;
+  }
+
   protected override async play(): Promise<Record<string, number>> {
     await this.pair();
     await this.populate(this.#tenants);
     this.scheduler.waitsForFiles = true;
-    await this.#script(this).finally(paceScratchWork(this));
+    await this.#script(this).finally(paceScratchWork(this)).finally(this.#ageLeaders());
     return {};
   }
 
-  /** Moves the calendar on by `stride` days at a time, and lets the jobs that fall due finish. */
-  async live(days: number, stride = 1): Promise<Spent> {
+  /** A root service expires no tenant in its first hour, on a clock that the calendar does not move. */
+  #ageLeaders(): () => void {
+    const { clocks } = this.scheduler;
+    const firstSeen = new WeakMap<Chores, number>();
+    const aged = (ledMs: number, chores: Chores): number => {
+      const since = firstSeen.get(chores) ?? clocks.skewMicros;
+      firstSeen.set(chores, since);
+      return ledMs + (clocks.skewMicros - since) / 1_000;
+    };
+    return applyPatches([misreport(Chores.prototype, it => it.ledMs, aged)]);
+  }
+
+  /** Moves the calendar on by `stride` days at a time, calls `use`, and lets the due jobs finish. */
+  async live(days: number, stride = 1, use?: () => Promise<void>): Promise<Spent> {
     const { scheduler } = this;
     const costs = await scheduler.costs.during(async () => {
       for (let day = 0; day < days; day += stride) {
         scheduler.clocks.skewMicros += stride * dayMs * 1_000;
+        await use?.();
         await this.#finishJobs();
         await this.rest();
       }

@@ -2,13 +2,9 @@
 import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import type { ArchiveListing, JobList } from '../../../src/api/cluster/job-types.ts';
-import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
-import type { LogPosition } from '../../../src/base/log-access.ts';
 import { AgeingSites, keepDays, type Spent } from '../clusters/ageing.ts';
 import { runCommand } from '../clusters/cli.ts';
-import { executeAt } from '../clusters/clients.ts';
 import { servingAt } from '../clusters/cold-sites.ts';
 import type { Site } from '../clusters/server.ts';
 
@@ -18,9 +14,9 @@ const command = (site: Site, line: string) =>
 const backupsTaken = ({ requests }: Spent): number =>
   requests.filter(({ what }) => /^put.*\/record$/.test(what)).length;
 
-const backupsKept = ({ archive }: AgeingSites, incarnation = ''): number =>
-  readdirSync(fileURLToPath(archive.location), { recursive: true, encoding: 'utf8' }).filter(
-    path => path.includes(incarnation) && path.endsWith('/record'),
+const backupsKept = ({ archive }: AgeingSites): number =>
+  readdirSync(fileURLToPath(archive.location), { recursive: true, encoding: 'utf8' }).filter(path =>
+    path.endsWith('/record'),
   ).length;
 
 async function pauseChecks(sites: AgeingSites, at: readonly Site[] = sites.sites): Promise<void> {
@@ -28,66 +24,6 @@ async function pauseChecks(sites: AgeingSites, at: readonly Site[] = sites.sites
     for (const kind of ['archive-verify', 'verify', 'restore-test'])
       await sites.call(site, 'job-pause', { kind });
 }
-
-/** t0 is used every four weeks and t1 never. Each quarter has a sign-up, its drop, and a switchover. */
-test('400 days need no repair, and cost an unused tenant at most 4 requests a day', {
-  tags: 'shard1',
-}, async () => {
-  await new AgeingSites(2, async sites => {
-    let [primary, standby] = sites.sites;
-    const show = (name: string) => sites.call<TenantInfo>(primary, 'tenant-show', { name });
-    const succeed = async (site: Site, line: string): Promise<string> => {
-      const { exitCode, output } = await command(site, line);
-      expect(exitCode, `${line}: ${output}`).toBe(0);
-      return output;
-    };
-    const { incarnation } = await show('t1');
-    const unused: string[] = [];
-    const commits: LogPosition[] = [];
-    for (let week = 1; week <= 57; week += 1) {
-      if (week % 4 === 1) commits.push(must(await sites.write(primary, 't0'), 'a commit'));
-      if (week % 13 === 2 && week < 52) await succeed(primary, `tenant create trial${week}`);
-      if (week % 13 === 3 && week < 52) await succeed(primary, `tenant drop trial${week - 1} --yes`);
-      await sites.rest();
-      if (week === 30) standby.servers[0].kill();
-      const { requests } = await sites.live(7, 7);
-      unused.push(
-        ...requests.flatMap(({ what }) => (what.includes(incarnation) || what.includes('/t1/') ? what : [])),
-      );
-      if (week === 30) await sites.start(standby).then(() => sites.untilCold());
-      if (week % 13 !== 0) continue;
-      await succeed(standby, 'switchover --all');
-      [primary, standby] = [standby, primary];
-    }
-    expect(unused.filter(what => /^put.*\/record$/.test(what))).toEqual([]);
-    expect(unused.length / 399).toBeLessThanOrEqual(4);
-    expect(backupsKept(sites, incarnation)).toBe(1);
-    const { backups } = await sites.call<ArchiveListing>(primary, 'archive-list', { name: 't0' });
-    const windowStart = must(servingAt(primary)[0], 'a server').process.clock.wall() - keepDays * 86_400e6;
-    expect(backups.filter(({ time }) => time < windowStart)).toHaveLength(1);
-    expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t[01], /m);
-    const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
-    expect(checks?.oldest?.ageSeconds).toBeLessThan(27 * 7 * 86_400);
-
-    const rowsOf = async (name: string): Promise<number | null> => {
-      const sql = 'SELECT id FROM list';
-      must(await sites.write(standby, name, 10_000, sql), 'a read');
-      const result = await executeAt(must(servingAt(standby)[0], 'a server'), name, sql);
-      return result.kind === 'rows' ? result.rows.length : null;
-    };
-    primary.servers[0].kill();
-    await sites.scheduler.sleep(20_000);
-    await succeed(standby, 'failover --all');
-    expect(await rowsOf('t0')).toBe(commits.length);
-    const untilScn = must(commits.at(-1), 'a commit').scn - 1_000_000;
-    await sites.call(standby, 'restore', {
-      name: 'copy',
-      from: `${sites.archive.location}?tenant=t0`,
-      untilScn,
-    });
-    expect(await rowsOf('copy')).toBe(commits.length - 1);
-  }).run();
-});
 
 test('retention wakes a tenant only to delete, even after a switchover', { tags: 'shard2' }, async () => {
   await new AgeingSites(1, async sites => {

@@ -16,8 +16,8 @@ export interface SimTime {
 interface SimEvent {
   readonly at: number;
   readonly order: number;
-  readonly run: () => void;
-  isCancelled: boolean;
+  /** Null once it is cancelled, so that it keeps nothing alive until its time. */
+  run: (() => void) | null;
 }
 
 const isBefore = (a: SimEvent, b: SimEvent): boolean => a.at < b.at || (a.at === b.at && a.order < b.order);
@@ -44,11 +44,10 @@ export class EventLoop implements SimTime {
       at: this.#now + Math.max(0, delayMs),
       order: this.#order++,
       run,
-      isCancelled: false,
     };
     this.#push(event);
     return () => {
-      event.isCancelled = true;
+      event.run = null;
     };
   }
 
@@ -74,7 +73,7 @@ export class EventLoop implements SimTime {
     for (;;) {
       const event = this.#pop();
       if (event === undefined) return false;
-      if (event.isCancelled) continue;
+      if (event.run === null) continue;
       this.#now = event.at;
       this.#steps += 1;
       event.run();

@@ -1,0 +1,55 @@
+/** Measures what two simulated sites occupy: on their disks, in their archive and in this process. */
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { must } from '../../../src/base/assert.ts';
+import { SysSession } from '../../../src/sys/sys-session.ts';
+import { type ColdSites, servingAt } from './cold-sites.ts';
+
+export const filesIn = (directory: string): string[] =>
+  readdirSync(directory, { recursive: true, withFileTypes: true }).flatMap(each =>
+    each.isFile() ? join(each.parentPath, each.name) : [],
+  );
+
+const bytesOf = (paths: readonly string[]): number =>
+  paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
+
+export async function storedBy({ sites, archive }: ColdSites): Promise<Record<string, number>> {
+  const objects = filesIn(fileURLToPath(archive.location));
+  const files = sites.flatMap(({ servers }) =>
+    servers.flatMap(({ config }) => filesIn(config.dataDirectory)),
+  );
+  let sysBytes = 0;
+  for (const { parts } of sites.flatMap(servingAt)) {
+    const session = new SysSession(must(parts.replicas.sys, 'sys').replica.engine);
+    const [row] = await session.query(
+      'SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size',
+    );
+    sysBytes += Number(row?.['bytes']);
+    await session.close();
+  }
+  const count = (pattern: RegExp): number => objects.filter(path => pattern.test(path)).length;
+  const [manifests, catalogueObjects] = [count(/\/manifest\//), count(/\/catalogue\//)];
+  const blocks = files.filter(path => path.endsWith('.clog'));
+  const lasting = files.filter(path => !/(\.clog|-wal)$/.test(path));
+  return {
+    diskBytes: bytesOf(files),
+    // A log block counts as full, and the WAL of sys, which every checkpoint empties, is left out.
+    allowedBytes: bytesOf(lasting) + blocks.length * sites[0].servers[0].config.log.blockBytes,
+    // The format keeps every manifest until the next milestone, and the catalogue is merged in batches.
+    dataObjects: objects.length - manifests - catalogueObjects,
+    manifests,
+    catalogueObjects,
+    archiveBytes: bytesOf(objects),
+    sysBytes,
+  };
+}
+
+/** Both sites and the simulator share this process. The heap is that of its main thread. */
+export function heldByProcess(): Record<string, number> {
+  setFlagsFromString('--expose-gc');
+  (runInNewContext('gc') as () => void)();
+  return { heapBytes: process.memoryUsage().heapUsed, descriptors: readdirSync('/dev/fd').length };
+}

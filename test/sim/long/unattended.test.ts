@@ -1,0 +1,202 @@
+/**
+ * Two sites live for months, and nobody repairs them. `OBSTANDBY_AGEING` selects a longer form, which prints
+ * its figures. Only `full` runs the restore tests of the used tenants: each starts a thread and a process.
+ */
+// @module-tag shard1
+import { mkdirSync, rmSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import type { ArchiveListing, JobList } from '../../../src/api/cluster/job-types.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { catalogueSmallObjectsMax } from '../../../src/archive/limits.ts';
+import { must } from '../../../src/base/assert.ts';
+import { AgeingSites, keepDays } from '../clusters/ageing.ts';
+import { runCommand } from '../clusters/cli.ts';
+import { executeAt } from '../clusters/clients.ts';
+import { servingAt } from '../clusters/cold-sites.ts';
+import { filesIn, heldByProcess, storedBy } from '../clusters/footprint.ts';
+import type { Site } from '../clusters/server.ts';
+
+const daily = { tenants: 3, stride: 1, firstDay: 60, outageDay: 203, lastDay: 400, switchoverDays: 91 };
+const weekly = { ...daily, stride: 7, firstDay: 63, lastDay: 399 };
+/** Both of its days follow a switchover, which adds objects for a while. */
+const short = { ...weekly, outageDay: 70, lastDay: 147, switchoverDays: 42 };
+const forms: Record<string, typeof daily> = { short, weekly, daily, full: { ...daily, tenants: 6 } };
+const form = process.env['OBSTANDBY_AGEING'] ?? 'short';
+const { tenants, stride, firstDay, outageDay, lastDay, switchoverDays } = must(forms[form], 'a known form');
+const isDaily = stride === 1;
+/** Sign-ups and monthly use repeat after this, so a day's figure is the mean of such a period. */
+const monthDays = 28;
+
+type Figures = Record<string, number>;
+
+const meanOf = (days: readonly Figures[]): Figures =>
+  Object.fromEntries(
+    Object.keys(days[0]).map(key => [
+      key,
+      Math.round(days.reduce((sum, day) => sum + day[key], 0) / days.length),
+    ]),
+  );
+
+const serverOf = (site: Site) => must(servingAt(site)[0], 'a server');
+
+async function succeed(site: Site, line: string): Promise<string> {
+  const { exitCode, output } = await runCommand(serverOf(site), line.split(' '));
+  expect(exitCode, `${line}: ${output}`).toBe(0);
+  return output;
+}
+
+/** A third of the tenants is used daily, a third monthly and a third never. Each use inserts its day. */
+class Year {
+  readonly #sites: AgeingSites;
+  readonly #commits: { readonly name: string; readonly day: number; readonly scn: number }[] = [];
+  readonly #days: Figures[] = [];
+  readonly #requests = new Map<TenantInfo, number>();
+  /** The day of each drop, by incarnation. */
+  readonly #dropped = new Map<string, number>();
+  primary: Site;
+  standby: Site;
+  #day = 0;
+
+  constructor(sites: AgeingSites, infos: readonly TenantInfo[]) {
+    this.#sites = sites;
+    [this.primary, this.standby] = sites.sites;
+    for (const info of infos) this.#requests.set(info, 0);
+  }
+
+  get dailyRequests(): Figures {
+    return Object.fromEntries([...this.#requests].map(([{ name }, count]) => [name, count / this.#day]));
+  }
+
+  async liveUntil(day: number): Promise<Figures> {
+    while (this.#day < day) {
+      this.#day += stride;
+      const costs = await this.#sites.scheduler.costs.during(() => this.#step());
+      const keys = costs.flatMap(({ kind, what }) =>
+        kind === 'archive' && /tenant|quiet\//.test(what) ? what : [],
+      );
+      for (const [info, count] of this.#requests) {
+        const own = keys.filter(key => key.includes(info.incarnation) || key.includes(`/${info.name}/`));
+        this.#requests.set(info, count + own.length);
+      }
+      const billed = keys.filter(key => /^(put|list)/.test(key));
+      this.#days.push({
+        ...(await storedBy(this.#sites)),
+        requests: keys.length,
+        putsAndLists: billed.length,
+      });
+      if (isDaily && this.#day % 20 === 0)
+        console.log(this.#day, JSON.stringify([this.#figures(), this.dailyRequests]));
+    }
+    return this.#figures();
+  }
+
+  #figures(): Figures {
+    return { ...meanOf(this.#days.slice(-monthDays / stride)), ...heldByProcess() };
+  }
+
+  async #step(): Promise<void> {
+    const [sites, day] = [this.#sites, this.#day];
+    if (day === outageDay) this.standby.servers[0].kill();
+    await sites.live(stride, stride, () => this.#use());
+    if (day === outageDay + 7) {
+      expect((await sites.list(this.primary)).filter(({ cold }) => cold !== true)).toEqual([]);
+      await sites.start(this.standby);
+      await sites.scheduler.sleep(20_000);
+    }
+    if (day % switchoverDays !== 0) return;
+    await succeed(this.standby, 'switchover --all');
+    [this.primary, this.standby] = [this.standby, this.primary];
+  }
+
+  async #use(): Promise<void> {
+    const [sites, day] = [this.#sites, this.#day];
+    for (const [index, name] of sites.names.entries()) {
+      if (index % 3 === 2 || (index % 3 === 1 && day % monthDays !== 7)) continue;
+      const end = await sites.write(this.primary, name, 10_000, `INSERT INTO list (id) VALUES (${day})`);
+      this.#commits.push({ name, day, scn: must(end, 'a commit').scn });
+    }
+    const name = `trial${Math.floor(day / monthDays)}`;
+    if (day % monthDays === 14) await succeed(this.primary, `tenant create ${name}`);
+    if (day % monthDays !== 21) return;
+    this.#dropped.set((await sites.call<TenantInfo>(this.primary, 'tenant-show', { name })).incarnation, day);
+    await succeed(this.primary, `tenant drop ${name} --yes`);
+  }
+
+  /** The objects of dropped tenants whose retention has ended. */
+  get overdueObjects(): string[] {
+    const expired = [...this.#dropped].filter(([, day]) => day + keepDays + stride < this.#day);
+    return filesIn(fileURLToPath(this.#sites.archive.location)).filter(path =>
+      expired.some(([incarnation]) => path.includes(`${incarnation}/`)),
+    );
+  }
+
+  async mustHave(site: Site, name: string, origin = name, untilScn = Infinity): Promise<void> {
+    const sql = 'SELECT id FROM list ORDER BY id';
+    must(await this.#sites.write(site, name, 10_000, sql), 'a read');
+    const result = await executeAt(serverOf(site), name, sql);
+    expect(result.kind === 'rows' && result.rows.map(([id]) => Number(id)), name).toEqual(
+      this.#commits.flatMap(each => (each.name === origin && each.scn <= untilScn ? each.day : [])),
+    );
+  }
+
+  /** Restores each kind of tenant to a time at the start of the window, in its middle, and near its end. */
+  async restoreSamples(): Promise<void> {
+    const now = serverOf(this.primary).process.clock.wall();
+    for (const origin of ['t0', 't1', 't2'])
+      for (const daysAgo of isDaily ? [keepDays - 0.5, 6.5, 0.5] : [keepDays - 0.5]) {
+        const [name, untilScn] = ['copy', now - daysAgo * 86_400e6];
+        const from = `${this.#sites.archive.location}?tenant=${origin}`;
+        await this.#sites.call(this.primary, 'restore', { name, from, untilScn });
+        await this.mustHave(this.primary, name, origin, untilScn);
+        await succeed(this.primary, `tenant drop ${name} --yes`);
+      }
+  }
+}
+
+test(`day ${lastDay} costs what day ${firstDay} did, and ends with a failover and a rebuild`, () =>
+  new AgeingSites(tenants, async sites => {
+    const { scheduler, names, archive } = sites;
+    for (const site of form === 'full' ? [] : sites.sites)
+      for (const tenant of ['t0', 't1'])
+        await sites.call(site, 'job-pause', { tenant, kind: 'restore-test' });
+    const year = new Year(sites, await sites.list(sites.a));
+    const [first, last] = [await year.liveUntil(firstDay), await year.liveUntil(lastDay)];
+    const { primary, standby, dailyRequests } = year;
+    if (form !== 'short') console.log({ first, last, dailyRequests });
+    // Reads rise and fall with the manifests since the last full state. At a week a step, that takes months.
+    const requests = isDaily ? 'requests' : 'putsAndLists';
+    for (const key of ['allowedBytes', 'dataObjects', requests, 'sysBytes', 'heapBytes', 'descriptors'])
+      expect
+        .soft(Math.abs(last[key] / first[key] - 1), `${key}: ${first[key]}, ${last[key]}`)
+        .toBeLessThanOrEqual(0.2);
+    for (const name of names.filter((_, index) => index % 3 === 2))
+      expect.soft(dailyRequests[name], name).toBeLessThanOrEqual(4);
+    expect.soft(last['catalogueObjects']).toBeLessThanOrEqual(2 * catalogueSmallObjectsMax);
+    expect.soft(year.overdueObjects).toEqual([]);
+    expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t\d, /m);
+    const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
+    expect(checks?.oldest?.ageSeconds).toBeLessThan(27 * 7 * 86_400);
+    const windowStart = serverOf(primary).process.clock.wall() - (keepDays + stride) * 86_400e6;
+    for (const name of names) {
+      const { backups } = await sites.call<ArchiveListing>(primary, 'archive-list', { name });
+      expect(backups.filter(({ time }) => time < windowStart).length, name).toBeLessThanOrEqual(1);
+      if (name === 't2') expect(backups.map(({ time }) => time < windowStart)).toEqual([true]);
+    }
+    await year.restoreSamples();
+
+    primary.servers[0].kill();
+    await scheduler.sleep(20_000);
+    await succeed(standby, 'failover --all');
+    for (const name of names) await year.mustHave(standby, name);
+
+    await scheduler.sleep(5_000);
+    standby.servers[0].kill();
+    rmSync(primary.servers[0].config.dataDirectory, { recursive: true });
+    mkdirSync(primary.servers[0].config.dataDirectory);
+    await sites.start(primary);
+    await succeed(primary, `restore --all --from ${archive.location} --take-over`);
+    for (const name of names) await year.mustHave(primary, name);
+  })
+    .withBatching()
+    .run());
