@@ -21,10 +21,19 @@ export const blocksFailover = (error: ObError, tenant: string): ObError =>
       `again. To promote this site without it: obstandby failover ${tenant} --skip-archive`,
   );
 
-/** For a switchover, or its rollback, after the primary was sealed. */
+/** For a switchover, or its rollback, at the sealed site. */
 export const blocksSwitchover = (error: ObError, tenant: string): ObError =>
   withNextStep(
     error,
-    'The archive decides which site may open. Make it usable and run the command again. If it is lost, run obstandby ' +
-      `failover ${tenant} --force at one site only; the sealed site has every commit.`,
+    'The archive decides which site may open. Make it usable and run the command again. If it is lost and no site ' +
+      `has become primary, run obstandby failover ${tenant} --force at one site only; the sealed site has every commit.`,
+  );
+
+/** For a switchover at a site that is not sealed. Never suggests force: the primary may accept writes. */
+export const blocksUnsealedSite = (error: ObError, tenant: string, canRollBack: boolean): ObError =>
+  withNextStep(
+    error,
+    'The switchover needs the archive. Make it usable and run the command again. If it is lost, ' +
+      (canRollBack ? `run obstandby rollback ${tenant}; then ` : '') +
+      `obstandby status ${tenant} shows the next step at each site.`,
   );

@@ -5,7 +5,7 @@
 
 import { ObError } from '../base/errors.ts';
 import { roleEpoch, type Scn, scnUnlimited, type WallMicros } from '../base/scalars.ts';
-import { blocksSwitchover, isArchiveFailure } from './archive-failure.ts';
+import { blocksSwitchover, blocksUnsealedSite, isArchiveFailure } from './archive-failure.ts';
 import {
   beginActivate,
   forceActivate,
@@ -121,7 +121,8 @@ export function* runCommand(context: RoleContext, command: RoleCommand): Procedu
     if (stoppedAt === null || stoppedAt === 'O8' || error.code === 'OBS_ROLE_ROLLBACK_REFUSED') throw error;
     const canRollBack = command.kind !== 'rollback' && roleSteps[stoppedAt].rollback !== 'refused';
     const isSwitchover = command.kind !== 'activate' && operation?.kind !== 'activate';
-    const { details } = isSwitchover && isArchiveFailure(error) ? blocksSwitchover(error, tenant) : error;
+    const explain = sealed === null ? blocksUnsealedSite : blocksSwitchover;
+    const { details } = isSwitchover && isArchiveFailure(error) ? explain(error, tenant, canRollBack) : error;
     throw new ObError(error.code, { ...details, stoppedAt, canRollBack }, error);
   }
 }

@@ -119,6 +119,11 @@ export function nextStep(situation: TenantSituation): string | null {
     if (suffix === null)
       return `Wait for site ${by.site} to report where its log diverged from this one. Check that it is running. ${lastCopy}`;
     const from = addressOf(by.site, by.address) ?? `site ${by.site}`;
+    if (suffix.transactions === 0)
+      return (
+        `This log has entries that the primary at ${from} does not have, but none is a transaction. ` +
+        `Follow that primary (--all does so for every tenant): obstandby reinstate ${name}. ${lastCopy}`
+      );
     return (
       `This log has ${suffix.transactions} transactions that the primary at ${from} does not have. ` +
       `Save them and follow that primary (--all does so for every tenant): obstandby reinstate ${name}. ${lastCopy}`
@@ -170,14 +175,17 @@ export function nextStep(situation: TenantSituation): string | null {
   );
 }
 
-function unfinishedStep(name: string, { role, switchoverStatus, operation }: RoleRow): string {
+function unfinishedStep(name: string, { role, switchoverStatus, operation, sealed }: RoleRow): string {
   const resume = `Finish the role change: obstandby resume ${name}`;
   if (switchoverStatus === 'SWITCHING TO PRIMARY' || operation?.kind === 'undo-activate') return resume;
   const isRollback = operation?.kind === 'reopen' || operation?.kind === 'undo';
   const undo = isRollback ? '' : `; or undo it: obstandby rollback ${name}`;
   // Until the log is sealed, neither way depends on the archive or on the other site.
   if (role === 'PRIMARY') return `${resume}${undo}`;
-  return `${resume}${undo}. If the archive or the other site is lost, promote this site: obstandby failover ${name} --force`;
+  // The primary of a switchover's target may still accept writes, and a lost archive could not fence it.
+  const isTarget = sealed === null && operation?.kind !== 'activate';
+  const lost = isTarget ? 'the other site' : 'the archive or the other site';
+  return `${resume}${undo}. If ${lost} is lost, promote this site: obstandby failover ${name} --force`;
 }
 
 /** The site retries by itself; the commands end that for an archive that will never be usable. */

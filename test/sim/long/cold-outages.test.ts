@@ -5,6 +5,7 @@ import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { ColdKeeper } from '../../../src/ops/cold/keeper.ts';
 import type { Site } from '../clusters/server.ts';
+import { succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 import { applyPatches, wrap } from '../patch.ts';
 
@@ -49,4 +50,26 @@ test('a synchronous tenant stays warm without its standby, and another ships its
       't0 is shipped',
       async () => (await show(world, b)).log.endLsn >= primary.log.endLsn,
     );
+  }).run());
+
+test('a role entry that a read wrote after a handover keeps the old primary fenced, with nothing lost', () =>
+  new SiteRoles({ tenants: 1, cools: true }, async world => {
+    const { a, b, archive, scheduler } = world;
+    await world.untilCold();
+    await succeed(b, 'switchover --all');
+    await scheduler.sleep(6_000);
+    world.kill(a);
+    await archive.become('unmounted');
+    await world.eventually('t0 is read', async () => (await world.missing(b, 't0')).length === 0);
+    await scheduler.sleep(30_000);
+    world.kill(b);
+    await archive.become('available');
+    await world.start(a);
+    await scheduler.sleep(10_000);
+    await succeed(a, 'failover --all');
+    await world.start(b);
+    await scheduler.sleep(30_000);
+    expect(await succeed(a, 'failover t0 --certificate')).toContain('lost: nothing');
+    const { nextStep } = await show(world, b);
+    expect(nextStep).toMatch(/none is a transaction.* obstandby reinstate t0/);
   }).run());
