@@ -118,7 +118,9 @@ async function measurePeer(directory: string, plan: Plan): Promise<Figures> {
   await using peer = await startDayPeer(directory, plan.names.length);
   const figures = await new Day(peer, plan).run();
   // These latencies are mostly the start of psql.
-  return Object.fromEntries(Object.entries(figures).filter(([name]) => !/^(wake|crowd)(Ms|P99Ms)$/.test(name)));
+  return Object.fromEntries(
+    Object.entries(figures).filter(([name]) => !/^(wake|crowd)(Ms|P99Ms)$/.test(name)),
+  );
 }
 
 const prefixed = (prefix: string, figures: Figures): Figures =>
