@@ -45,7 +45,11 @@ export class DayLoad {
     const started = performance.now();
     try {
       const customer = await this.#system.connect(name);
-      await customer.commit().finally(() => customer.close());
+      try {
+        await customer.commit();
+      } finally {
+        await customer.close();
+      }
     } catch (error) {
       this.#count(error);
     }
