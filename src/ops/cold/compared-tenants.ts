@@ -1,12 +1,14 @@
 /**
  * Lists this site's tenants for the comparisons with its paired sites. The status of a healthy cold tenant is
- * reused until its record or role row changes, so its lag, SCNs and contacts may be old.
+ * reused until its record or role row changes, so its lag, SCNs and contacts may be old. Whether a standby
+ * can use its archive is kept current.
  */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import { owesStandbyCheck } from '../../replica/cold/report.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { ColdEntry } from '../../sys/cold-record.ts';
+import type { StandbyArchives } from './standby-archives.ts';
 
 type List = (except: ReadonlySet<TenantId>) => Promise<readonly TenantInfo[]>;
 
@@ -22,6 +24,7 @@ const isSettled = (info: TenantInfo, entry: ColdEntry): boolean =>
 export function comparedTenants(
   view: Pick<ColdView, 'entries' | 'head'>,
   list: List,
+  archives?: StandbyArchives,
 ): () => Promise<readonly TenantInfo[]> {
   const known = new WeakMap<ColdEntry, TenantInfo>();
   return async () => {
@@ -32,7 +35,7 @@ export function comparedTenants(
       if (head === null || owesStandbyCheck(entry, head)) continue;
       const info = known.get(entry);
       if (info === undefined) unknown.set(entry.id, entry);
-      else reused.set(entry.id, info);
+      else reused.set(entry.id, archives?.withObstacle(info, entry) ?? info);
     }
     const fresh = await list(new Set(reused.keys()));
     for (const info of fresh) {

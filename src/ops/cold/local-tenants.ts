@@ -15,6 +15,7 @@ import type { ColdReports, TenantHost } from '../../replica/host.ts';
 import { withLease } from '../../replica/tenant-info.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { speakerOf } from './placement.ts';
+import { StandbyArchives } from './standby-archives.ts';
 
 export interface LocalColdTenantsOptions {
   readonly host: TenantHost;
@@ -29,11 +30,13 @@ export class LocalColdTenants implements ColdReports {
   /** What the reports of all tenants depended on at the last review. */
   #conditions = '';
   readonly #failures: FailureLog;
+  readonly #archives: StandbyArchives;
   readonly #thawing = new Set<TenantId>();
 
   constructor(options: LocalColdTenantsOptions) {
     this.#options = options;
     this.#failures = new FailureLog(options.host);
+    this.#archives = new StandbyArchives(options.host);
   }
 
   standing(id: TenantId): ColdStanding | null {
@@ -60,7 +63,7 @@ export class LocalColdTenants implements ColdReports {
       standing,
       host.clock.wall(),
     );
-    return speaks ? withLease(host, info) : asFollower(info);
+    return speaks ? withLease(host, this.#archives.withObstacle(info, standing.entry)) : asFollower(info);
   }
 
   /**

@@ -155,6 +155,9 @@ export class ColdWatermark {
       this.#lateRoundsLeft -= 1;
       if (this.#isContinued) await table.noteChecked(key);
       if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
+    } else if (this.tickets().join() !== this.#open.join()) {
+      // The next watermark overwrites the only sign that the archive was replaced.
+      await this.#checkStored(this.#destination);
     }
     await this.#publish(store, watermarkRoundMs * rounds);
     if (now >= this.#roundAt) {
@@ -194,13 +197,23 @@ export class ColdWatermark {
       await mustBeMounted();
       await table.flag(members, { isDue: true });
     }
-    if (this.#published !== null) return;
     const isListed = stored === null ? () => false : openTickets(stored);
+    if (this.#published !== null) {
+      const isOlder = (stored?.scn ?? 0) < this.#published.scn;
+      const vouched = new Set(this.#open);
+      const unknown = members.filter(({ role, number }) => role === 'PRIMARY' && !isListed(number));
+      // An archive that is only a little older can lack the log of just the tenants that have cooled since.
+      if (!isLost && (isOlder || unknown.some(({ number }) => vouched.has(number))))
+        await table.flag(unknown, { isDue: true });
+      return;
+    }
     const unlisted = members.filter(
       ({ archive, role, number }) =>
         archive !== null && role === 'PRIMARY' && number < table.site.run && !isListed(number),
     );
     await table.flag(unlisted, { isUnlisted: true });
+    const newer = unlisted.filter(({ time }) => stored !== null && time > stored.scn + margin);
+    await table.flag(newer, { isDue: true });
     this.#isContinued = stored !== null;
     this.#published = stored;
     this.#open = members.map(({ number }) => number).filter(isListed);

@@ -410,7 +410,8 @@ export class Cooler {
         standbyTicket,
       });
       const head = await new ArchiveReader({ store, clock: host.clock, identity: { incarnation } }).head();
-      return head.epoch === epoch;
+      // The archive may have been replaced by an older one since the archiver last looked.
+      return head.epoch === epoch && (head.end?.lsn ?? 0) >= end.lsn;
     } finally {
       release();
     }

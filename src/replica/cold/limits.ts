@@ -37,3 +37,5 @@ export const auditGapMs = 10_000;
 export const closedTicketMs = 600_000;
 /** A stored watermark this much older than expected shows that the archive was emptied or rolled back. */
 export const watermarkLostMs = 60_000;
+/** How long the status of cold standbys uses their archive's location before it reads that again. */
+export const locationKeptMs = 60_000;

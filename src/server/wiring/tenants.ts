@@ -34,6 +34,7 @@ import { ClosedEndRequests, closedEndsOp, serveClosedEnds } from '../../replica/
 import { SourceContacts } from '../../replica/sites/source-contacts.ts';
 import type { ClusterPorts, TenantHost, TenantSettings } from '../../replica/host.ts';
 import { comparedTenants } from '../../ops/cold/compared-tenants.ts';
+import { StandbyArchives } from '../../ops/cold/standby-archives.ts';
 import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
 import { RetryQueue } from '../../replica/leader/retry-queue.ts';
 import { guideOp, serveGuide } from '../../replica/follower/leader-poll.ts';
@@ -235,7 +236,8 @@ export class TenantComponents {
       whileAwake: this.local.whileAwake,
       settings: this.settings,
       setSchedule: (...change) => this.control.jobs.scheduler().setSchedule(...change),
-      newListing: () => comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids)),
+      newListing: () =>
+        comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids), new StandbyArchives(this.host)),
       serveCold: (request, peer) => this.cold.serveSite(request, peer),
       changeGroup,
       coldRoles: () => this.cold.roles,

@@ -1,12 +1,18 @@
 /** What `status` says of tenants that are cold, or should be. */
 // @module-tag shard2
+import { cpSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import type { ClusterInfo } from '../../../src/api/cluster/cluster-types.ts';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import { assessSite, needsAction } from '../../../src/api/status/findings.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { clusterProblems } from '../../../src/ops/cluster-steps.ts';
+import { watermarkLostMs } from '../../../src/replica/cold/limits.ts';
+import { ArchiveProbes } from '../../../src/replica/sites/archive-probes.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { type CommandResult, runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
@@ -70,3 +76,66 @@ test('both sites say why tenants stay warm while one of them does not cool', () 
   for (const { config } of sites.b.servers) Object.assign(config.tenant, { coolAfterMs: 0 });
   return sites.run();
 });
+
+test.for(['while it is cold', 'as another tenant wakes', 'just before it cools', 'during a restart'])(
+  'a tenant repairs an archive that is replaced by an older one %s',
+  when =>
+    new SiteRoles({ tenants: 2, cools: true }, async world => {
+      const { a, archive, scheduler } = world;
+      await world.untilCold();
+      await scheduler.sleep(15_000);
+      await world.untilCold();
+      const path = fileURLToPath(archive.location);
+      scheduler.block(
+        archive.become('unmounted').then(() => cpSync(`${path}.unmounted`, path, { recursive: true })),
+      );
+      if (when === 'during a restart') await scheduler.sleep(watermarkLostMs);
+      await world.mustWrite(a, 't0');
+      if (when === 'just before it cools')
+        await world.untilAll(a, 'are archived', info => info.archive?.archivedLsn === info.log.endLsn);
+      else await world.untilCold();
+      const { incarnation, log } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
+      if (when === 'during a restart') world.kill(a);
+      await scheduler.io(archive.become('available'));
+      if (when === 'during a restart') await world.start(a);
+      if (when === 'as another tenant wakes') await world.mustWrite(a, 't1');
+      const costs = await scheduler.costs.during(() => scheduler.sleep(30_000));
+      const { host } = must(a.servers[0].serving, 'a server').parts;
+      const store = await openHostStore(host, archive.location, 'read');
+      const { end } = await new ArchiveReader({ store, clock: host.clock, identity: { incarnation } }).head();
+      expect(end?.lsn).toBeGreaterThanOrEqual(log.endLsn);
+      if (when === 'while it is cold') expect(costs.filter(await world.concerns(['t1']))).toEqual([]);
+    }).run(),
+);
+
+test('both sites say that a cold standby could not take over without its archive', () =>
+  new SiteRoles({ tenants: 1, cools: true }, async world => {
+    const { a, b, archive, scheduler } = world;
+    // Simulated servers do not check their archives by themselves.
+    const { host } = must(a.servers[0].serving, 'a server').parts;
+    const archiveProbes = new ArchiveProbes({
+      ...host,
+      check: async (location, access) => (await openHostStore(host, location, access)).close(),
+    });
+    Object.assign(host, { archiveProbes });
+    const bothMustSay = async (text: string): Promise<void> => {
+      // A write is tested every minute.
+      await scheduler.sleep(80_000);
+      for (const site of world.sites) {
+        const { output } = await status(site, 't0');
+        expect(output, output).toContain(text);
+      }
+    };
+    await world.untilCold();
+    await scheduler.sleep(15_000);
+    await world.untilCold();
+    await world.changeRoles(b, { kind: 'switchover' });
+    await scheduler.sleep(5_000);
+    const costs = await scheduler.costs.during(async () => {
+      await scheduler.io(archive.become('unmounted'));
+      await bothMustSay('would need an override');
+      await scheduler.io(archive.become('available'));
+      await bothMustSay('ready for a failover');
+    });
+    expect(costs.filter(({ kind }) => kind === 'open')).toEqual([]);
+  }).run());

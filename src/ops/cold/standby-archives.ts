@@ -1,0 +1,64 @@
+/**
+ * Adds to a cold standby's status whether it can use the archive that its failover needs, by the check that
+ * warm standbys use. A location may hold keys, so it is read from the sys tenant. Must never read it for each
+ * tenant (Z8): the standbys that show the same archive settings share one result.
+ */
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import type { TenantId } from '../../base/scalars.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { locationKeptMs } from '../../replica/cold/limits.ts';
+import type { TenantHost } from '../../replica/host.ts';
+import type { ColdEntry } from '../../sys/cold-record.ts';
+
+interface Lookup {
+  /** Null if a failover needs no archive. Absent until it has been read. */
+  location?: string | null;
+  dueAt: number;
+}
+
+export class StandbyArchives {
+  readonly #host: TenantHost;
+  readonly #failures: FailureLog;
+  readonly #lookups = new Map<string, Lookup>();
+
+  constructor(host: TenantHost) {
+    this.#host = host;
+    this.#failures = new FailureLog(host);
+  }
+
+  /** Uses the last check, without waiting. */
+  withObstacle(info: TenantInfo, { id, archived, givenTo }: ColdEntry): TenantInfo {
+    if (info.standby === null) return info;
+    const { obstacle: _whenCooled, ...standby } = info.standby;
+    const places = [archived?.location, info.archive?.dest, standby.source?.match(/LOCATION=[^?\s]*/)?.[0]];
+    if (places.every(place => place === undefined)) return info;
+    const location = this.#locationOf(id, JSON.stringify([places, info.logMode, givenTo]));
+    if (location === undefined || location === null) return info;
+    const problem = this.#host.archiveProbes.failureOf(location)?.error.message;
+    return {
+      ...info,
+      standby: problem === undefined ? standby : { ...standby, obstacle: { kind: 'refused', problem } },
+    };
+  }
+
+  #locationOf(id: TenantId, settings: string): Lookup['location'] {
+    const { clock, onFatal } = this.#host;
+    const now = clock.now();
+    const lookup = this.#lookups.get(settings) ?? { dueAt: now };
+    if (now >= lookup.dueAt) {
+      lookup.dueAt = now + locationKeptMs;
+      this.#lookups.set(settings, lookup);
+      this.#failures.attempt("find a standby's archive", this.#read(id, lookup)).catch(onFatal);
+    }
+    return lookup.location;
+  }
+
+  async #read(id: TenantId, lookup: Lookup): Promise<void> {
+    const { store, archiveProbes } = this.#host;
+    const { restoreSource, archiveDest } = await store.startState(id);
+    lookup.location =
+      restoreSource?.location ?? (archiveDest?.enabled === true ? archiveDest.location : null);
+    // This begins the check, so that the next status has its result.
+    if (lookup.location !== null) archiveProbes.failureOf(lookup.location);
+  }
+}
