@@ -3,10 +3,10 @@ import type { JobList } from '../../../src/api/cluster/job-types.ts';
 import { Chores } from '../../../src/ops/catalogue/chores.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { applyPatches, misreport } from '../patch.ts';
-import { paceScratchWork } from '../twins/twins.ts';
 import { ColdSites, coolAfterMs, ofTenants, servingAt } from './cold-sites.ts';
 import type { Cost } from './costs.ts';
 import { Violation } from './history.ts';
+import { paceScratchWork } from './scratch-pace.ts';
 import type { Site } from './server.ts';
 
 const jobsMsMax = 120_000;

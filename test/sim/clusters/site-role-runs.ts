@@ -13,6 +13,7 @@ import { type Cost, totals } from './costs.ts';
 import { damagedPrimaries } from './damage-runs.ts';
 import { Violation } from './history.ts';
 import { coldWithoutArchive, coldWithoutSite } from './outage-runs.ts';
+import { paceScratchWork } from './scratch-pace.ts';
 import { absentStandby } from './recycling-runs.ts';
 import type { Site } from './server.ts';
 import { SiteRoles, unlessRefused } from './site-roles.ts';
@@ -527,5 +528,6 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
     seed,
     trace,
   };
-  return new SiteRoles(options, world => script(world, random)).run();
+  const sites = new SiteRoles(options, world => script(world, random));
+  return sites.run().finally(paceScratchWork(sites));
 }

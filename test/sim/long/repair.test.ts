@@ -5,12 +5,19 @@ import { expect, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { changePage, damageAll, mustBeWhole, mustServeAll, pathsAt } from '../clusters/damage-runs.ts';
 import { fillLog } from '../clusters/recycling-runs.ts';
+import { paceScratchWork } from '../clusters/scratch-pace.ts';
 import type { Server } from '../clusters/server.ts';
 import { succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
+class RepairingSites extends SiteRoles {
+  override run(): ReturnType<SiteRoles['run']> {
+    return super.run().finally(paceScratchWork(this));
+  }
+}
+
 test('tenants that were handed over cold are repaired from the giver', { tags: 'shard1' }, () =>
-  new SiteRoles({ tenants: 5, cools: true, hasArchive: false }, async world => {
+  new RepairingSites({ tenants: 5, cools: true, hasArchive: false }, async world => {
     const { a, b } = world;
     await world.untilCold();
     await world.changeRoles(b, { kind: 'switchover' });
@@ -25,7 +32,7 @@ test('tenants that were handed over cold are repaired from the giver', { tags: '
 );
 
 test('standbys are repaired from their primaries, and can take over', { tags: 'shard2' }, () =>
-  new SiteRoles({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
+  new RepairingSites({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
     const { a, b } = world;
     await world.untilCold();
     await damageAll(world, b);
@@ -36,7 +43,7 @@ test('standbys are repaired from their primaries, and can take over', { tags: 's
 );
 
 /** The first server to reach each step of a swap is killed there. */
-class CrashingSites extends SiteRoles {
+class CrashingSites extends RepairingSites {
   readonly crashes = new Set<string>();
 
   protected override reached(server: Server, step: string): void {
@@ -70,7 +77,7 @@ test('cold primaries are repaired from the archive, wherever the swap is interru
 });
 
 test('standbys are repaired from the archive while their primary is down', { tags: 'shard4' }, () =>
-  new SiteRoles({ tenants: 5, cools: true }, async world => {
+  new RepairingSites({ tenants: 5, cools: true }, async world => {
     const { a, b } = world;
     await world.untilCold();
     await damageAll(world, b, () => world.kill(a));
@@ -82,7 +89,7 @@ test('standbys are repaired from the archive while their primary is down', { tag
 );
 
 test('the only replicas of tenants in a cluster are repaired', { tags: 'shard1' }, () =>
-  new SiteRoles({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
+  new RepairingSites({ tenants: 5, sizes: [3, 1], hasArchive: false, cools: true }, async world => {
     const { a, b } = world;
     for (const name of world.names)
       for (const locality of ['F@zone1,F@zone2', 'F@zone1'])
@@ -94,7 +101,7 @@ test('the only replicas of tenants in a cluster are repaired', { tags: 'shard1' 
 );
 
 test('a synchronous tenant is repaired at either site while it runs', { tags: 'shard2' }, () =>
-  new SiteRoles({ tenants: 1 }, async world => {
+  new RepairingSites({ tenants: 1 }, async world => {
     const { a, b } = world;
     await succeed(a, 'protection t0 maximum-protection');
     for (const site of [b, a]) {
@@ -124,7 +131,7 @@ test('a synchronous tenant is repaired at either site while it runs', { tags: 's
 );
 
 test('a primary stays open when its repair is refused', { tags: 'shard3' }, () =>
-  new SiteRoles({ tenants: 1, hasArchive: false }, async world => {
+  new RepairingSites({ tenants: 1, hasArchive: false }, async world => {
     const { a, b, scheduler } = world;
     const { registry, host } = must(a.servers[0].serving, 'a server').parts;
     const damaged = registry.get('t0');

@@ -2,19 +2,17 @@
  * Runs the same operations in two worlds of paired sites. Tenants cool in one of them, and never in the other.
  * Reports where the results differ, or the states that the operations leave at both sites.
  */
-import { setTimeout } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { OperationName } from '../../../src/api/operations.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { isObError } from '../../../src/base/errors.ts';
-import { ScratchWork } from '../../../src/replica/creation/scratch-work.ts';
 import { frontEndLimitsOf } from '../../../src/server/config/live-settings.ts';
 import { sqlOperations } from '../../../src/server/tenant-sql.ts';
 import { createStatementServices } from '../../../src/sql/statement-services.ts';
+import { paceScratchWork } from '../clusters/scratch-pace.ts';
 import type { Server, Site } from '../clusters/server.ts';
 import { SiteRoles, unlessRefused } from '../clusters/site-roles.ts';
-import { applyPatches, wrap } from '../patch.ts';
 import { comparable } from './comparable.ts';
 import { inputOf, tenantsNamedBy } from './inputs.ts';
 
@@ -106,21 +104,6 @@ async function observe(
   });
   await sites.run().finally(paceScratchWork(sites));
   return new Set(lines);
-}
-
-/** A scratch copy has a real worker thread of its own. Virtual time would race ahead while that starts. */
-export function paceScratchWork({ scheduler }: Pick<SiteRoles, 'scheduler'>): () => void {
-  const paced = wrap(
-    ScratchWork.prototype,
-    it => it.run,
-    async (real, ...call) => {
-      const work = real(...call);
-      const ended = Promise.allSettled([work]);
-      while (!(await Promise.race([ended, scheduler.sleep(10)]))) scheduler.block(setTimeout(20));
-      return work;
-    },
-  );
-  return applyPatches([paced]);
 }
 
 const show = (world: SiteRoles, site: Site, name: string): Promise<TenantInfo> =>
