@@ -175,8 +175,8 @@ test('a login wakes a dormant tenant and waits for it, unless nothing waits for 
       throw new ObError('OBS_PEER_NOT_READY', { tenant: 'shop', why: 'dormant', isWaking: true });
     return tenant;
   };
-  const want = () => {
-    wanted += 1;
+  const want = (_name, { mayWait }) => {
+    if (mayWait !== true) wanted += 1;
   };
   const { address } = await serve(tenant, {
     directory: { find, want, verifier: () => verifierOf(password) },
