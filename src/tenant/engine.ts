@@ -261,7 +261,10 @@ export interface EngineSnapshot {
   readonly pageBytes: number;
   /** Returns the next chunk of the file, or undefined at its end. */
   next(): Promise<{ readonly position: number; readonly bytes: Uint8Array } | undefined>;
-  /** Throws if the end of the file has not been reached. */
+  /**
+   * Throws if the end of the file has not been reached. `minimumLsn` is below `startLsn` if the entries
+   * between them change no page.
+   */
   finish(): { readonly minimumLsn: Lsn; readonly fileBytes: number };
   close(): Promise<void>;
 }

@@ -92,7 +92,8 @@ export async function rebuildFrom(
     );
     await host.disk.rename(`${paths.databaseFile}.part`, paths.databaseFile);
     const history = copy.history.filter(({ startLsn }) => startLsn < start.lsn);
-    await log.finishRebuild({ base: start, checkpointLsn: minimumLsn, history });
+    const checkpointLsn = lsn(Math.max(minimumLsn, start.lsn));
+    await log.finishRebuild({ base: start, checkpointLsn, history });
   } catch (error) {
     if (isNoRoom(error)) {
       await host.disk.remove(`${tenantPaths(host.dataDirectory, tenant.id).databaseFile}.part`);
