@@ -101,6 +101,11 @@ export class ColdTable {
     return this.#site;
   }
 
+  /** Whether an earlier leader of the sys tenant stored the record. */
+  isInherited({ number }: Named): boolean {
+    return number < Math.max(this.#firstNumber, this.#site.run);
+  }
+
   /** The head is read first. The query succeeds only within the lease, so its cold tenants were cold then. */
   async changes(after: number, peer: string | null = null): Promise<ColdPage> {
     if (peer !== null) this.#askedAt.set(peer, this.#clock.now());

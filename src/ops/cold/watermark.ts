@@ -208,11 +208,14 @@ export class ColdWatermark {
       return;
     }
     const unlisted = members.filter(
-      ({ archive, role, number }) =>
-        archive !== null && role === 'PRIMARY' && number < table.site.run && !isListed(number),
+      ({ archive, role, number }) => archive !== null && role === 'PRIMARY' && !isListed(number),
     );
-    await table.flag(unlisted, { isUnlisted: true });
-    const newer = unlisted.filter(({ time }) => stored !== null && time > stored.scn + margin);
+    const ofEarlierRuns = unlisted.filter(({ number }) => number < table.site.run);
+    await table.flag(ofEarlierRuns, { isUnlisted: true });
+    // An earlier root service had the time to list these, so the store has probably lost its last watermarks.
+    const newer = unlisted.filter(
+      each => stored !== null && each.time > stored.scn + margin && table.isInherited(each),
+    );
     await table.flag(newer, { isDue: true });
     this.#isContinued = stored !== null;
     this.#published = stored;

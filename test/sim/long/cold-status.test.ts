@@ -77,35 +77,41 @@ test('both sites say why tenants stay warm while one of them does not cool', () 
   return sites.run();
 });
 
-test.for(['while it is cold', 'as another tenant wakes', 'just before it cools', 'during a restart'])(
-  'a tenant repairs an archive that is replaced by an older one %s',
-  when =>
-    new SiteRoles({ tenants: 2, cools: true }, async world => {
-      const { a, archive, scheduler } = world;
-      await world.untilCold();
-      await scheduler.sleep(15_000);
-      await world.untilCold();
-      const path = fileURLToPath(archive.location);
-      scheduler.block(
-        archive.become('unmounted').then(() => cpSync(`${path}.unmounted`, path, { recursive: true })),
-      );
-      if (when === 'during a restart') await scheduler.sleep(watermarkLostMs);
-      await world.mustWrite(a, 't0');
-      if (when === 'just before it cools')
-        await world.untilAll(a, 'are archived', info => info.archive?.archivedLsn === info.log.endLsn);
-      else await world.untilCold();
-      const { incarnation, log } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
-      if (when === 'during a restart') world.kill(a);
-      await scheduler.io(archive.become('available'));
-      if (when === 'during a restart') await world.start(a);
-      if (when === 'as another tenant wakes') await world.mustWrite(a, 't1');
-      const costs = await scheduler.costs.during(() => scheduler.sleep(30_000));
-      const { host } = must(a.servers[0].serving, 'a server').parts;
-      const store = await openHostStore(host, archive.location, 'read');
-      const { end } = await new ArchiveReader({ store, clock: host.clock, identity: { incarnation } }).head();
-      expect(end?.lsn).toBeGreaterThanOrEqual(log.endLsn);
-      if (when === 'while it is cold') expect(costs.filter(await world.concerns(['t1']))).toEqual([]);
-    }).run(),
+test.for([
+  'while it is cold',
+  'as another tenant wakes',
+  'just before it cools',
+  'during a restart',
+  'as sys moves',
+])('a tenant repairs an archive that is replaced by an older one %s', when =>
+  new SiteRoles({ tenants: 2, cools: true, sizes: [when === 'as sys moves' ? 3 : 1, 1] }, async world => {
+    const { a, archive, scheduler } = world;
+    await world.untilCold();
+    await scheduler.sleep(15_000);
+    await world.untilCold();
+    const path = fileURLToPath(archive.location);
+    scheduler.block(
+      archive.become('unmounted').then(() => cpSync(`${path}.unmounted`, path, { recursive: true })),
+    );
+    if (when === 'during a restart' || when === 'as sys moves') await scheduler.sleep(watermarkLostMs);
+    await world.mustWrite(a, 't0');
+    if (when === 'just before it cools')
+      await world.untilAll(a, 'are archived', info => info.archive?.archivedLsn === info.log.endLsn);
+    else await world.untilCold();
+    const { incarnation, log } = await world.call<TenantInfo>(a, 'tenant-show', { name: 't0' });
+    if (when === 'during a restart') world.kill(a);
+    if (when === 'as sys moves')
+      a.servers.find(({ serving }) => serving.parts.replicas.sys.replica.leads).kill();
+    await scheduler.io(archive.become('available'));
+    if (when === 'during a restart') await world.start(a);
+    if (when === 'as another tenant wakes') await world.mustWrite(a, 't1');
+    const costs = await scheduler.costs.during(() => scheduler.sleep(30_000));
+    const { host } = a.servers.find(({ serving }) => serving !== null).serving.parts;
+    const store = await openHostStore(host, archive.location, 'read');
+    const { end } = await new ArchiveReader({ store, clock: host.clock, identity: { incarnation } }).head();
+    expect(end?.lsn).toBeGreaterThanOrEqual(log.endLsn);
+    if (when === 'while it is cold') expect(costs.filter(await world.concerns(['t1']))).toEqual([]);
+  }).run(),
 );
 
 test('both sites say that a cold standby could not take over without its archive', () =>
