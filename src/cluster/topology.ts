@@ -46,6 +46,8 @@ const featureReleases = {
   siteKeys: '0.4',
   markedWakes: '0.5',
   coldDebts: '0.5',
+  /** A small adopted tenant is created with all its replicas. */
+  smallUploads: '0.5',
 } as const;
 type Feature = keyof typeof featureReleases;
 

@@ -65,6 +65,8 @@ export const scratchReserveBytes = 1_073_741_824;
 export const scratchCloseMs = 10_000;
 /** Page bytes in one redo record of an adopted database, and log bytes read at once for an export. */
 export const transferChunkBytes = 4_194_304;
+/** An adopted database of up to this size fits one request between servers, as base64. */
+export const smallUploadBytesMax = 716_800;
 /** An upload that has received nothing for this long is deleted. */
 export const uploadIdleMs = 300_000;
 /** Uploads that one server holds at once. */

@@ -13,7 +13,13 @@ import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs, tenantOpenMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
-import { type CopyRequest, copyResultSchema, type TenantPlace } from '../../replica/creation/provisioner.ts';
+import {
+  type CopyRequest,
+  copyResultSchema,
+  type FinishOrder,
+  takenUploadSchema,
+  type TenantPlace,
+} from '../../replica/creation/provisioner.ts';
 import type { ReinstateResponse, RewindResponse } from '../../replica/rejoin/reinstater.ts';
 import { holdsWrites, newPrimaryRow, type TenantRole } from '../../role/row.ts';
 import { isOtherServer } from '../../rpc/leader-calls.ts';
@@ -39,6 +45,14 @@ import type { RootArbitration } from './root-arbitration.ts';
 import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
 import type { RootJob } from './root-store.ts';
+
+interface Place {
+  readonly locality: string;
+  readonly primaryZone: string;
+}
+
+/** What is known of a new tenant only once its first replica exists. */
+type Made = Pick<StoredTenant, 'incarnation' | 'pageBytes'>;
 
 export class RootTenants {
   /** The last report of each copy in progress, by tenant name. */
@@ -67,36 +81,69 @@ export class RootTenants {
       readonly rootPassword: string;
     },
   ): Promise<void> {
-    const { options, rootState } = this.#context;
     const { name, incarnation, pageBytes, autoVacuum, collation, rootPassword } = request;
-    const createTime = options.clock.wall();
-    const id = await this.#make(
-      { name, incarnation, createTime, pageBytes },
-      request,
-      async (record, place) => {
-        const servers = rootState.seenServers(record.id);
-        const locality = reachable(parseLocality(place.locality), servers);
-        const chosen = placeReplicas(locality, servers, []);
-        const stream = { tenantId: record.id, ...place, locality: localityText(locality) };
-        const replicas = await options.store.addStream(stream, chosen);
-        const row = newPrimaryRow({ tenant: name, incarnation, site: options.clusterId }, createTime);
-        await options.tenants.insertRole(record.id, row);
-        options.reached(`role:${row.step}`);
-        await rootState.refreshTenant(record.id);
-        await this.#createReplicas(record, replicas);
-        const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
-        const body = {
-          tenantId: record.id,
-          autoVacuum: autoVacuum === true,
-          ...(collation === undefined ? {} : { collation }),
-          sealed: options.seal({ rootPassword }),
-        };
-        await options.leaders.ask(record.id, `tenant '${name}'`, 'tenant.finish', body, call);
-        return { incarnation, pageBytes };
-      },
+    const createTime = this.#context.options.clock.wall();
+    const id = await this.#make({ name, incarnation, createTime, pageBytes }, request, (record, place) =>
+      this.#createPrimary(record, place, { rootPassword, autoVacuum: autoVacuum === true, collation }),
     );
     await this.#leadFromBest({ id, name });
     if (request.arbitration === true) await this.#arbitration.untilEnabled({ id, name });
+  }
+
+  /** Creates all replicas that are possible now, with an empty log, and has their leader fill the tenant. */
+  async #createPrimary(
+    record: StoredTenant,
+    place: Place,
+    { rootPassword, ...content }: Omit<FinishOrder, 'tenantId'>,
+  ): Promise<Made> {
+    const { options, rootState } = this.#context;
+    const { id: tenantId, name, incarnation, createTime, pageBytes } = record;
+    const servers = rootState.seenServers(tenantId);
+    const locality = reachable(parseLocality(place.locality), servers);
+    const stream = { tenantId, ...place, locality: localityText(locality) };
+    const replicas = await options.store.addStream(stream, placeReplicas(locality, servers, []));
+    const row = newPrimaryRow({ tenant: name, incarnation, site: options.clusterId }, createTime);
+    await options.tenants.insertRole(tenantId, row);
+    options.reached(`role:${row.step}`);
+    await rootState.refreshTenant(tenantId);
+    await this.#createReplicas(record, replicas);
+    const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
+    const body = { tenantId, ...content, sealed: options.seal({ rootPassword }) };
+    await options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.finish', body, call);
+    return { incarnation, pageBytes };
+  }
+
+  /**
+   * Creates a tenant from a small upload with all its replicas, which saves the membership changes. Returns
+   * null if the upload is too large for that. Throws OBS_ADOPT_REPLICAS if a server is lost meanwhile.
+   */
+  async #adoptSmall(
+    record: StoredTenant,
+    place: Place,
+    { id, node, rootPassword }: Extract<CopyRequest, { kind: 'adopt' }>,
+  ): Promise<Made | null> {
+    const { options, rootState } = this.#context;
+    const holder = rootState.servers.find(({ nodeId }) => nodeId === node);
+    if (holder === undefined || serverWithout(rootState, 'smallUploads') !== undefined) return null;
+    const reply = await options.calls.request(
+      holder.nodeId,
+      'upload.take',
+      { id },
+      { timeoutMs: rootOrderMs },
+    );
+    const { upload } = parseBody(takenUploadSchema, reply);
+    if (upload === null) return null;
+    const { database, pageBytes } = upload;
+    try {
+      return await this.#createPrimary({ ...record, pageBytes }, place, {
+        rootPassword,
+        autoVacuum: false,
+        database,
+      });
+    } catch (error) {
+      if (!isObError(error) || !isServerLost(error)) throw error;
+      throw new ObError('OBS_ADOPT_REPLICAS', { tenant: record.name, why: error.message }, error);
+    }
   }
 
   /**
@@ -119,7 +166,7 @@ export class RootTenants {
   }
 
   /**
-   * One server copies a standby, restored or adopted tenant, and a task then brings it to its locality. That
+   * One server copies a standby, restored or large adopted tenant, and a task brings it to its locality. That
    * task does nothing while a zone lacks a server, so an adopted tenant then first gets the replicas that are
    * possible, which must be a majority. A `request` that is a function is called once the name is reserved,
    * and its tenant always has those replicas before it is published.
@@ -141,6 +188,10 @@ export class RootTenants {
         isDeferred || given.kind === 'adopt' ? reachable(wanted, rootState.seenServers(null)) : wanted;
       const chosen = placeReplicas(possible, rootState.seenServers(null), []);
       const request = isDeferred ? await given() : given;
+      if (request.kind === 'adopt' && chosen.length > 1) {
+        const adopted = await this.#adoptSmall(record, whole, request);
+        if (adopted !== null) return adopted;
+      }
       const [first] = rootState
         .seenServers(null)
         .filter(({ node }) =>
@@ -284,10 +335,7 @@ export class RootTenants {
   async #make(
     tenant: Omit<StoredTenant, 'id' | 'status'>,
     place: TenantPlace,
-    make: (
-      record: StoredTenant,
-      place: { readonly locality: string; readonly primaryZone: string },
-    ) => Promise<Pick<StoredTenant, 'incarnation' | 'pageBytes'>>,
+    make: (record: StoredTenant, place: Place) => Promise<Made>,
   ): Promise<TenantId> {
     const { rootState, options, tasks } = this.#context;
     await this.#context.untilHeard();
@@ -542,6 +590,9 @@ export class RootTenants {
         await options.calls.request(node, 'columnstore.check', {}, { timeoutMs: rootCallMs });
   }
 }
+
+const isServerLost = ({ code, kind }: ObError): boolean =>
+  kind === 'unavailable' && code.startsWith('OBS_NODE_');
 
 /** No user tenant can have this name. */
 const replacementName = ({ id }: StoredTenant): string => `~reinstate-${id}`;

@@ -2,6 +2,7 @@
  * This server's part in creating a tenant for the root service: initialises a new tenant that is led here, or
  * creates the first replica of a tenant copied from another source.
  */
+import { readFile } from 'node:fs/promises';
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { lsn, scn, type TenantId } from '../../base/scalars.ts';
@@ -12,12 +13,13 @@ import type { TenantEngine } from '../../tenant/engine.ts';
 import type { TenantHost } from '../host.ts';
 import { untilReadable } from './initial-replay.ts';
 import { storedSource } from '../leader/restore-source-text.ts';
+import { smallUploadBytesMax } from '../limits.ts';
 import type { ReplicaSpec } from '../lifecycle/local-replicas.ts';
-import type { CopyRequest, Provisioner } from './provisioner.ts';
+import type { CopyRequest, FinishOrder, Provisioner, SmallUpload } from './provisioner.ts';
 import { mustNotBeFull, whileSpaceLasts } from './restore-space.ts';
 import { type CopyBound, createFromArchive, createFromNetwork } from './standby-creation.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
-import { createFromUpload } from '../transfer/adoption.ts';
+import { createFromUpload, geometryOf, loadPages } from '../transfer/adoption.ts';
 import type { Staging } from '../transfer/staging.ts';
 import { untilWritable } from '../user-tenant.ts';
 
@@ -50,26 +52,41 @@ interface CopyPlan {
 
 export class LocalProvisioner implements Provisioner {
   readonly #options: LocalProvisionerOptions;
+  /** An order may be repeated while it still runs. */
+  readonly #finishing = new Map<TenantId, Promise<void>>();
 
   constructor(options: LocalProvisionerOptions) {
     this.#options = options;
   }
 
-  async finish(id: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void> {
+  async finish(order: FinishOrder): Promise<void> {
+    const { tenantId, collation, database } = order;
     this.#options.host.pool.budget?.admitTenant();
-    await this.#initialize(id, rootPassword, autoVacuum, { collation });
+    const finishing =
+      this.#finishing.get(tenantId) ??
+      this.#initialize(order, database === undefined ? { collation } : { isAdopted: true }).finally(() =>
+        this.#finishing.delete(tenantId),
+      );
+    this.#finishing.set(tenantId, finishing);
+    await finishing;
+  }
+
+  async takeSmallUpload(id: string): Promise<SmallUpload | null> {
+    const { staging } = this.#options;
+    if (staging.bytesOf(id) > smallUploadBytesMax) return null;
+    const file = await staging.consume(id, path => readFile(path));
+    return { database: file.toString('base64'), pageBytes: geometryOf(file, file.length).pageBytes };
   }
 
   async #initialize(
-    id: TenantId,
-    rootPassword: string,
-    autoVacuum: boolean,
+    { tenantId: id, rootPassword, autoVacuum, database }: FinishOrder,
     defaults: TenantDefaults,
   ): Promise<void> {
     const { host, registry, createUsers } = this.#options;
     const userTenant = registry.replica(id)?.userTenant;
     if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await untilWritable(host, userTenant);
+    if (database !== undefined) await loadPages(userTenant, Buffer.from(database, 'base64'));
     if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
     await createUsers(userTenant.engine, rootPassword, defaults);
     // After this checkpoint the files show that a log existed, so a missing log is reported, not recreated.
@@ -158,7 +175,7 @@ export class LocalProvisioner implements Provisioner {
       return { incarnation, pageBytes };
     });
     await userTenant.whenLed();
-    await this.#initialize(record.id, rootPassword, false, { isAdopted: true });
+    await this.#initialize({ tenantId: record.id, rootPassword, autoVacuum: false }, { isAdopted: true });
     return { incarnation, pageBytes: userTenant.record.pageBytes };
   }
 

@@ -1,7 +1,7 @@
 /** How the root service creates or opens a tenant on a server, beyond managing its replica. */
 import { z } from 'zod';
 import type { Progress } from '../../api/tenant-types.ts';
-import { type TenantId, wallMicros } from '../../base/scalars.ts';
+import { wallMicros } from '../../base/scalars.ts';
 import { tenantShape } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 
@@ -47,13 +47,23 @@ export const finishOrderSchema = z.object({
   tenantId: tenantShape,
   autoVacuum: z.boolean().default(false),
   collation: z.string().max(64).optional(),
+  /** The file of a `SmallUpload` that the tenant adopts. */
+  database: z.string().optional(),
   /** An encrypted `{rootPassword}`. */
   sealed: z.string(),
 });
+export type FinishOrder = Omit<z.output<typeof finishOrderSchema>, 'sealed'> & { rootPassword: string };
+
+/** `database` is the whole file, as base64. */
+const smallUploadSchema = z.object({ database: z.string(), pageBytes: z.int() });
+export type SmallUpload = z.output<typeof smallUploadSchema>;
+export const takenUploadSchema = z.object({ upload: smallUploadSchema.nullable() });
 
 export interface Provisioner {
   /** Resolves when the tenant, which this server leads, accepts writes and has its users. Idempotent. */
-  finish(tenant: TenantId, rootPassword: string, autoVacuum: boolean, collation?: string): Promise<void>;
+  finish(order: FinishOrder): Promise<void>;
+  /** Consumes an upload that fits one request. Returns null for a larger one, which stays. */
+  takeSmallUpload(id: string): Promise<SmallUpload | null>;
   /** Makes the one replica of a tenant from a copy, with its rows in the sys tenant. */
   copy(
     record: StoredTenant,

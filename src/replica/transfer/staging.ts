@@ -102,6 +102,11 @@ export class Staging {
     }
   }
 
+  /** Throws OBS_ADOPT_UPLOAD. */
+  bytesOf(id: string): number {
+    return this.#find(id).bytes;
+  }
+
   /** Gives a complete upload to `use`, and then deletes it. Throws OBS_ADOPT_UPLOAD. */
   async consume<Result>(id: string, use: (path: string) => Promise<Result>): Promise<Result> {
     const { path, bytes, received, expiry } = this.#find(id);

@@ -76,6 +76,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
 const ofTenant = z.object({ tenantId: tenantShape });
 /** Releases before 0.5.0 allow the call too little time to wait for standbys. */
 const wakeRequest = ofTenant.extend({ stage: z.enum(wakeStages) });
+const ofUpload = z.object({ id: z.string() });
 const password = z.object({ rootPassword: z.string() });
 
 export class ClusterComponents {
@@ -231,15 +232,13 @@ export class ClusterComponents {
       return local.whileAwake(tenantId, stage, async () => ({}));
     });
     calls.onRequest('tenant.finish', async body => {
-      const { tenantId, autoVacuum, collation, sealed } = parseBody(finishOrderSchema, body);
-      mustLead(tenantId);
-      await works.finish(
-        tenantId,
-        parseBody(password, this.#open(sealed)).rootPassword,
-        autoVacuum,
-        collation,
-      );
+      const { sealed, ...order } = parseBody(finishOrderSchema, body);
+      mustLead(order.tenantId);
+      await works.finish({ ...order, ...parseBody(password, this.#open(sealed)) });
     });
+    calls.onRequest('upload.take', async body => ({
+      upload: await works.takeSmallUpload(parseBody(ofUpload, body).id),
+    }));
     calls.onRequest('tenant.copy', (body, _from, progress) => {
       const { record, replicaId, sealed } = parseBody(copyOrderSchema, body);
       const request = parseBody(copyRequestSchema, this.#open(sealed));

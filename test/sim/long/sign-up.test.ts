@@ -6,7 +6,9 @@ import Database from 'better-sqlite3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { parseTenantToken } from '../../../src/base/tenant-token.ts';
 import { RootTasks } from '../../../src/cluster/root/root-tasks.ts';
+import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { doubleHash } from '../../../src/mysql/scrambles.ts';
+import { smallUploadBytesMax } from '../../../src/replica/limits.ts';
 import { firstRow, withInternalSession, writeInternally } from '../../../src/sql/internal-session.ts';
 import { readTenantDialect } from '../../../src/sql/native/tenant-dialect.ts';
 import { usersWithPrefix } from '../../../src/sql/users.ts';
@@ -82,34 +84,77 @@ test('only the same secret gets the token again, at either site, and a revoked t
     expect(await signUp(world, b)).toEqual(first);
   }));
 
+/** Adopts a file that `sql` has filled. */
+async function adopt(world, name, sql) {
+  const path = join(world.directory, `${name}.db`);
+  new Database(path).exec(`${sql}; PRAGMA journal_mode = WAL`).close();
+  const bytes = readFileSync(path);
+  const { staging } = world.a.servers.find(({ serving }) => serving !== null).serving.parts.transfers;
+  const upload = await staging.beginUpload(bytes.length);
+  await staging.append(upload.id, 0, bytes);
+  await world.call(world.a, 'tenant-adopt', { name, upload });
+}
+
+const largeFile = `PRAGMA page_size = 1024; ${createTable}; CREATE TABLE pad AS SELECT zeroblob(${smallUploadBytesMax})`;
+
+test('a small file is born with all its replicas, whatever its header says', () =>
+  play({ sizes: [3, 1] }, async world => {
+    const changes = vi.spyOn(LogStream.prototype, 'changeConfig');
+    onTestFinished(() => changes.mockRestore());
+    const headers = {
+      tiny: 'PRAGMA page_size = 512',
+      wide: "PRAGMA page_size = 65536; PRAGMA encoding = 'UTF-16be'",
+      shrinking: 'PRAGMA auto_vacuum = FULL',
+    };
+    for (const [name, header] of Object.entries(headers)) {
+      await adopt(world, name, `${header}; ${createTable}; CREATE TABLE word AS SELECT 'über' AS text`);
+      expect(votersOf(world, name)).toBe(3);
+      expect(await readTenantDialect(engineOf(world.a, name))).toMatchObject({ dialect: 'sqlite' });
+      await world.mustWrite(world.a, name);
+      await world.scheduler.sleep(2_000);
+      for (const { engine } of replicasOf(world.a, name)) {
+        const sql =
+          'SELECT text, (SELECT count(*) FROM list), integrity_check FROM word, pragma_integrity_check';
+        const request = { sql, parameters: [], rowsMax: 2, weak: true };
+        const { rows } = await withInternalSession(engine, {}, session => session.execute(request));
+        expect(rows, name).toEqual([['über', 1, 'ok']]);
+      }
+    }
+    expect(changes).not.toHaveBeenCalled();
+  }));
+
 test('with one of three servers down, a new tenant has two voters at once, and the third later', () =>
   play({ sizes: [3, 1] }, async world => {
     const { a } = world;
     await signUp(world, a, { name: 'early' });
     expect(votersOf(world, 'early')).toBe(3);
 
-    // The server dies when the copy has one replica, and nobody knows of its death yet.
+    // The server dies when a large copy has one replica, and nobody knows of its death yet.
     let victim;
     const { start } = RootTasks.prototype;
-    const spy = vi.spyOn(RootTasks.prototype, 'start').mockImplementationOnce(function (job) {
+    const spy = vi.spyOn(RootTasks.prototype, 'start');
+    function killFirst(job) {
       victim = a.servers.findLast(
         ({ serving: { parts } }) =>
           parts.registry.find('acme') === undefined && !parts.replicas.sys.replica.leads,
       );
       victim.kill();
       start.call(this, job);
-    });
+    }
     onTestFinished(() => spy.mockRestore());
-    await expect(signUp(world, a)).rejects.toMatchObject({ code: 'OBS_ADOPT_REPLICAS' });
+    await adopt(world, 'large', largeFile);
+    spy.mockImplementationOnce(killFirst);
+    for (const template of ['large', 't0']) {
+      if (template === 't0') {
+        victim.start();
+        await world.scheduler.sleep(15_000);
+        victim.kill();
+      }
+      await expect(signUp(world, a, { template })).rejects.toMatchObject({ code: 'OBS_ADOPT_REPLICAS' });
+    }
+    await world.scheduler.sleep(15_000);
     await signUp(world, a);
-
-    const path = join(world.directory, 'file.db');
-    new Database(path).exec(`PRAGMA page_size = 1024; PRAGMA journal_mode = WAL; ${createTable}`).close();
-    const bytes = readFileSync(path);
-    const { staging } = a.servers.find(({ serving }) => serving !== null).serving.parts.transfers;
-    const upload = await staging.beginUpload(bytes.length);
-    await staging.append(upload.id, 0, bytes);
-    await world.call(a, 'tenant-adopt', { name: 'file', upload });
+    await adopt(world, 'file', largeFile);
 
     const names = ['acme', 'file'];
     for (const name of names) {
