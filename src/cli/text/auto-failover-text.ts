@@ -90,7 +90,7 @@ export function autoFailoverText(info: AutoFailoverInfo, view: 'plan' | 'enabled
     `  Observer:   ${observer}`,
     `  Threshold:  ${secondsText(thresholdMs / 1_000)} of silence; at least ${secondsText(intervalMs / 1_000)} between two failovers`,
     `  Others:     ${others}: ${othersMeanings[others]}`,
-    `  Afterwards: the old primary is fenced when it returns, and ${reinstates ? 'becomes a standby by itself' : 'waits for obstandby reinstate if it lost commits'}`,
+    `  Afterwards: the old primary is fenced when it returns, and ${reinstates ? 'becomes a standby by itself' : 'waits for obstandby reinstate if its log has diverged'}`,
     ...(view === 'plan' ? [] : stateLines(info)),
   ];
   const nothing = view === 'plan' && takeovers.length === 0;

@@ -41,7 +41,7 @@ test('a plan has both directions, the tenants that stay, the meaning of --others
       Observer:   obs1:2889
       Threshold:  30.0 s of silence; at least 10.0 min between two failovers
       Others:     leave: a tenant that cannot be promoted is unavailable until its site returns or you fail it over
-      Afterwards: the old primary is fenced when it returns, and waits for obstandby reinstate if it lost commits
+      Afterwards: the old primary is fenced when it returns, and waits for obstandby reinstate if its log has diverged
 
     If rome is lost, oslo takes over:
       3 tenants would fail over with no acknowledged commit lost
