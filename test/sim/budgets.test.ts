@@ -71,7 +71,7 @@ const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
 };
 
 test('an ordinary day stays within its budgets', async () => {
-  const day = new OrdinaryDay();
+  const day = new OrdinaryDay(6);
   await day.run();
   for (const [kind, budgets] of Object.entries(dayBudgets) as [keyof Work, Record<DayLoad, number>][]) {
     for (const [load, budget] of Object.entries(budgets) as [DayLoad, number][]) {

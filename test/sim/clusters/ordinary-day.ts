@@ -42,7 +42,6 @@ export type Work = Record<WorkKind, number>;
  */
 export type DayLoad = 'rest' | 'idle' | 'commitEvery1s' | 'commitEvery10s';
 
-const tenants = 6;
 /** The setting that `init` writes. */
 const coolAfterMs = 300_000;
 /** A multiple of the periods of the background work. */
@@ -58,8 +57,11 @@ export class OrdinaryDay extends ColdSites {
   readonly details = {} as Record<DayLoad, string[]>;
   #seen: string[] = [];
 
-  constructor() {
+  readonly #tenants: number;
+
+  constructor(tenants: number) {
     super([3, 1], new SimRandom(1));
+    this.#tenants = tenants;
     for (const { config } of this.servers) {
       Object.assign(config.archive, { ...settingsOfInit('warm').archive, standbyLagTargetMs: 60_000 });
       Object.assign(config.log, settingsOfInit('warm').log);
@@ -75,7 +77,7 @@ export class OrdinaryDay extends ColdSites {
     const { a, b, scheduler } = this;
     await this.pair();
     // The last one stays cold, so that the work for cold tenants goes on in every window.
-    await this.populate(tenants + 1);
+    await this.populate(this.#tenants + 1);
     // The background work slows down for a while after the last change.
     await scheduler.sleep(windowMs);
     const rest = await this.#count(() => scheduler.sleep(windowMs));
@@ -83,7 +85,7 @@ export class OrdinaryDay extends ColdSites {
     const measure = async (load: DayLoad, units: number, run: () => Promise<unknown>): Promise<void> => {
       const spent = [...(await this.#count(run))];
       const extra = spent.map(([name, count]) => [name, count - (rest.get(name) ?? 0)] as const);
-      this.#report(load, new Map(extra.filter(([, count]) => count > 0)), units * tenants);
+      this.#report(load, new Map(extra.filter(([, count]) => count > 0)), units * this.#tenants);
     };
 
     for (const { config } of this.servers) Object.assign(config.tenant, { coolAfterMs });
@@ -108,9 +110,9 @@ export class OrdinaryDay extends ColdSites {
   async #commitEvery(periodMs: number, forMs: number): Promise<void> {
     const commits: Promise<unknown>[] = [];
     for (let round = 0; round < forMs / periodMs; round += 1)
-      for (const name of this.names.slice(0, tenants)) {
+      for (const name of this.names.slice(0, this.#tenants)) {
         commits.push(this.write(this.a, name, 30_000).then(end => must(end, `a commit of ${name}`)));
-        await this.scheduler.sleep(periodMs / tenants);
+        await this.scheduler.sleep(periodMs / this.#tenants);
       }
     await Promise.all(commits);
   }
