@@ -105,6 +105,13 @@ export class RoleDriver {
     this.#step({ kind: 'open-anyway' });
   }
 
+  /** Runs other work that changes the engine's mode in turn with the role changes. `close` waits for it. */
+  inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#localQueue.then(() => (this.#closed ? Promise.reject(this.#stoppedError()) : work()));
+    this.#localQueue = Promise.allSettled([done]);
+    return done;
+  }
+
   /** Abandons running procedures and rejects their callers. The row records what to resume. */
   async close(): Promise<void> {
     this.#closed = true;

@@ -9,7 +9,7 @@ import type { WakeStage } from '../../api/operation-row.ts';
 import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { isObError, isRetried, isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs, tenantOpenMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
@@ -17,6 +17,7 @@ import {
   type CopyRequest,
   copyResultSchema,
   type FinishOrder,
+  type SmallUpload,
   takenUploadSchema,
   type TenantPlace,
 } from '../../replica/creation/provisioner.ts';
@@ -40,7 +41,7 @@ import {
 import { serverWithout } from '../topology.ts';
 import { transferLeader } from './leader-transfer.ts';
 import type { TaskReplica } from './locality-core.ts';
-import { creationWaves, type PlacementServer, placeReplicas } from './placement.ts';
+import { type Assignment, creationWaves, type PlacementServer, placeReplicas } from './placement.ts';
 import type { RootArbitration } from './root-arbitration.ts';
 import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
@@ -114,34 +115,50 @@ export class RootTenants {
   }
 
   /**
-   * Creates a tenant from a small upload with all its replicas, which saves the membership changes. Returns
-   * null if the upload is too large for that. Throws OBS_ADOPT_REPLICAS if a server is lost meanwhile.
+   * Returns the upload if its tenant can be created with all of `replicas`, which saves the membership changes.
+   * They are asked first, because a copy also works beside a server whose death is not known yet.
    */
+  async #takeSmallUpload(
+    tenant: StoredTenant,
+    replicas: readonly Assignment[],
+    { id, node }: Extract<CopyRequest, { kind: 'adopt' }>,
+  ): Promise<SmallUpload | null> {
+    const { options, rootState } = this.#context;
+    if (replicas.length === 1 || serverWithout(rootState, 'smallUploads') !== undefined) return null;
+    const ask = (to: NodeId, op: string, body: object): Promise<unknown> =>
+      options.calls.request(to, op, body, { timeoutMs: rootCallMs });
+    const looks = await Promise.allSettled(
+      replicas.map(each => ask(each.node, 'replica.look', { tenantId: tenant.id })),
+    );
+    const holder = rootState.servers.find(({ nodeId }) => nodeId === node);
+    if (holder === undefined || looks.some(({ status }) => status === 'rejected')) return null;
+    return parseBody(takenUploadSchema, await ask(holder.nodeId, 'upload.take', { id })).upload;
+  }
+
+  /** Throws OBS_ADOPT_REPLICAS if a server or the leader is lost meanwhile. */
   async #adoptSmall(
     record: StoredTenant,
     place: Place,
-    { id, node, rootPassword }: Extract<CopyRequest, { kind: 'adopt' }>,
-  ): Promise<Made | null> {
-    const { options, rootState } = this.#context;
-    const holder = rootState.servers.find(({ nodeId }) => nodeId === node);
-    if (holder === undefined || serverWithout(rootState, 'smallUploads') !== undefined) return null;
-    const reply = await options.calls.request(
-      holder.nodeId,
-      'upload.take',
-      { id },
-      { timeoutMs: rootOrderMs },
-    );
-    const { upload } = parseBody(takenUploadSchema, reply);
-    if (upload === null) return null;
-    const { database, pageBytes } = upload;
+    { pageBytes, ...content }: SmallUpload & { readonly rootPassword: string },
+    progress: Progress,
+  ): Promise<Made> {
     try {
-      return await this.#createPrimary({ ...record, pageBytes }, place, {
-        rootPassword,
+      const made = await this.#createPrimary({ ...record, pageBytes }, place, {
+        ...content,
         autoVacuum: false,
-        database,
       });
+      const pages = Buffer.byteLength(content.database, 'base64') / pageBytes;
+      progress({
+        step: 'write the log',
+        site: '',
+        state: 'done',
+        detail: `${pages} of ${pages} pages`,
+        ms: 0,
+      });
+      await this.#leadFromBest(record);
+      return made;
     } catch (error) {
-      if (!isObError(error) || !isServerLost(error)) throw error;
+      if (!isObError(error) || !isInterruption(error)) throw error;
       throw new ObError('OBS_ADOPT_REPLICAS', { tenant: record.name, why: error.message }, error);
     }
   }
@@ -188,9 +205,10 @@ export class RootTenants {
         isDeferred || given.kind === 'adopt' ? reachable(wanted, rootState.seenServers(null)) : wanted;
       const chosen = placeReplicas(possible, rootState.seenServers(null), []);
       const request = isDeferred ? await given() : given;
-      if (request.kind === 'adopt' && chosen.length > 1) {
-        const adopted = await this.#adoptSmall(record, whole, request);
-        if (adopted !== null) return adopted;
+      if (request.kind === 'adopt') {
+        const small = await this.#takeSmallUpload(record, chosen, request);
+        const { rootPassword } = request;
+        if (small !== null) return this.#adoptSmall(record, whole, { ...small, rootPassword }, progress);
       }
       const [first] = rootState
         .seenServers(null)
@@ -591,8 +609,10 @@ export class RootTenants {
   }
 }
 
-const isServerLost = ({ code, kind }: ObError): boolean =>
-  kind === 'unavailable' && code.startsWith('OBS_NODE_');
+const isInterruption = (error: ObError): boolean =>
+  isRetried(error, 'next-leader') ||
+  error.code === 'OBS_CLUSTER_NO_LEADER' ||
+  (error.kind === 'unavailable' && error.code.startsWith('OBS_NODE_'));
 
 /** No user tenant can have this name. */
 const replacementName = ({ id }: StoredTenant): string => `~reinstate-${id}`;

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
-import { lsn, scn, type TenantId } from '../../base/scalars.ts';
+import { lsn, scn } from '../../base/scalars.ts';
 import { newPrimaryRow, newStandbyRow } from '../../role/row.ts';
 import type { StoredRestoreSource, StoredTenant } from '../../sys/sys-store.ts';
 import { turnOnAutoVacuum } from '../../tenant/auto-vacuum.ts';
@@ -52,23 +52,15 @@ interface CopyPlan {
 
 export class LocalProvisioner implements Provisioner {
   readonly #options: LocalProvisionerOptions;
-  /** An order may be repeated while it still runs. */
-  readonly #finishing = new Map<TenantId, Promise<void>>();
 
   constructor(options: LocalProvisionerOptions) {
     this.#options = options;
   }
 
   async finish(order: FinishOrder): Promise<void> {
-    const { tenantId, collation, database } = order;
+    const { collation, database } = order;
     this.#options.host.pool.budget?.admitTenant();
-    const finishing =
-      this.#finishing.get(tenantId) ??
-      this.#initialize(order, database === undefined ? { collation } : { isAdopted: true }).finally(() =>
-        this.#finishing.delete(tenantId),
-      );
-    this.#finishing.set(tenantId, finishing);
-    await finishing;
+    await this.#initialize(order, database === undefined ? { collation } : { isAdopted: true });
   }
 
   async takeSmallUpload(id: string): Promise<SmallUpload | null> {
@@ -86,7 +78,10 @@ export class LocalProvisioner implements Provisioner {
     const userTenant = registry.replica(id)?.userTenant;
     if (userTenant === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: id });
     await untilWritable(host, userTenant);
-    if (database !== undefined) await loadPages(userTenant, Buffer.from(database, 'base64'));
+    if (database !== undefined) {
+      await mustNotBeFull(host, userTenant.record.name);
+      await userTenant.role.inTurn(() => loadPages(userTenant, Buffer.from(database, 'base64')));
+    }
     if (autoVacuum) await turnOnAutoVacuum(userTenant.engine);
     await createUsers(userTenant.engine, rootPassword, defaults);
     // After this checkpoint the files show that a log existed, so a missing log is reported, not recreated.

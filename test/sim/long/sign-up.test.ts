@@ -8,6 +8,7 @@ import { parseTenantToken } from '../../../src/base/tenant-token.ts';
 import { RootTasks } from '../../../src/cluster/root/root-tasks.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { doubleHash } from '../../../src/mysql/scrambles.ts';
+import { RoleTarget } from '../../../src/replica/leader/role-target.ts';
 import { smallUploadBytesMax } from '../../../src/replica/limits.ts';
 import { firstRow, withInternalSession, writeInternally } from '../../../src/sql/internal-session.ts';
 import { readTenantDialect } from '../../../src/sql/native/tenant-dialect.ts';
@@ -122,6 +123,30 @@ test('a small file is born with all its replicas, whatever its header says', () 
     }
     expect(changes).not.toHaveBeenCalled();
   }));
+
+test.for(['demote', 'promote'])('a sign-up whose leader moves as it is about to %s can be repeated', step =>
+  play({ sizes: [3, 1] }, async world => {
+    const { a } = world;
+    const real = RoleTarget.prototype[step];
+    let isMoved = false;
+    const demotions = vi.spyOn(RoleTarget.prototype, 'demote');
+    const spy = vi.spyOn(RoleTarget.prototype, step).mockImplementation(async function () {
+      if (!isMoved && demotions.mock.calls.length > 0) {
+        isMoved = true;
+        const { log, replica } = replicasOf(a, 'acme').find(({ leadership }) => leadership !== null);
+        await log.transfer(replica.otherMembers[0]);
+      }
+      return real.call(this);
+    });
+    onTestFinished(() => [spy, demotions].forEach(each => each.mockRestore()));
+    await signUp(world, a).catch(error => expect(error.code).toBe('OBS_ADOPT_REPLICAS'));
+    await signUp(world, a);
+    expect(isMoved).toBe(true);
+    await world.mustWrite(a, 'acme');
+    const count = session => firstRow(session, 'SELECT count(*) FROM list');
+    expect(await withInternalSession(engineOf(a, 'acme'), {}, count)).toEqual([2]);
+  }),
+);
 
 test('with one of three servers down, a new tenant has two voters at once, and the third later', () =>
   play({ sizes: [3, 1] }, async world => {
