@@ -23,7 +23,6 @@ export interface NetworkSourceOptions extends Omit<LeaderConnectOptions, 'knownE
   readonly told?: readonly NetAddress[];
   /** Called whenever the site reports its nodes and the primary's archive location. */
   readonly onTold?: (nodes: readonly NetAddress[], archive: string | null, site: string) => void;
-  readonly onConnected?: ((connection: PeerConnection) => void) | undefined;
 }
 
 export class PeerNetworkSource implements NetworkSource {
@@ -49,7 +48,6 @@ export class PeerNetworkSource implements NetworkSource {
     });
     this.#learn(connection.peer);
     this.#keepLearning(connection);
-    this.#options.onConnected?.(connection);
     return connection;
   }
 

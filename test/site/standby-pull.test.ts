@@ -11,6 +11,7 @@ import { silentLogger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { StandbyPull, type StandbyPullOptions } from '../../src/replica/leader/standby-pull.ts';
 import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
+import { PeerNetworkSource } from '../../src/standby/network-source.ts';
 import { FakeS3 } from '../support/fake-s3.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { MemoryClog } from '../support/memory-clog.ts';
@@ -168,6 +169,35 @@ test('a standby that stops does not warn of an unfinished role change', async ()
     );
   } finally {
     warn.mockRestore();
+    await there.close();
+    await here.close();
+  }
+});
+
+test('a login that ends after its replacement does not become the session of the pull', async () => {
+  const here = await TenantNodes.start({ site: 'here', count: 1 });
+  const there = await TenantNodes.start({ site: 'there', count: 1, standbyOf: here });
+  const slowLink = Promise.withResolvers<void>();
+  const { connect } = PeerNetworkSource.prototype;
+  const logins = vi.spyOn(PeerNetworkSource.prototype, 'connect');
+  try {
+    await there.settled(here);
+    const { pull } = (await there.led()).userTenant;
+    let abandoned;
+    logins.mockImplementationOnce(function (...parameters) {
+      return (abandoned = slowLink.promise.then(() => connect.apply(this, parameters)));
+    });
+    await pull.setSource(pull.source);
+    await there.until('the slow login', () => abandoned !== undefined);
+    await pull.setSource(pull.source);
+    await there.until('the next login', () => pull.session.connection !== null);
+    slowLink.resolve();
+    const late = await abandoned;
+    await there.until('the end of the slow login', () => !late.open);
+    expect(pull.session.connection?.open).toBe(true);
+  } finally {
+    slowLink.resolve();
+    logins.mockRestore();
     await there.close();
     await here.close();
   }

@@ -104,7 +104,7 @@ export class PeerLink {
    */
   source(
     route: PeerRoute,
-    nodes: Pick<NetworkSourceOptions, 'told' | 'onTold' | 'onConnected'> = {},
+    nodes: Pick<NetworkSourceOptions, 'told' | 'onTold'> = {},
     isUrgent: () => boolean = () => true,
   ): PeerNetworkSource {
     const { sourceServers } = this.#options.host;

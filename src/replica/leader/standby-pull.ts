@@ -80,6 +80,7 @@ export class StandbyPull implements TenantPull {
   #puller: StandbyPuller | null = null;
   #connection: PeerConnection | null = null;
   #connections = 0;
+  #logins = 0;
   readonly #inherited: LastMessage | null;
   #awaitsSource = false;
   #keepsSourceAwake = false;
@@ -382,9 +383,13 @@ export class StandbyPull implements TenantPull {
       connect: async (address, knownEpoch) => {
         this.followMove().catch(this.#options.host.onFatal);
         this.#awaitsSource = true;
+        const login = ++this.#logins;
         let isDormant = false;
         try {
-          return await source.connect(address, knownEpoch);
+          const connection = await source.connect(address, knownEpoch);
+          // The puller has given up on an earlier login, and closes its connection however late that comes.
+          if (login === this.#logins) this.#beginSession(connection);
+          return connection;
         } catch (error) {
           isDormant = isObError(error) && isWaking(error);
           throw error;
@@ -395,17 +400,18 @@ export class StandbyPull implements TenantPull {
     };
   }
 
+  #beginSession(connection: PeerConnection): void {
+    this.#connection = connection;
+    this.#connections += 1;
+    connection.keepAwake(this.#keepsSourceAwake);
+    this.#options.onConnected?.(connection);
+  }
+
   #linkSource(service: PeerRoute): NetworkSource {
     return this.#options.link.source(
       service,
       {
         told: parseSiteAddress(this.sourceNodes ?? '') ?? [],
-        onConnected: connection => {
-          this.#connection = connection;
-          this.#connections += 1;
-          connection.keepAwake(this.#keepsSourceAwake);
-          this.#options.onConnected?.(connection);
-        },
         onTold: (told, archive, id) => {
           const nodes = siteAddressText(told);
           // A connection to the previous source may still be open.

@@ -141,12 +141,13 @@ export class Site {
         incarnation: copy.name,
         credential: { kind: 'keys', user: 'root', ...keys },
         inTurn: (address, login) => servers.login(address, false, login),
-        onConnected: connection => (copy.connection = connection),
         onTold: (_nodes, archive) => {
           if (archive !== copy.archive) copy.revision += 1;
           copy.archive = archive;
         },
       });
+      const connect = network.connect.bind(network);
+      network.connect = async (...parameters) => (copy.connection = await connect(...parameters));
       const apply = new FollowerApply({
         ...platform,
         log: copy,
