@@ -5,7 +5,7 @@
  */
 import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
-import type { Locality, LocalityItem, ReplicaType } from '../locality.ts';
+import { countOf, type Locality, type LocalityItem, type ReplicaType } from '../locality.ts';
 
 export interface PlacementServer {
   readonly node: NodeId;
@@ -88,4 +88,21 @@ export function creationWaves<Replica extends Assignment>(
   const majority = voters.slice(0, Math.floor(voters.length / 2) + 1);
   const rest = replicas.filter(replica => !majority.includes(replica));
   return { voters, waves: [majority.slice(1), majority.slice(0, 1), rest] };
+}
+
+/** The part of a locality that reachable servers can host now. */
+export function placeable(locality: Locality, servers: readonly PlacementServer[]): Locality {
+  const free = new Map<string, number>();
+  for (const { zone, takes, keeps } of servers) if (takes && keeps) free.set(zone, (free.get(zone) ?? 0) + 1);
+  return locality.flatMap(({ type, count, zone }) => {
+    const here = Math.min(count, free.get(zone) ?? 0);
+    free.set(zone, (free.get(zone) ?? 0) - here);
+    return here === 0 ? [] : [{ type, count: here, zone }];
+  });
+}
+
+/** The part of a locality that reachable servers can host now, or all of it if that part is no F majority. */
+export function reachable(locality: Locality, servers: readonly PlacementServer[]): Locality {
+  const now = placeable(locality, servers);
+  return countOf(now, 'F') > countOf(locality, 'F') / 2 ? now : locality;
 }

@@ -9,20 +9,12 @@ import type { WakeStage } from '../../api/operation-row.ts';
 import type { ReinstateOutcome } from '../../api/site/rejoin-types.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, isRetried, isSurvivable, ObError } from '../../base/errors.ts';
-import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs, tenantOpenMs } from '../../base/limits.ts';
+import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { rootCallMs, rootOrderMs, routedFindMs, routedVerbMs } from '../../base/limits.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
-import type { ReplicaSpec } from '../../replica/lifecycle/local-replicas.ts';
-import {
-  type CopyRequest,
-  copyResultSchema,
-  type FinishOrder,
-  type SmallUpload,
-  takenUploadSchema,
-  type TenantPlace,
-} from '../../replica/creation/provisioner.ts';
+import { type CopyRequest, copyResultSchema, type TenantPlace } from '../../replica/creation/provisioner.ts';
 import type { ReinstateResponse, RewindResponse } from '../../replica/rejoin/reinstater.ts';
-import { holdsWrites, newPrimaryRow, type TenantRole } from '../../role/row.ts';
+import { holdsWrites, type TenantRole } from '../../role/row.ts';
 import { isOtherServer } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
@@ -39,21 +31,20 @@ import {
   primaryZoneText,
 } from '../locality.ts';
 import { serverWithout } from '../topology.ts';
-import { transferLeader } from './leader-transfer.ts';
 import type { TaskReplica } from './locality-core.ts';
-import { type Assignment, creationWaves, type PlacementServer, placeReplicas } from './placement.ts';
+import {
+  adoptSmall,
+  createPrimary,
+  leadFromBest,
+  type Made,
+  type Place,
+  takeSmallUpload,
+} from './new-primary.ts';
+import { placeable, placeReplicas, reachable } from './placement.ts';
 import type { RootArbitration } from './root-arbitration.ts';
 import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
 import type { RootJob } from './root-store.ts';
-
-interface Place {
-  readonly locality: string;
-  readonly primaryZone: string;
-}
-
-/** What is known of a new tenant only once its first replica exists. */
-type Made = Pick<StoredTenant, 'incarnation' | 'pageBytes'>;
 
 export class RootTenants {
   /** The last report of each copy in progress, by tenant name. */
@@ -85,101 +76,14 @@ export class RootTenants {
     const { name, incarnation, pageBytes, autoVacuum, collation, rootPassword } = request;
     const createTime = this.#context.options.clock.wall();
     const id = await this.#make({ name, incarnation, createTime, pageBytes }, request, (record, place) =>
-      this.#createPrimary(record, place, { rootPassword, autoVacuum: autoVacuum === true, collation }),
+      createPrimary(this.#context, record, place, {
+        rootPassword,
+        autoVacuum: autoVacuum === true,
+        collation,
+      }),
     );
-    await this.#leadFromBest({ id, name });
+    await leadFromBest(this.#context, { id, name });
     if (request.arbitration === true) await this.#arbitration.untilEnabled({ id, name });
-  }
-
-  /** Creates all replicas that are possible now, with an empty log, and has their leader fill the tenant. */
-  async #createPrimary(
-    record: StoredTenant,
-    place: Place,
-    { rootPassword, ...content }: Omit<FinishOrder, 'tenantId'>,
-  ): Promise<Made> {
-    const { options, rootState } = this.#context;
-    const { id: tenantId, name, incarnation, createTime, pageBytes } = record;
-    const servers = rootState.seenServers(tenantId);
-    const locality = reachable(parseLocality(place.locality), servers);
-    const stream = { tenantId, ...place, locality: localityText(locality) };
-    const replicas = await options.store.addStream(stream, placeReplicas(locality, servers, []));
-    const row = newPrimaryRow({ tenant: name, incarnation, site: options.clusterId }, createTime);
-    await options.tenants.insertRole(tenantId, row);
-    options.reached(`role:${row.step}`);
-    await rootState.refreshTenant(tenantId);
-    await this.#createReplicas(record, replicas);
-    const call = { findMs: tenantOpenMs, timeoutMs: tenantOpenMs, repeatable: true };
-    const body = { tenantId, ...content, sealed: options.seal({ rootPassword }) };
-    await options.leaders.ask(tenantId, `tenant '${name}'`, 'tenant.finish', body, call);
-    return { incarnation, pageBytes };
-  }
-
-  /**
-   * Returns the upload if its tenant can be created with all of `replicas`, which saves the membership changes.
-   * They are asked first, because a copy also works beside a server whose death is not known yet.
-   */
-  async #takeSmallUpload(
-    tenant: StoredTenant,
-    replicas: readonly Assignment[],
-    { id, node }: Extract<CopyRequest, { kind: 'adopt' }>,
-  ): Promise<SmallUpload | null> {
-    const { options, rootState } = this.#context;
-    if (replicas.length === 1 || serverWithout(rootState, 'smallUploads') !== undefined) return null;
-    const ask = (to: NodeId, op: string, body: object): Promise<unknown> =>
-      options.calls.request(to, op, body, { timeoutMs: rootCallMs });
-    const looks = await Promise.allSettled(
-      replicas.map(each => ask(each.node, 'replica.look', { tenantId: tenant.id })),
-    );
-    const holder = rootState.servers.find(({ nodeId }) => nodeId === node);
-    if (holder === undefined || looks.some(({ status }) => status === 'rejected')) return null;
-    return parseBody(takenUploadSchema, await ask(holder.nodeId, 'upload.take', { id })).upload;
-  }
-
-  /** Throws OBS_ADOPT_REPLICAS if a server or the leader is lost meanwhile. */
-  async #adoptSmall(
-    record: StoredTenant,
-    place: Place,
-    { pageBytes, ...content }: SmallUpload & { readonly rootPassword: string },
-    progress: Progress,
-  ): Promise<Made> {
-    try {
-      const made = await this.#createPrimary({ ...record, pageBytes }, place, {
-        ...content,
-        autoVacuum: false,
-      });
-      const pages = Buffer.byteLength(content.database, 'base64') / pageBytes;
-      progress({
-        step: 'write the log',
-        site: '',
-        state: 'done',
-        detail: `${pages} of ${pages} pages`,
-        ms: 0,
-      });
-      await this.#leadFromBest(record);
-      return made;
-    } catch (error) {
-      if (!isObError(error) || !isInterruption(error)) throw error;
-      throw new ObError('OBS_ADOPT_REPLICAS', { tenant: record.name, why: error.message }, error);
-    }
-  }
-
-  /**
-   * Moves a new tenant's leader to its PRIMARY_ZONE before clients connect, if a slow server lost the first
-   * election. If this fails, the leader moves by itself later.
-   */
-  async #leadFromBest(tenant: Pick<StoredTenant, 'id' | 'name'>): Promise<void> {
-    const { rootState, options } = this.#context;
-    const { id, name } = tenant;
-    const full = rootState.replicasOf(id).filter(({ type }) => type === 'F');
-    const able = rootState
-      .seenServers(id)
-      .filter(({ node, alive }) => alive && full.some(row => row.node === node));
-    const first = Math.min(...able.map(({ priority }) => priority));
-    const best = able.filter(({ priority }) => priority === first).map(({ node }) => node);
-    const leader = options.leaders.leaderOf(id);
-    const to = rootState.servers.find(({ nodeId }) => nodeId === best[0]);
-    if (to === undefined || (leader !== null && best.includes(leader))) return;
-    await this.#context.attempt({ tenant: name }, () => transferLeader(this.#context, tenant, to));
   }
 
   /**
@@ -206,9 +110,10 @@ export class RootTenants {
       const chosen = placeReplicas(possible, rootState.seenServers(null), []);
       const request = isDeferred ? await given() : given;
       if (request.kind === 'adopt') {
-        const small = await this.#takeSmallUpload(record, chosen, request);
+        const small = await takeSmallUpload(this.#context, record, chosen, request);
         const { rootPassword } = request;
-        if (small !== null) return this.#adoptSmall(record, whole, { ...small, rootPassword }, progress);
+        if (small !== null)
+          return adoptSmall(this.#context, record, whole, { ...small, rootPassword }, progress);
       }
       const [first] = rootState
         .seenServers(null)
@@ -383,23 +288,6 @@ export class RootTenants {
     } finally {
       this.#busy.delete(record.id);
     }
-  }
-
-  async #createReplicas(tenant: StoredTenant, replicas: readonly TaskReplica[]): Promise<void> {
-    const { options, rootState } = this.#context;
-    const servers = rootState.seenServers(tenant.id);
-    const priorityOf = (node: NodeId): number => servers.find(each => each.node === node)?.priority ?? 0;
-    const { voters, waves } = creationWaves(replicas, priorityOf);
-    const birth = {
-      members: voters.map(({ node }) => node),
-      learners: replicas.filter(({ type }) => type !== 'F').map(({ node }) => node),
-    };
-    const create = async ({ node, replicaId }: TaskReplica): Promise<void> => {
-      const { blockBytes } = options;
-      const spec: ReplicaSpec = { replicaId, tenant, blockBytes, priority: priorityOf(node), birth };
-      await options.calls.request(node, 'replica.create', spec, { timeoutMs: rootOrderMs });
-    };
-    for (const wave of waves) await Promise.all(wave.map(create));
   }
 
   /** Reads the role from the tenant's row, so it needs no leader. */
@@ -609,29 +497,7 @@ export class RootTenants {
   }
 }
 
-const isInterruption = (error: ObError): boolean =>
-  isRetried(error, 'next-leader') ||
-  error.code === 'OBS_CLUSTER_NO_LEADER' ||
-  (error.kind === 'unavailable' && error.code.startsWith('OBS_NODE_'));
-
 /** No user tenant can have this name. */
 const replacementName = ({ id }: StoredTenant): string => `~reinstate-${id}`;
 
 const fullReplicas = (locality: string): number => countOf(parseLocality(locality), 'F');
-
-/** The part of a locality that reachable servers can host now. */
-function placeable(locality: Locality, servers: readonly PlacementServer[]): Locality {
-  const free = new Map<string, number>();
-  for (const { zone, takes, keeps } of servers) if (takes && keeps) free.set(zone, (free.get(zone) ?? 0) + 1);
-  return locality.flatMap(({ type, count, zone }) => {
-    const here = Math.min(count, free.get(zone) ?? 0);
-    free.set(zone, (free.get(zone) ?? 0) - here);
-    return here === 0 ? [] : [{ type, count: here, zone }];
-  });
-}
-
-/** The part of a locality that reachable servers can host now, or all of it if that part is no F majority. */
-function reachable(locality: Locality, servers: readonly PlacementServer[]): Locality {
-  const now = placeable(locality, servers);
-  return countOf(now, 'F') > countOf(locality, 'F') / 2 ? now : locality;
-}
