@@ -57,7 +57,7 @@ export const serverErrors = {
     message: "tenant '{tenant}' already exists",
     hint:
       'Use another name, or IF NOT EXISTS. Creating a standby fails even with IF ' +
-      'NOT EXISTS if the existing tenant is a primary.',
+      'NOT EXISTS if the existing tenant is a primary. To repeat a sign-up, use its original secret.',
     mysql: { number: 5156, sqlState: 'HY000' },
   },
   OBS_SERVER_TENANT_NAME: {

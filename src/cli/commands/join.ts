@@ -80,7 +80,7 @@ export function addJoin(program: CliCommand): void {
       '--port <port>',
       "port for MySQL clients (default: 2881; for a proxy 2883), or an observer's port (2889)",
     )
-    .option('--libsql', 'for a site or a proxy: also serve libSQL clients, on port 2890; for a proxy 2891')
+    .option('--libsql', 'also serve libSQL clients, on port 2890; for a proxy 2891')
     .option(
       '--ca-file <file>',
       'for a proxy: PEM CA certificates of sites that have their own (default: $OBSTANDBY_CA_FILE)',
@@ -206,7 +206,13 @@ async function joinAsServer(joining: Joining): Promise<number> {
       machine.fetchSecrets(join(dirname(newFile), secretFile), resolve(dirname(newFile), archiveKeyFile)),
     );
     const dataDirectory = options.data === undefined ? 'data' : resolve(options.data);
-    const own = { host: options.host ?? machine.host, ports, dataDirectory, secretFile };
+    const own = {
+      host: options.host ?? machine.host,
+      ports,
+      dataDirectory,
+      secretFile,
+      libsql: options.libsql === true,
+    };
     await steps.writePrivate(newFile, steps.memberConfigText(invitation, own, settings));
   }
   const config = await checkedConfig(joining, newFile === null ? [] : [newFile]);

@@ -29,7 +29,16 @@ export class ServerSettings {
 }
 
 /** The keys that should be the same wherever a tenant may be primary. None is secret. */
-const sharedSettings = ({ sql, libsql, log, tenant, archive, jobs, role }: ServerConfig): SharedSettings => ({
+const sharedSettings = ({
+  sql,
+  libsql,
+  http,
+  log,
+  tenant,
+  archive,
+  jobs,
+  role,
+}: ServerConfig): SharedSettings => ({
   'sql.connectionsPerTenantMax': sql.connectionsPerTenantMax,
   'sql.resultRowsMax': sql.resultRowsMax,
   'sql.statementBytesMax': sql.statementBytesMax,
@@ -42,6 +51,7 @@ const sharedSettings = ({ sql, libsql, log, tenant, archive, jobs, role }: Serve
   'libsql.bodyBytesMax': libsql.bodyBytesMax,
   'libsql.responseBytesMax': libsql.responseBytesMax,
   'libsql.streamIdleMs': libsql.streamIdleMs,
+  'http.restrictTokens': http.restrictTokens,
   'log.diskBytesMax': log.diskBytesMax,
   'tenant.stuckMs': tenant.stuckMs,
   'tenant.coolAfterMs': tenant.coolAfterMs,

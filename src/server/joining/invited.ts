@@ -188,15 +188,17 @@ export function memberConfigText(
     readonly ports: FirstSettings['ports'];
     readonly dataDirectory: string;
     readonly secretFile: string;
+    readonly libsql: boolean;
   },
   settings: object,
 ): string {
-  const { host, ports, dataDirectory, secretFile } = own;
+  const { host, ports, dataDirectory, secretFile, libsql } = own;
   const local = {
     clusterName: site,
     zone: invitee,
     dataDirectory,
     sql: { host: '127.0.0.1', port: ports.sql },
+    ...(libsql && { libsql: { host: '127.0.0.1', port: ports.libsql } }),
     http: { host: '127.0.0.1', port: ports.http },
     peer: { host, port: ports.peer },
     cluster: { host, port: ports.cluster, secretFile },
