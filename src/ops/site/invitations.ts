@@ -166,6 +166,9 @@ export class Invitations implements InvitationOperations {
     const { id, kind, invitee } = this.#get(user);
     if (request.kind !== kind)
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
+    // Read first, so that a missing key does not use up the invitation.
+    const shared = kind === 'site' || kind === 'server' ? ports.sharedKey : undefined;
+    const archiveKey = shared && { file: shared.file, key: await shared.read() };
     const claimed = hash('sha256', request.claim);
     await store.update(state => {
       const stored = this.#get(user);
@@ -185,7 +188,6 @@ export class Invitations implements InvitationOperations {
       await store.update(() => ({ observer: { address: request.address, secret: request.secret } }));
       return {};
     }
-    const archiveKey = ports.sharedKey && { file: ports.sharedKey.file, key: await ports.sharedKey.read() };
     if (request.kind === 'server') {
       if (request.address !== null) await operations.addServer(request.address, invitee, () => {});
       return { secret: ports.cluster?.secret, settings: ports.cluster?.settings, archiveKey };

@@ -5,6 +5,7 @@ import { invitationKeepMs, invitationsMax } from '../../../../src/ops/site/limit
 import { SiteStore } from '../../../../src/ops/site/site-store.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
 import { SecretBox } from '../../../../src/rpc/secret-box.ts';
+import { readSharedKey } from '../../../../src/server/joining/private-file.ts';
 
 const box = new SecretBox(new Uint8Array(32), nodeRandom);
 const codeOf = result =>
@@ -15,7 +16,7 @@ const codeOf = result =>
 const asSite = digit => ({ kind: 'site', claim: digit.repeat(64), pin: digit.repeat(32) });
 
 /** A sys tenant with one row. `lead` starts a new leader of the root service on it. */
-function site() {
+function site(ports = {}) {
   const world = { nowMs: 0, rows: [], losesResponse: false };
   const session = {
     query: async () => world.rows,
@@ -36,6 +37,7 @@ function site() {
         cluster: null,
         mustBeUpgraded() {},
         record() {},
+        ...ports,
       },
       clock: { wall: () => world.nowMs * 1_000 },
       random: nodeRandom,
@@ -102,6 +104,14 @@ test('a refused use leaves the invitation open, and no use replaces a pairing', 
   expect((await a.root.invitations()).map(({ state }) => state)).toEqual(['used', 'open']);
   a.nowMs = 1_000;
   expect(await codeOf(a.redeem(two, asSite('3')))).toBe('OBS_INVITATION_EXPIRED');
+});
+
+test('a site that has lost its shared key leaves the invitation open', async () => {
+  const file = `${import.meta.dirname}/missing.key`;
+  const a = await site({ sharedKey: { file, read: () => readSharedKey(file) } });
+  expect(await codeOf(a.redeem(await a.invite(), asSite('1')))).toBe('OBS_ARCHIVE_KEY_FILE');
+  expect(await a.root.invitations()).toMatchObject([{ state: 'open' }]);
+  expect(a.store.state.pairings).toEqual([]);
 });
 
 test('a proxy waits for a site that is invited', async () => {
