@@ -19,7 +19,7 @@ import type {
 import { batchParallelDefault, runBatch, selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { publicLocation } from '../../archive/store/location.ts';
-import { parseAddress } from '../../base/address.ts';
+import { parseAddress, splitAddresses } from '../../base/address.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { standbyReturnMs } from '../../cluster/limits.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -406,6 +406,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       ports.publishMoves();
       this.#reconciler.restart();
     } else if (pairing.isFollower && from !== null && from !== this.#announced.get(pairing.site)) {
+      if (hasGrown(pairing, from)) await this.#amend(pairing, movedTo(pairing, from));
       this.#announced.set(pairing.site, from);
       if (isNewAddress(pairing, from)) this.#reconciler.restart();
     }
@@ -519,6 +520,12 @@ export class SiteControl extends Invitations implements SiteOperations {
 
 const isNewAddress = ({ from, advertised }: Pairing, announced: string): boolean =>
   announced !== from && announced !== advertised;
+
+/** An invitation has the addresses of its day. A list that only adds to them can be stored untested. */
+const hasGrown = ({ from, secret }: Pairing, announced: string): boolean =>
+  isPinned(secret) &&
+  from !== announced &&
+  splitAddresses(from ?? '').every(address => splitAddresses(announced).includes(address));
 
 /** Ordered by name. */
 const listed = (tenants: readonly TenantInfo[]): RemoteTenant[] => {

@@ -52,3 +52,24 @@ test('a full page of tenants with long names and obstacles fits one response', a
   expect(page.tenants.filter(({ obstacle }) => obstacle?.kind === 'refused')).toHaveLength(listingPageMax);
   expect(Buffer.byteLength(JSON.stringify(page))).toBeLessThan(peerControlBytesMax / 2);
 });
+
+test.each([
+  { announced: 'a1:2882;a2:2882', stored: 'a1:2882;a2:2882' },
+  { announced: 'a2:2882;a3:2882', stored: 'a1:2882' },
+])(
+  'an invited site that follows a1 and hears of $announced stores $stored',
+  async ({ announced, stored }) => {
+    const secret = newCredential(nodeRandom, { id: '1'.repeat(16), pins: ['a'.repeat(32), 'b'.repeat(32)] });
+    const state = {
+      pairings: [{ site: 'a', secret, from: 'a1:2882', isFollower: true }],
+      defaultArchive: null,
+    };
+    const control = new SiteControl({
+      store: { state, update: async change => Object.assign(state, change(state)) },
+      ports: { tenants: async () => [], publishMoves() {} },
+      catalogue: { revision: '1 1' },
+    });
+    await control.serveListing(userOf(secret), { from: announced, pattern: '*', after: '' });
+    expect(state.pairings[0].from).toBe(stored);
+  },
+);
