@@ -7,7 +7,8 @@ imagePullSecrets: []
 role: site
 # A Secret with the key "invitation". It makes a site the standby of the inviting one. An observer needs it.
 invitationSecret: ""
-# A Secret with the keys cluster-secret, sys-password and admin-token. By default the chart makes one.
+# A Secret with the keys cluster-secret, sys-password, admin-token, tls.crt and tls.key. By default the chart
+# makes one. The certificate must name RELEASE.NAMESPACE.svc and 127.0.0.1, and include its authority.
 # Set it if a tool renders the chart with helm template, which would make new secrets every time.
 existingSecret: ""
 # Default: the cluster's default class.

@@ -81,9 +81,14 @@ spec:
       volumes:
         - { name: tmp, emptyDir: {} }
         - name: token
-          secret:
-            secretName: {{ include "obstandby.secret" . }}
-            items: [{ key: admin-token, path: admin-token }]
+          projected:
+            sources:
+              - secret:
+                  name: {{ include "obstandby.secret" . }}
+                  items: [{ key: admin-token, path: admin-token }, { key: tls.crt, path: tls.crt }]
+              {{- with .Values.invitationSecret }}
+              - secret: { name: {{ . }}, optional: true }
+              {{- end }}
         {{- with $proxy.tlsSecret }}
         - { name: tls, secret: { secretName: {{ . }} } }
         {{- end }}

@@ -12,6 +12,8 @@
   "OBSTANDBY_CLUSTER_SECRET_FILE" "/run/obstandby/cluster-secret"
   "OBSTANDBY_PEER_HOST" "0.0.0.0"
   "OBSTANDBY_SQL_HOST" "127.0.0.1"
+  "OBSTANDBY_HTTP_TLS_CERT_FILE" "/etc/obstandby/tls.crt"
+  "OBSTANDBY_HTTP_TLS_KEY_FILE" "/etc/obstandby/tls.key"
   "OBSTANDBY_SYS_PASSWORD_FILE" "/etc/obstandby/sys-password" }}
 {{- range regexFindAll "(?m)^OBSTANDBY_.*" (.Files.Get "production.env") -1 }}
   {{- $pair := splitn "=" 2 . }}
@@ -36,7 +38,7 @@ spec:
   ports:
     - { name: peer, port: 2882 }
     - { name: cluster, port: 2885 }
-    - { name: http, port: 2886 }
+    - { name: https, port: 2886 }
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -82,17 +84,17 @@ spec:
           {{- end }}
           # The HTTP port opens after recovery, which may take long.
           startupProbe:
-            httpGet: { path: /health, port: 2886 }
+            httpGet: { scheme: HTTPS, path: /health, port: 2886 }
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
           livenessProbe:
-            httpGet: { path: /health, port: 2886 }
+            httpGet: { scheme: HTTPS, path: /health, port: 2886 }
             timeoutSeconds: 5
             failureThreshold: 6
           # Ready means that this server's replicas vote and have caught up, so that another server may stop.
           readinessProbe:
-            httpGet: { path: /caught-up, port: 2886 }
+            httpGet: { scheme: HTTPS, path: /caught-up, port: 2886 }
             timeoutSeconds: 10
             failureThreshold: 1
           volumeMounts:
