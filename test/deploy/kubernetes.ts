@@ -40,6 +40,11 @@ const untilWhole = () =>
   control.until(
     'kubectl wait --for condition=Ready pod rome-{0,1,2}; kubectl exec rome-0 -- obstandby cluster status',
   );
+async function signal(pod: string, name: string): Promise<void> {
+  const fields = '{.spec.nodeName}/{.status.containerStatuses[0].containerID}';
+  const [host, , , id] = (await run(`kubectl get pod ${pod} --output 'jsonpath=${fields}'`)).split('/');
+  await nodes.find(node => node.name === host).run(`ctr --namespace k8s.io task kill --signal ${name} ${id}`);
+}
 async function relayTo(service: string) {
   const host = await run(`kubectl get service ${service} --output jsonpath={.spec.clusterIP}`);
   const relay = await new TcpProxy({ host, port: 2883 }).start();
@@ -54,9 +59,7 @@ const proxies = [await relayTo('rome-proxy')];
 const survives = await startWrites(proxies);
 
 await survives('a killed server', async () => {
-  const fields = '{.spec.nodeName}/{.status.containerStatuses[0].containerID}';
-  const [node, , , id] = (await run(`kubectl get pod rome-0 --output 'jsonpath=${fields}'`)).split('/');
-  await nodes.find(({ name }) => name === node).run(`ctr --namespace k8s.io task kill --signal KILL ${id}`);
+  await signal('rome-0', 'KILL');
   await untilWhole();
 });
 
@@ -82,13 +85,15 @@ proxies.push(await relayTo('oslo-proxy'));
 
 await survives('an upgrade', async () => {
   await follow('Upgrades');
-  for (const pod of ['rome-2', 'rome-proxy-0', 'obs1-0'])
+  for (const pod of ['oslo-2', 'rome-2', 'rome-proxy-0', 'obs1-0'])
     await run(`kubectl exec ${pod} -- obstandby --version | grep 99.0.0`);
   await control.until('kubectl exec rome-0 -- obstandby auto-failover | grep "enabled, and ready"');
 });
 
-await survives('an automatic failover', () =>
-  run('helm uninstall rome; kubectl wait --for delete --timeout 5m pod rome-{0,1,2} rome-proxy-0'),
-);
+await survives('an automatic failover', async () => {
+  // Frozen servers cannot hand anything over before they are killed.
+  await Promise.all([0, 1, 2].map(n => signal(`rome-${n}`, 'STOP')));
+  await run('helm uninstall rome; kubectl wait --for delete --timeout 5m pod rome-{0,1,2} rome-proxy-0');
+});
 await control.until('kubectl exec oslo-0 -- obstandby backup orders');
 process.exit(0);
