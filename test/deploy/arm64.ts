@@ -7,6 +7,8 @@ import { blocksOf } from './manual.ts';
 const [site, standby, application, switchover, failover] = blocksOf('README.md', 'Example').map(code =>
   code.replaceAll(/--wait \w+/g, '--wait 15m'),
 );
+// Polls under emulation would starve the servers.
+const native = '/usr/bin/node /opt/cache/package/bin/obstandby';
 const modules = '/opt/cache/arm64/project/node_modules';
 writeFileSync(`${shared}/application.mjs`, application);
 writeFileSync(
@@ -19,7 +21,7 @@ cd /srv; ln -s ${modules}; mkdir customers
 for name in acme other; do sqlite3 customers/$name.db 'CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT)'; done
 ${site}
 ${standby}
-until grep ^ready app.log && obstandby status && obstandby verify --all; do sleep 10; done
+until grep ^ready app.log && ${native} status && ${native} verify --all; do sleep 10; done
 node application.mjs
 ${switchover}
 node application.mjs
