@@ -76,7 +76,9 @@ export async function auditArchive(
     requests += 1;
     for (const key of [...page, ...page.flatMap(each => inline.get(each) ?? [])]) unseen.delete(key);
     records += page.filter(key => key.startsWith(layout.backups) && key.endsWith('/record')).length;
-    hasNext ||= page.includes(next);
+    hasNext ||= page.some(
+      key => key >= next && key.length === next.length && key.startsWith(layout.manifests),
+    );
   }
   return { isAsExpected: unseen.size === 0 && records === backups.records && !hasNext, requests };
 }
@@ -85,9 +87,14 @@ const neededManifests = (layout: TenantLayout, { state, fullAt }: ChainHead): st
   Array.from({ length: state.number - fullAt + 1 }, (_, index) => layout.manifest(fullAt + index));
 
 /** Throws OBS_ARCHIVE_NOT_RESTORABLE unless a restore from `backup` would reach the archived end now. */
-export async function mustBeRestorable(archive: InspectedArchive, backup: BackupRecord): Promise<void> {
+export async function mustBeRestorable(
+  archive: InspectedArchive,
+  backup: BackupRecord,
+  current?: ChainHead,
+): Promise<void> {
   const { store, tenant } = archive;
-  const head = await new ManifestChain(store, new TenantLayout(tenant.incarnation), tenant).load();
+  const head =
+    current ?? (await new ManifestChain(store, new TenantLayout(tenant.incarnation), tenant).load());
   const { begin, end } = headOf(tenant, head.state);
   const refuse = (why: string) =>
     new ObError('OBS_ARCHIVE_NOT_RESTORABLE', { dest: store.name, backup: backup.backupId, why });

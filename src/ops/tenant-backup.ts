@@ -1,8 +1,9 @@
 /** Takes a base backup on the leader of a primary or standby, or finds an existing one that suffices. */
 import type { BackupOutcome, BackupReuse } from '../api/cluster/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
-import { readCatalog } from '../archive/backup/catalog.ts';
-import { listBaseBackups, writeBaseBackup } from '../archive/backup/base-backup.ts';
+import { loadChain, readCatalog, recentBackups } from '../archive/backup/catalog.ts';
+import { writeBaseBackup } from '../archive/backup/base-backup.ts';
+import { type ChainHead, ownerOf } from '../archive/chain/chain-core.ts';
 import { type InspectedArchive, mustBeRestorable } from '../archive/inspection.ts';
 import { ArchiveReader } from '../archive/restore-reader.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
@@ -22,6 +23,11 @@ interface BackupRequest {
   readonly location: string;
   readonly reuse: BackupReuse | undefined;
   readonly progress: Progress;
+}
+
+interface ReadArchive extends InspectedArchive {
+  /** The chain's head, if this backup has read it. */
+  readonly head: ChainHead | null;
 }
 
 /** A retry waits for the attempt that is still running, and then finds its backup. */
@@ -83,16 +89,19 @@ async function backUp(
   const access = isArchiving ? 'read' : isOwnDest ? 'write' : 'begin';
   return withHostStore(host, { location, access }, async store => {
     const archive = { store, tenant: { name, incarnation, stream: userLogStream }, clock: host.clock };
-    if (isShared && !(await isWrittenElsewhere(archive, host.siteId)))
+    const wanted = reuse && (await widened(host, userTenant, reuse));
+    // The chain is read once, and after the backups, so that it has their log.
+    const recent = wanted
+      ? await recentBackups(archive, Math.min(wanted.since, wanted.standbySince ?? Infinity))
+      : [];
+    const head = isShared ? await headOfOtherSite(archive, host.siteId) : null;
+    if (isShared && head === null)
       throw new ObError('OBS_ARCHIVE_NOT_RUNNING', { tenant: name, why: 'only the primary archives' });
-    const found =
-      reuse === undefined
-        ? undefined
-        : await reusable(archive, host.siteId, await widened(host, userTenant, reuse));
+    const found = wanted && (await reusable({ ...archive, head }, host.siteId, wanted, recent));
     // A backup starts at the last checkpoint. A restore downloads all later log, and retention deletes only
     // earlier log.
     if (found === undefined) await userTenant.engine.checkpoint();
-    const record = found ?? (await write(host, userTenant, archive, progress));
+    const record = found ?? (await write(host, userTenant, { ...archive, head }, progress));
     if (isOwnDest) userTenant.leadership?.archive.noteBackup(record.wall);
     const outcome = { backupId: record.backupId, startLsn: record.start.lsn, minimumScn: record.minimum.scn };
     if (found === undefined) return outcome;
@@ -115,37 +124,38 @@ async function widened(
   return isIdle ? { ...reuse, since: wallMicros(Math.min(reuse.since, changeScn + 1)) } : reuse;
 }
 
-/** Whether another site archives this tenant there. */
-async function isWrittenElsewhere(
+/** Null unless another site archives this tenant there. */
+async function headOfOtherSite(
   { store, clock, tenant }: InspectedArchive,
   siteId: string,
-): Promise<boolean> {
+): Promise<ChainHead | null> {
   try {
-    const { owner } = await new ArchiveReader({ store, clock, identity: tenant }).head();
-    return owner !== null && owner.siteId !== siteId;
+    await new ArchiveReader({ store, clock, identity: tenant }).open();
+    const head = await loadChain(store, tenant);
+    return (ownerOf(head.state)?.siteId ?? siteId) === siteId ? null : head;
   } catch (error) {
-    if (isObError(error, 'OBS_ARCHIVE_NO_TENANT')) return false;
+    if (isObError(error, 'OBS_ARCHIVE_NO_TENANT')) return null;
     throw error;
   }
 }
 
 /** The primary defers to any standby. Among standbys the lowest site id wins, to avoid mutual deferral. */
 async function reusable(
-  archive: InspectedArchive,
+  archive: ReadArchive,
   siteId: string,
-  { since, standbySince }: BackupReuse,
+  { since }: BackupReuse,
+  recent: readonly BackupRecord[],
 ): Promise<BackupRecord | undefined> {
-  const listed = await listBaseBackups(archive.store, archive.tenant.incarnation, () => {});
-  const recent = listed.filter(({ wall }) => wall >= Math.min(since, standbySince ?? since));
-  if (recent.length === 0) return undefined;
-  const { owner, backups } = await readCatalog(archive, recent);
+  if (!recent.some(record => record.wall >= since || record.siteId !== siteId)) return undefined;
+  const head = archive.head ?? (await loadChain(archive.store, archive.tenant));
+  const { owner, backups } = await readCatalog(archive, recent, head);
   const isPreferred = (site: string): boolean => site !== owner && (siteId === owner || site < siteId);
   const found = backups.findLast(
     ({ record, restorable }) => restorable && (record.wall >= since || isPreferred(record.siteId)),
   )?.record;
   if (found === undefined) return undefined;
   try {
-    await mustBeRestorable(archive, found);
+    await mustBeRestorable(archive, found, head);
     return found;
   } catch (error) {
     if (isObError(error, 'OBS_ARCHIVE_NOT_RESTORABLE')) return undefined;
@@ -156,12 +166,12 @@ async function reusable(
 async function write(
   { clock, random, siteId }: TenantHost,
   userTenant: UserTenant,
-  { store, tenant }: InspectedArchive,
+  { store, tenant, head }: ReadArchive,
   progress: Progress,
 ): Promise<BackupRecord> {
   // If this server does not archive to that destination, it can only wait for the log to arrive there.
   const isArchived = userTenant.archive.status()?.dest === store.name;
-  const elsewhere = isArchived ? null : new ArchiveReader({ store, clock, identity: tenant });
+  const elsewhere = isArchived ? null : new ArchiveReader({ store, clock, identity: tenant, known: head });
   const snapshot = await userTenant.engine.snapshot();
   const started = clock.now();
   const report = (state: 'running' | 'done', detail: string): void =>

@@ -26,7 +26,7 @@ export interface BackupAudit {
   readonly problems: readonly string[];
 }
 
-const loadChain = (store: ObjectStore, tenant: ArchivedTenant): Promise<ChainHead> =>
+export const loadChain = (store: ObjectStore, tenant: ArchivedTenant): Promise<ChainHead> =>
   new ManifestChain(store, new TenantLayout(tenant.incarnation), tenant).load();
 
 /** A purge has retired it, and the archiver is about to delete it. */
@@ -38,15 +38,15 @@ const isRetired = ({ state }: ChainHead, { incarnation }: ArchivedTenant, backup
 /**
  * Reads only the manifests and the backup records; it does not check that the other objects exist. It covers
  * the `listed` backups, by default all. Damaged records are ignored; `auditBackups` reports them.
- * A `salvaged` head stands in for the chain.
+ * A `pinned` head stands in for the chain.
  */
 export async function readCatalog(
   { store, tenant, clock }: InspectedArchive,
   listed?: readonly BackupRecord[],
-  salvaged?: ChainHead,
+  pinned?: ChainHead,
 ): Promise<BackupCatalog> {
   const evidence = await new QuietMarkers(store, tenant.incarnation).evidence();
-  const chain = salvaged ?? (await loadChain(store, tenant));
+  const chain = pinned ?? (await loadChain(store, tenant));
   const { begin, end, earlier, epochs, owner, checkpointScn } = headOf(tenant, chain.state, evidence);
   const stretches =
     begin === null || end === null ? [] : [...earlier, { begin, end: { ...end, scn: checkpointScn } }];
@@ -55,7 +55,7 @@ export async function readCatalog(
     clock,
     identity: tenant,
     known: chain,
-    isPinned: salvaged !== undefined,
+    isPinned: pinned !== undefined,
   });
   const backups = [];
   for (const record of listed ?? (await listBaseBackups(store, tenant.incarnation, () => {}))) {
@@ -79,6 +79,30 @@ export async function readCatalog(
   }
   backups.sort((one, other) => one.record.wall - other.record.wall);
   return { owner: owner?.siteId ?? null, backups, ranges };
+}
+
+/** The backups that were completed from `since` on, oldest first. Reads back only to the first older one. */
+export async function recentBackups(
+  { store, tenant }: InspectedArchive,
+  since: number,
+): Promise<BackupRecord[]> {
+  const ids: string[] = [];
+  for await (const id of backupIds(store, tenant.incarnation)) ids.push(id);
+  const recent: BackupRecord[] = [];
+  // Backups that start at the same checkpoint are listed in random order.
+  let lowestId = '';
+  for (const id of ids.toReversed()) {
+    if (id < lowestId) break;
+    const record = await readRecord(store, tenant.incarnation, id).catch((error: unknown) => {
+      // `auditBackups` reports a damaged record.
+      if (isObError(error, 'OBS_ARCHIVE_CORRUPT')) return undefined;
+      throw error;
+    });
+    if (record === undefined) continue;
+    if (record.wall >= since) recent.unshift(record);
+    else lowestId = new TenantLayout(tenant.incarnation).backupId(record.start.scn, '');
+  }
+  return recent;
 }
 
 const firstScn = async (reader: ArchiveReader): Promise<Scn | undefined> =>

@@ -333,7 +333,9 @@ export class ScheduleCore {
     const job = this.#job(tenantId, kind);
     const period =
       job === undefined || run.trigger === 'manual' ? never : this.#period(job, run.dueTime, now);
-    const standbySince = period === never ? null : wallMicros(Math.max(0, run.queueTime - period));
+    // With the slack, a run that is queued a little late still accepts the standby's last backup.
+    const standbySince =
+      period === never ? null : wallMicros(Math.max(0, run.queueTime - period - Math.floor(period / 100)));
     const { schedule, scheduleSource } = this.#scheduleOf(tenantId, kind);
     const reuse = { since: run.queueTime, standbySince };
     const assignment = { tenant: run.tenant, kind, attempt, keepMs: schedule.keepMs, reuse };
