@@ -169,6 +169,8 @@ archive:
   inlineLog: "inherit"
   # Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes. (true | false)
   batchInDirectories: false
+  # Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. It applies to tenants that begin to archive there afterwards. Releases before 0.5.0 cannot read their archives. (inherit | new | all)
+  pruneManifests: "inherit"
 
 # Background jobs. A schedule from obstandby jobs schedule overrides these defaults.
 jobs:

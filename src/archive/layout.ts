@@ -2,11 +2,12 @@
  * The key layout of an archive. A tenant's directory is named after its incarnation, which never changes and
  * is the same on every site, so sites that use different tenant names share one chain.
  *
- *     inline-log                                       see `inline-log.ts`
+ *     inline-log, prune-manifests                      see `conversions.ts`
  *     tenants/<name>/<incarnation>                     pointer for lookup by name
  *     tenant-<incarnation>/format                      tenant identity and format version
  *     tenant-<incarnation>/head                        hint: number of a recent manifest
  *     tenant-<incarnation>/manifest/<20 digits>        the chain; only milestones remain of its old part
+ *     tenant-<incarnation>/pruned-<milestone>          a prunable chain may lack manifests after this one
  *     tenant-<incarnation>/round-…/piece-…/stream-…/<start LSN>-<end LSN>.<hash>   segments
  *     tenant-<incarnation>/backup/<start SCN>-<nonce>/{record,piece-…}             base backups
  *     catalogue/<key id>/{small,full}-<nonce>.<hash>   the catalogue of the sites that write here
@@ -60,6 +61,7 @@ export const keyPartText = (part: string): string => {
 };
 
 export const inlineLogKey = 'inline-log';
+export const pruneManifestsKey = 'prune-manifests';
 export const directoriesPrefix = 'tenant-';
 export const tenantsPrefix = 'tenants/';
 export const tenantPointerKey = (name: string, incarnation: string): string =>
@@ -149,6 +151,10 @@ export class TenantLayout {
   manifest(number: number): string {
     assert(number >= 1, 'manifests are numbered from 1');
     return `${this.manifests}${digits(number, 20)}`;
+  }
+
+  pruned(milestone: number): string {
+    return `${this.directory}pruned-${milestone}`;
   }
 
   segment(where: {

@@ -20,6 +20,8 @@ export const deletionsMax = 256;
 /** Range for the number of manifests that a reader replays after the last full state. */
 export const manifestWalkMin = 64;
 export const manifestWalkMax = 1_024;
+/** After a pause of this length, the next manifest of a small prunable chain has a full state. */
+export const fullStatePauseMs = 3_600_000;
 /** How long a role change reads the chain on from a known head, instead of folding it again. */
 export const knownHeadMs = 60_000;
 /** A claim builds on a head of this age without a new read. Its exclusive write detects a newer one. */
@@ -30,6 +32,8 @@ export const checkKeptMs = 5_000;
 export const sealAwaitedMs = 1_000;
 /** Manifests at multiples of this are never deleted. It is part of the format, and >= `manifestWalkMax`. */
 export const manifestMilestone = 2_048;
+/** See `chain/pruning-core.ts`. Each divides the next. They are part of the format. */
+export const manifestGuardUnits: readonly number[] = [4, 16, 64, 256, manifestMilestone];
 /** How long obsolete manifests are kept, so that slow readers still find them. */
 export const oldManifestKeepMs = 600_000;
 export const manifestDeletionsMax = 64;
@@ -155,5 +159,7 @@ export const adoptionScanBytes = 1_048_576;
 /** The records per catalogue object, and the number of smaller objects at which a writer merges them. */
 export const catalogueObjectRecordsMax = 2_000;
 export const catalogueSmallObjectsMax = 32;
+/** The same for a catalogue that fits one object. */
+export const smallCatalogueObjectsMax = 8;
 /** How often a reader lists the catalogue while writers replace its objects. */
 export const catalogueListingsMax = 8;

@@ -7,7 +7,7 @@
  * epoch that owns the archive, concurrently with its archiver; the writer that loses a manifest number
  * rereads the chain and retries.
  */
-import { isObError, ObError } from '../base/errors.ts';
+import { isObError, ObError, unlessFailed } from '../base/errors.ts';
 import { type Lsn, type Scn, scn } from '../base/scalars.ts';
 import type { BackupRecord } from '../codec/backup.ts';
 import type { ArchiveState } from '../codec/manifest.ts';
@@ -19,6 +19,7 @@ import { TenantLayout } from './layout.ts';
 import { listAll } from './store/listing.ts';
 import { manifestRaceMax } from './limits.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
+import { keptAfterPurge } from './chain/pruning-core.ts';
 import { ArchiveReader } from './restore-reader.ts';
 
 export interface PurgeOptions extends ArchiveAccess {
@@ -64,7 +65,8 @@ export async function purgeArchive(options: PurgeOptions): Promise<PurgeOutcome>
   const base = await firstBackup(options, all);
   if (base === null) return nothing;
   const layout = new TenantLayout(tenant.incarnation);
-  const { state } = await new ManifestChain(store, layout, tenant).load();
+  const head = await new ManifestChain(store, layout, tenant).load();
+  const { state } = head;
   const retired = new Set(state.retired.map(({ key }) => key));
   // In this order a restore takes the last that it can: those before this one are of no use in the window.
   // They may start at the same checkpoint.
@@ -82,7 +84,7 @@ export async function purgeArchive(options: PurgeOptions): Promise<PurgeOutcome>
   const below = neededFrom !== null && neededFrom < base.start.lsn ? neededFrom : base.start.lsn;
   const deletes = keys.length > 0 || state.segments.some(({ end }) => end.lsn <= below);
   if (deletes && !options.planOnly) await mustBeIntact(store, base);
-  const gone = await retire(options, below, keys);
+  const gone = await retire(options, head, below, keys);
   return {
     keptBackup: base.backupId,
     restorableFrom: base.minimum.scn,
@@ -143,13 +145,14 @@ async function mustBeIntact(store: ObjectStore, backup: BackupRecord): Promise<v
 /** Retires `keys` and all log that ends at or before `below`. Returns the retired segments. */
 async function retire(
   { store, tenant, siteId, planOnly, clock, random }: PurgeOptions,
+  known: ChainHead,
   below: Lsn,
   keys: readonly string[],
 ): Promise<ArchiveState['segments']> {
   const dest = store.name;
   const layout = new TenantLayout(tenant.incarnation);
   const chain = new ManifestChain(store, layout, tenant);
-  let head = await chain.load();
+  let head = await chain.reload(known);
   for (let attempt = 0; attempt < manifestRaceMax; attempt += 1) {
     const { state } = head;
     const gone = state.segments.filter(({ end }) => end.lsn <= below);
@@ -159,7 +162,11 @@ async function retire(
     const { epoch, sealed } = owner;
     if (sealed !== null)
       throw new ObError('OBS_ARCHIVE_SEALED', { dest, lsn: sealed.lsn, switchoverId: sealed.switchoverId });
-    const next = await chain.append(head, {
+    // A head without a full state gets one next.
+    const from =
+      head.keptFrom === undefined ? head : { ...head, fullAt: 0, keptFrom: keptAfterPurge(head, below) };
+    const manifests = new Set([...inlineCopies(head, below), ...(await chain.prunable(from))]);
+    const next = await chain.append(from, {
       epoch,
       siteId,
       nonce: random.uuid(),
@@ -168,11 +175,15 @@ async function retire(
         {
           kind: 'purged',
           below,
-          keys: [...keys, ...inlineCopies(head, below).map(number => layout.manifest(number))],
+          keys: [...keys, ...[...manifests].map(number => layout.manifest(number))],
         },
       ],
     });
-    if (next !== 'lost') return gone;
+    if (next !== 'lost') {
+      // Readers search longer from a hint whose manifest has been pruned, but they find the head.
+      if (next.keptFrom !== undefined) await unlessFailed(chain.hint(next.state.number));
+      return gone;
+    }
     head = await chain.load(head);
   }
   throw new ObError('OBS_ARCHIVE_UNAVAILABLE', {
@@ -181,7 +192,7 @@ async function retire(
   });
 }
 
-/** The manifests that hold purged log and are not about to be deleted. Retiring one removes only that log. */
+/** The manifests that hold purged log and are not about to be deleted. Retiring one removes that log. */
 function inlineCopies(head: ChainHead, below: Lsn): number[] {
   const { segments, forked, number } = head.state;
   const all = [...segments, ...forked];

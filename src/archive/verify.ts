@@ -84,13 +84,12 @@ interface ChainAudit {
 
 async function auditChain(chain: ManifestChain): Promise<ChainAudit> {
   for (;;) {
-    const newest = await chain.newest();
-    const oldest = await chain.oldest(newest);
+    const { oldest, newest } = await chain.span();
     const first = await orDamage(() => firstOfRetainedLog(chain, oldest, newest));
     // The fold reports the damage.
     const audit = await foldFrom(chain, isObError(first) ? oldest : first, newest);
     // The audit is repeated if old manifests were deleted before it could read them.
-    if (audit.problems.length === 0 || (await chain.oldest(await chain.newest())) === oldest) return audit;
+    if (audit.problems.length === 0 || (await chain.span()).oldest === oldest) return audit;
   }
 }
 
@@ -133,7 +132,7 @@ async function foldFrom(chain: ManifestChain, oldest: number, newest: number): P
     if (told !== null && step !== null && !isDeepStrictEqual(told, step.state))
       problems.push(`the full state in manifest ${number} does not match the preceding manifests`);
     const state: ArchiveState | null = step?.state ?? told;
-    if (state !== null) head = { state, hash, fullAt: manifest.fullAt };
+    if (state !== null) head = { state, hash, fullAt: manifest.fullAt, keptFrom: manifest.keptFrom };
   }
   if (head === null) problems.push(`no manifest from ${oldest} onwards has a full state`);
   return { head: head ?? emptyChain, manifests, problems };

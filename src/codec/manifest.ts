@@ -1,8 +1,8 @@
 /**
  * A manifest is one link in an archive's chain; this file also defines the state that a chain folds to. The
  * envelope (magic, version, lengths, checksum) is binary. The content is compressed JSON, which an operator
- * can read with `obstandby dump`. In version 2, a small segment may follow. The chain's hashes leave it out,
- * so that a purge can remove it.
+ * can read with `obstandby dump`. From version 2, a small segment may follow. The chain's hashes leave it
+ * out, so that a purge can remove it.
  *
  * Decoding never throws: untrusted or damaged bytes return a problem. `archive/chain/chain-core.ts` checks
  * that a manifest is a valid successor of the earlier ones.
@@ -16,6 +16,8 @@ import { manifestBytesMax } from './limits.ts';
 
 /** Only manifests that depend on inline log have this version. Others keep 1, which every release reads. */
 const inlineVersion = 2;
+/** Every manifest of a prunable chain has this version, because releases before 0.5.0 must not extend it. */
+const prunableVersion = 3;
 const namesInlineLog = /"inManifest":|"copiesIn":|\/manifest\/\d{20}"/;
 const magic = 0x464d424f; // "OBMF"
 const envelopeBytes = 24;
@@ -131,6 +133,8 @@ const manifestSchema = z.strictObject({
   wall,
   /** The newest manifest, up to this one, that carries a full state. */
   fullAt: whole.min(1),
+  /** Only in a prunable chain: a purge has given up the manifests below this number. */
+  keptFrom: whole.min(1).optional(),
   records: z.array(record).max(1024),
   /** The state after this manifest. Only some manifests carry it. */
   state: state.nullable(),
@@ -154,7 +158,8 @@ export function encodeManifest(manifest: Manifest): Uint8Array {
   const bytes = new Uint8Array(envelopeBytes + body.length);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, magic, true);
-  view.setUint16(4, namesInlineLog.test(json) ? inlineVersion : 1, true);
+  if (manifest.keptFrom !== undefined) view.setUint16(4, prunableVersion, true);
+  else view.setUint16(4, namesInlineLog.test(json) ? inlineVersion : 1, true);
   view.setUint32(8, raw.length, true);
   view.setUint32(12, body.length, true);
   view.setUint32(16, crc32(body), true);
@@ -169,7 +174,7 @@ export function splitManifest(bytes: Uint8Array): {
   readonly inline: Uint8Array;
 } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const mayHaveLog = bytes.length >= envelopeBytes && view.getUint16(4, true) === inlineVersion;
+  const mayHaveLog = bytes.length >= envelopeBytes && view.getUint16(4, true) >= inlineVersion;
   const end = mayHaveLog ? envelopeBytes + view.getUint32(12, true) : bytes.length;
   return { manifest: bytes.subarray(0, end), inline: bytes.subarray(end) };
 }
@@ -181,7 +186,7 @@ export function decodeManifest(bytes: Uint8Array): ManifestDecoding {
   if (view.getUint32(0, true) !== magic) return problem('not a manifest');
   if (view.getUint32(20, true) !== crc32(bytes.subarray(0, 20))) return problem('header checksum mismatch');
   const version = view.getUint16(4, true);
-  if (version > inlineVersion) return { kind: 'newer', version };
+  if (version > prunableVersion) return { kind: 'newer', version };
   const rawBytes = view.getUint32(8, true);
   if (rawBytes > manifestBytesMax) return problem('too long');
   const body = splitManifest(bytes).manifest.subarray(envelopeBytes);

@@ -3,7 +3,7 @@
  * the site identity, the settings and the sys tenant's tables.
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
-import type { InlineLog } from '../archive/inline-log.ts';
+import type { ConversionScope } from '../archive/conversions.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { DurableEnds } from '../logstream/durable-ends.ts';
@@ -47,8 +47,9 @@ export interface TenantSettings {
   readonly engine: Partial<EngineLimits>;
   readonly archiveLagTargetMs: number;
   readonly archiveStandbyLagTargetMs?: number;
-  readonly archiveInlineLog?: InlineLog;
+  readonly archiveInlineLog?: ConversionScope;
   readonly archiveBatchInDirectories?: boolean;
+  readonly archivePruneManifests?: ConversionScope;
   readonly drainMs: number;
   readonly catchUpMs: number;
   readonly recoverMs: number;

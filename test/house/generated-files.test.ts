@@ -15,7 +15,7 @@ import { cliReference, configurationReference, errorReference } from './referenc
 const root = new URL('../../', import.meta.url);
 
 /** Existing sites apply the manifests again when they upgrade, and must choose these settings themselves. */
-const optInKeys = ['archive.batchInDirectories', 'log.quiesceAfterMs'];
+const optInKeys = ['archive.batchInDirectories', 'archive.pruneManifests', 'log.quiesceAfterMs'];
 
 /** What `init` writes, except for the name, the paths and the listeners of one machine. */
 function productionVariables(optIn: string[] = []): string {

@@ -7,6 +7,7 @@ import { roleEpoch } from '../../src/base/scalars.ts';
 import { MemoryClog } from '../support/memory-clog.ts';
 import { noFaults, type StoreFaults, type WriteFate } from '../support/sim/object-store.ts';
 import { ArchiveWorld, differences, holdIsCovered, tenant } from './archive-scenario.ts';
+import { PruningWorld } from './pruning/world.ts';
 
 /** A life of an archiver with everything it does: rounds, batches, a seal; stops where it dies. */
 async function liveAndDie(world: ArchiveWorld, log: MemoryClog, fateOf: (request: number) => WriteFate) {
@@ -177,6 +178,12 @@ test('a claim by another site ends the old archiver, and the new history continu
     next.close();
   }
   expect(wrong).toEqual([]);
+});
+
+test.for([1, 2, 3])('a paused writer never wins the number of a pruned manifest (seed %i)', async seed => {
+  const { recreated, left } = await new PruningWorld(seed).run();
+  expect(recreated).toBeGreaterThan(0);
+  expect(left).toBeLessThan(30);
 });
 
 test('of two sites that claim one epoch exactly one wins', async () => {

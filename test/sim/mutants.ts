@@ -14,6 +14,7 @@ import { leaseMutants } from './leases/mutants.ts';
 import { type Mutant, tryMutant } from './mutation.ts';
 import { manualMutants, observerMutants, rearmingMutants } from './observer/mutants.ts';
 import { overloadMutants } from './overload/mutants.ts';
+import { pruningMutants } from './pruning/mutants.ts';
 import { quietMutants } from './quiet/mutants.ts';
 import { absentMutants } from './role/absent-mutants.ts';
 import { mistakenMutants } from './role/mistaken-mutants.ts';
@@ -41,6 +42,7 @@ export const allMutants = [
   ...inSwarm('rearming', rearmingMutants),
   ...inSwarm('tenant-groups', tenantGroupMutants),
   ...inSwarm('idle-archives', idleArchiveMutants),
+  ...inSwarm('pruning', pruningMutants),
   // Last, because these simulators leave the process changed.
   ...inSwarm('clusters', clusterMutants),
   ...inSwarm('cold', coldMutants),

@@ -18,6 +18,7 @@
  * `quiet` is the standbys of idle tenants (`quiet/world.ts`), and `idle-archives`
  * their archives (`idle-archives/world.ts`). `crowded` is the group on servers with many other streams
  * (`group/crowd.ts`).
+ * `pruning` is paused writers of an archive whose old manifests are deleted (`pruning/world.ts`).
  * `cold` is tenants that cool and wake under faults (`clusters/cold.ts`).
  * `survivor` is the last server of a cluster (`clusters/survivor.ts`).
  * `stalls` is a switchover that must end without another command (`role/stalls.ts`).

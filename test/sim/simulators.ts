@@ -58,6 +58,7 @@ export const simulators = {
     new (await import('./overload/world.ts')).OverloadWorld(seed, trace).run(),
   leases: async seed => new (await import('./leases/world.ts')).LeaseWorld(seed).run(),
   quiet: async (seed, { trace } = {}) => new (await import('./quiet/world.ts')).QuietWorld(seed, trace).run(),
+  pruning: async seed => new (await import('./pruning/world.ts')).PruningWorld(seed).run(),
   'idle-archives': async (seed, { trace } = {}) =>
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),
   /**

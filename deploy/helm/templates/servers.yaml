@@ -21,6 +21,7 @@
 {{- end }}
 {{- if .Values.invitationSecret }}
   {{- $_ := set $env "OBSTANDBY_ARCHIVE_INLINE_LOG" "inherit" }}
+  {{- $_ := set $env "OBSTANDBY_ARCHIVE_PRUNE_MANIFESTS" "inherit" }}
 {{- end }}
 {{- with $archive.location }}
   {{- $key := print (contains "?" . | ternary "&" "?") "key_file=/etc/obstandby/archive.key" }}

@@ -19,7 +19,7 @@ import type { ActivityResult, ArchiverEffect, ArchiverInput, Outcome } from './l
 import { headOf } from '../chain/archive-head.ts';
 import type { ChainHead } from '../chain/chain-core.ts';
 import { EpochFence } from '../chain/epoch-fence.ts';
-import { inlinesLog } from '../inline-log.ts';
+import { inlinesLog, prunesManifests } from '../conversions.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
 import {
@@ -349,20 +349,22 @@ export class Archiver {
         }));
       case 'deleteObjects':
         return this.#work(effect.generation, async () => {
-          for (const key of effect.keys) await this.#shelf.delete(key);
+          const head = must(this.#core.view().head, 'a chain');
+          for (const key of await this.#chain.prune(head, effect.keys)) await this.#shelf.delete(key);
           return { kind: 'objectsDeleted' };
         });
       case 'deleteManifests':
         return this.#work(effect.generation, async () => {
           const { below } = effect.range;
-          const from = effect.range.from ?? (await this.#chain.firstLeft(below));
+          const { keptFrom } = effect.head;
+          const from = effect.range.from ?? (await this.#chain.firstLeft(below, keptFrom));
           // A store that was put back may need these manifests again.
           if (from < below && !(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };
           const end = Math.min(below, from + manifestDeletionsMax);
           await this.#shelf.moveOut(effect.head.state, from, end);
           return {
             kind: 'manifestsDeleted',
-            next: await this.#chain.removeOld(from, below, manifestDeletionsMax),
+            next: await this.#chain.removeOld(from, below, manifestDeletionsMax, keptFrom),
           };
         });
       case 'goQuiet':
@@ -396,10 +398,12 @@ export class Archiver {
   }
 
   async #loadChain(known: ChainHead | null): Promise<ActivityResult> {
-    const { store, tenant, recent, inlineLog = 'inherit' } = this.#options;
+    const { store, tenant, recent, inlineLog = 'inherit', pruneManifests = 'inherit' } = this.#options;
     const inherited = known ?? recent?.within(store, checkKeptMs) ?? null;
     if (!this.#formatIsChecked) {
       this.#inlinesLog = await inlinesLog(this.#sharedStore, this.#savesRequests ? inlineLog : null);
+      // The format object ends the time in which a location counts as new.
+      if (pruneManifests !== 'inherit') await prunesManifests(this.#sharedStore, pruneManifests);
       await (inherited === null ? ensureFormat : checkFormat)(store, tenant);
     }
     this.#formatIsChecked = true;
@@ -535,9 +539,13 @@ export class Archiver {
     await this.#clockSpans?.record(effect.head.state, log.state().end.scn);
     // Creating the next number proves nothing about the ones before it.
     if (!(await this.#chain.holds(effect.head))) return { kind: 'manifestLost' };
+    const beginsPrunable =
+      effect.head.state.number === 0 &&
+      (await prunesManifests(this.#sharedStore, this.#options.pruneManifests ?? null));
+    const from = beginsPrunable ? { ...effect.head, keptFrom: 1 } : effect.head;
     const wall = clock.wall();
     const draft = { epoch, siteId, nonce: this.#nonce, wall, records };
-    const head = await this.#chain.append(effect.head, draft, this.#shelf.takeInline(records));
+    const head = await this.#chain.append(from, draft, this.#shelf.takeInline(records));
     if (head === 'lost') return { kind: 'manifestLost' };
     this.#options.recent?.note(this.#options.store, head);
     const { number } = head.state;

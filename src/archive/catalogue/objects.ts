@@ -12,7 +12,12 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { cataloguePrefix } from '../layout.ts';
-import { catalogueListingsMax, catalogueObjectRecordsMax, catalogueSmallObjectsMax } from '../limits.ts';
+import {
+  catalogueListingsMax,
+  catalogueObjectRecordsMax,
+  catalogueSmallObjectsMax,
+  smallCatalogueObjectsMax,
+} from '../limits.ts';
 import { listAll } from '../store/listing.ts';
 import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from './records.ts';
 
@@ -82,7 +87,8 @@ export async function writeRecords(
   const keys = await listObjects(store);
   const small = keys.filter(isSmall);
   const erased = new Set(records.flatMap(record => (record.kind === 'erased' ? keyOf(record) : [])));
-  const replaced = await readObjects(store, small.length < catalogueSmallObjectsMax ? [] : small);
+  const smallMax = small.length === keys.length ? smallCatalogueObjectsMax : catalogueSmallObjectsMax;
+  const replaced = await readObjects(store, small.length < smallMax ? [] : small);
   const merged = (): CatalogueRecord[] => new Catalogue([...replaced.values(), records].flat()).records;
   const isFull = merged().length >= catalogueObjectRecordsMax;
   if (isFull || erased.size > 0) {

@@ -35,6 +35,8 @@ export interface ChainHead {
   readonly hash: string;
   /** The newest manifest with a full state, or 0 before the first. */
   readonly fullAt: number;
+  /** Only in a prunable chain: the manifests below this number may be gone. */
+  readonly keptFrom?: number | undefined;
 }
 
 export type ChainStep =

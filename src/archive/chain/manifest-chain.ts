@@ -13,7 +13,11 @@
  * again from the milestones, which have no gaps from the first. This needs no clock, hint or LIST, only the
  * read-after-write consistency that `putIfAbsent` already requires.
  *
- * Maintains H3 and H4. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
+ * A prunable chain also loses manifests before their milestone exists, and has nearer guards for that
+ * (`pruning-core.ts`). A permanent flag precedes the first deletion between two of its milestones. The guards
+ * are probed only if that flag exists, so the check of a busy tenant still takes one request.
+ *
+ * Maintains H3, H4 and H8. A chain that does not fold, or whose hashes do not link, is OBS_ARCHIVE_CORRUPT.
  */
 import { assert } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -28,8 +32,9 @@ import {
 } from '../../codec/manifest.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { applyManifest, type ChainHead, emptyArchive, milestoneOf, walkOf } from './chain-core.ts';
+import { guardsOf, isFullStateDue, mayPrune } from './pruning-core.ts';
 import type { TenantLayout } from '../layout.ts';
-import { manifestMilestone, manifestWalkMax, manifestWalkMin } from '../limits.ts';
+import { manifestMilestone, manifestWalkMax } from '../limits.ts';
 import { type ArchivedLog, sha256 } from '../segment-file.ts';
 import { listAll } from '../store/listing.ts';
 import { pipelined } from '../store/pipeline.ts';
@@ -77,15 +82,16 @@ export class ManifestChain {
       if (followed !== undefined) return followed;
     }
     for (let tried = 0; ; ) {
-      const newest = await this.newest();
-      if (newest === 0) return emptyChain;
+      const { number: newest, link } = await this.#newest();
+      if (link === null) return emptyChain;
       try {
-        return await this.#fold(newest);
+        if (isObError(link)) throw link;
+        return await this.#fold(link);
       } catch (error) {
         // A reader so slow that what it folds is removed meanwhile begins anew.
         if (!isObError(error) || error.kind !== 'corrupt' || newest <= tried) throw error;
         tried = newest;
-        if (!(await this.#exists(newest + manifestWalkMin)) && !(await this.#isPassed(newest))) throw error;
+        if ((await this.#firstOf([newest + 1, ...guardsOf(newest)])) === undefined) throw error;
       }
     }
   }
@@ -180,11 +186,13 @@ export class ManifestChain {
    */
   async append(head: ChainHead, draft: ManifestDraft, inline?: Uint8Array): Promise<ChainHead | 'lost'> {
     const number = head.state.number + 1;
+    const { keptFrom } = head;
     const link: Omit<Manifest, 'fullAt' | 'state'> = {
       number,
       previousHash: head.hash,
       incarnation: this.#log.incarnation,
       stream: this.#log.stream,
+      keptFrom,
       ...draft,
     };
     const step = applyManifest(head.state, { ...link, fullAt: number, state: null });
@@ -195,13 +203,14 @@ export class ManifestChain {
       throw new ObError('OBS_ARCHIVE_DIVERGED', { dest: this.#store.name, lsn: first.cut.lsn });
     }
     const { state } = step;
-    const isFull = head.fullAt === 0 || number - head.fullAt >= walkOf(state);
+    const isFull =
+      head.fullAt === 0 || number - head.fullAt >= walkOf(state) || isFullStateDue(head, draft.wall);
     const fullAt = isFull ? number : head.fullAt;
     const manifest = encodeManifest({ ...link, fullAt, state: isFull ? state : null });
     const bytes = inline === undefined ? manifest : Buffer.concat([manifest, inline]);
     if ((await this.#store.putIfAbsent(this.#layout.manifest(number), bytes)) === 'exists') return 'lost';
-    if (await this.#isPassedAfterWrite(number)) return 'lost';
-    return { state, hash: hashOf(bytes), fullAt };
+    if (await this.#isPassedAfterWrite(number, keptFrom)) return 'lost';
+    return { state, hash: hashOf(bytes), fullAt, keptFrom };
   }
 
   /** Tells readers where to begin. Losing or overtaking each other is harmless. */
@@ -212,38 +221,68 @@ export class ManifestChain {
   /**
    * Removes manifests from number `from` (null: the first that is left) to below `below`, at most `max` and
    * lowest first, but for the milestones. Returns where to go on. `below` is what `removableBelow` says of a
-   * head that was there.
+   * head that was there, and `keptFrom` is that head's.
    */
-  async removeOld(from: number | null, below: number, max: number): Promise<number> {
+  async removeOld(from: number | null, below: number, max: number, keptFrom?: number): Promise<number> {
     assert(below % manifestMilestone === 0, 'whole stretches are removed');
-    const start = from ?? (await this.firstLeft(below));
+    const start = from ?? (await this.firstLeft(below, keptFrom));
     const end = Math.min(below, start + max);
-    for (let number = start; number < end; number += 1)
-      if (number % manifestMilestone !== 0) await this.#store.delete(this.#layout.manifest(number));
+    const numbers = Array.from({ length: end - start }, (_, index) => start + index);
+    await this.#remove(
+      numbers.filter(number => number % manifestMilestone !== 0),
+      keptFrom,
+    );
     return end;
   }
 
-  /** The number from which on every manifest up to `newest` is there. */
-  async oldest(newest: number): Promise<number> {
-    let at = milestoneOf(newest);
-    // Deletion starts at the lowest. A lone manifest may be from a stalled writer, and has no successor.
-    while (
-      at > 0 &&
-      (await this.#exists(at - manifestMilestone + 1)) &&
-      (await this.#exists(at - manifestMilestone + 2))
-    )
-      at -= manifestMilestone;
-    return Math.max(1, at);
+  /** The stored manifests that `head` allows to be pruned, including any that a stale writer has left. */
+  async prunable(head: ChainHead): Promise<number[]> {
+    if ((head.keptFrom ?? 1) === 1) return [];
+    return (await this.#listAfter(0)).filter(number => mayPrune(head, number));
   }
 
-  /** Where the removal of the manifests below this milestone continues. */
-  async firstLeft(below: number): Promise<number> {
+  /** Deletes the manifests among these retired objects that may be pruned. Returns the other keys. */
+  async prune(head: ChainHead, keys: readonly string[]): Promise<readonly string[]> {
+    const { manifests } = this.#layout;
+    const numberOf = (key: string): number => Number(key.slice(manifests.length));
+    const pruned = keys.filter(key => key.startsWith(manifests) && mayPrune(head, numberOf(key)));
+    // A store that was put back may need these manifests again.
+    if (pruned.length > 0 && (await this.holds(head)))
+      await this.#remove(pruned.map(numberOf), head.keptFrom);
+    return keys.filter(key => !pruned.includes(key));
+  }
+
+  async #remove(numbers: readonly number[], keptFrom: number | undefined): Promise<void> {
+    for (const milestone of new Set(keptFrom === undefined ? [] : numbers.map(milestoneOf)))
+      if (!(await this.#isFlagged(milestone)))
+        await this.#store.put(this.#layout.pruned(milestone), Buffer.from('Fencing needs this object.\n'));
+    for (const number of numbers) await this.#store.delete(this.#layout.manifest(number));
+  }
+
+  /** The newest manifest, or 0, and the number from which on every manifest up to it is there. */
+  async span(): Promise<{ readonly oldest: number; readonly newest: number }> {
+    const { number: newest, link } = await this.#newest();
+    const intact = isObError(link) && newest > 1 ? await this.#readOrRefusal(newest - 1) : link;
+    const keptFrom = (isObError(intact) ? undefined : intact?.manifest.keptFrom) ?? 1;
+    let at = milestoneOf(newest);
+    for (; at > keptFrom; at -= manifestMilestone) {
+      const first = Math.max(keptFrom, at - manifestMilestone + 1);
+      // Deletion starts at the lowest. A lone manifest may be from a stalled writer, and has no successor.
+      if (!(await this.#exists(first)) || !(await this.#exists(first + 1))) break;
+    }
+    return { oldest: Math.max(keptFrom, at), newest };
+  }
+
+  /** Where the removal of manifests below this milestone continues. Purges remove those below `keptFrom`. */
+  async firstLeft(below: number, keptFrom?: number): Promise<number> {
+    const lowest = keptFrom === undefined ? 1 : Math.max(2, keptFrom);
     let at = below;
     // Highest are removed last.
-    while (at > 0 && (await this.#exists(at - 1))) at -= manifestMilestone;
-    if (at === below || (await this.#exists(at + 1))) return at + 1;
+    while (at > lowest && (await this.#exists(at - 1))) at -= manifestMilestone;
+    const first = Math.max(lowest, at + 1);
+    if (at === below || (await this.#exists(first))) return first;
     // A tenant may cool before a whole stretch is removed, so the next archiver must not begin it again.
-    const [left] = await this.#listAfter(at);
+    const [left] = await this.#listAfter(first - 1);
     return Math.min(left ?? below, at + manifestMilestone - 1);
   }
 
@@ -255,7 +294,7 @@ export class ManifestChain {
       for (const link of await Promise.all(Array.from({ length }, (_, index) => this.read(first + index)))) {
         const next = link === undefined ? undefined : linked(head, link);
         if (next === undefined || 'why' in next) {
-          if (await this.#isPassed(head.state.number)) return undefined;
+          if ((await this.guardAbove(head.state.number, head.keptFrom)) !== undefined) return undefined;
           if (next === undefined) return head;
           if (!(await this.holds(head))) return undefined;
           throw this.#corrupt(head.state.number + 1, next.why);
@@ -268,8 +307,8 @@ export class ManifestChain {
     return undefined;
   }
 
-  async #fold(newest: number): Promise<ChainHead> {
-    const last = await this.required(newest);
+  async #fold(last: ManifestLink): Promise<ChainHead> {
+    const newest = last.manifest.number;
     const linkAt = async (number: number): Promise<ManifestLink> =>
       number === newest ? last : this.required(number);
     const { fullAt } = last.manifest;
@@ -302,10 +341,10 @@ export class ManifestChain {
   }
 
   /**
-   * Returns the number of the newest manifest, or 0 if there is none. The search starts at the hint, or at
-   * the newest milestone if the hint is wrong.
+   * Finds and reads the newest manifest. An empty chain has number 0 and no link. The search starts at the
+   * hint, and continues from a guard if the hint is wrong.
    */
-  async newest(): Promise<number> {
+  async #newest(): Promise<{ readonly number: number; readonly link: ManifestLink | ObError | null }> {
     const hint = await this.readHint();
     const [listed, last] = await Promise.all([this.#listAfter(hint - 1), this.#lastOf(hint, 1)]);
     const isValid = hint === 0 || listed[0] === hint || (await this.#exists(hint));
@@ -313,9 +352,22 @@ export class ManifestChain {
       isValid ? last : await this.#lastOf(0, 1),
       isValid ? listed : undefined,
     );
-    while (await this.#isPassed(newest))
-      newest = await this.#lastOf(await this.#lastOf(milestoneOf(newest), manifestMilestone), 1);
-    return newest;
+    for (;;) {
+      const link = newest === 0 ? null : await this.#readOrRefusal(newest);
+      const guard = await (isObError(link)
+        ? this.#firstOf(guardsOf(newest))
+        : this.guardAbove(newest, link?.manifest.keptFrom));
+      if (guard === undefined) return { number: newest, link };
+      const isMilestone = guard % manifestMilestone === 0;
+      newest = await this.#lastOf(isMilestone ? await this.#lastOf(guard, manifestMilestone) : guard, 1);
+    }
+  }
+
+  #readOrRefusal(number: number): Promise<ManifestLink | ObError> {
+    return this.required(number).catch((error: unknown) => {
+      if (isObError(error) && (error.kind === 'corrupt' || error.kind === 'invalid')) return error;
+      throw error;
+    });
   }
 
   /** A writer that took a hole for the end would fill it, and no later manifest would link again. */
@@ -355,15 +407,30 @@ export class ManifestChain {
     return low;
   }
 
-  /** Whether the milestone above `number` was created. Only then may nearby manifests have been deleted. */
-  #isPassed(number: number): Promise<boolean> {
-    return this.#exists(milestoneOf(number) + manifestMilestone);
+  /** Returns a later manifest if this number, or the next, may have been deleted before the call. */
+  async guardAbove(number: number, keptFrom: number | undefined): Promise<number | undefined> {
+    const milestone = milestoneOf(number);
+    if (keptFrom !== undefined && (await this.#isFlagged(milestone))) return this.#firstOf(guardsOf(number));
+    // A stale writer may have put a prunable first manifest into a chain of the other kind.
+    return keptFrom === undefined || number === 1
+      ? this.#firstOf([milestone + manifestMilestone])
+      : undefined;
+  }
+
+  /** Probes one at a time, because a guard may be deleted as soon as the next exists. */
+  async #firstOf(numbers: readonly number[]): Promise<number | undefined> {
+    for (const number of numbers) if (await this.#exists(number)) return number;
+    return undefined;
+  }
+
+  async #isFlagged(milestone: number): Promise<boolean> {
+    return (await this.#store.getRange(this.#layout.pruned(milestone), 0, 1)) !== undefined;
   }
 
   /** The manifest may be in the chain: no failure of the question may say that it is not. */
-  async #isPassedAfterWrite(number: number): Promise<boolean> {
+  async #isPassedAfterWrite(number: number, keptFrom: number | undefined): Promise<boolean> {
     try {
-      return await this.#isPassed(number);
+      return (await this.guardAbove(number, keptFrom)) !== undefined;
     } catch (error) {
       if (!isObError(error)) throw error;
       const key = this.#layout.manifest(number);
@@ -397,12 +464,14 @@ export class ManifestChain {
 
 type Linked = ChainHead | { readonly why: string };
 
-const fullStateOf = ({ manifest: { state, number }, hash }: ManifestLink): Linked =>
-  state?.number === number ? { state, hash, fullAt: number } : { why: 'it has no full state' };
+const fullStateOf = ({ manifest: { state, number, keptFrom }, hash }: ManifestLink): Linked =>
+  state?.number === number ? { state, hash, fullAt: number, keptFrom } : { why: 'it has no full state' };
 
 function linked(head: ChainHead, { manifest, hash }: ManifestLink): Linked {
   if (manifest.previousHash !== head.hash)
     return { why: 'its hash link does not match the previous manifest' };
   const step = applyManifest(head.state, manifest);
-  return step.kind === 'broken' ? step : { state: step.state, hash, fullAt: manifest.fullAt };
+  return step.kind === 'broken'
+    ? step
+    : { state: step.state, hash, fullAt: manifest.fullAt, keptFrom: manifest.keptFrom };
 }

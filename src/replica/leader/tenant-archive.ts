@@ -418,6 +418,7 @@ export class TenantArchive implements ArchiveFence {
         standbys: () => host.followers(tenant.incarnation).filter(({ site }) => site !== host.siteId),
       },
       inlineLog: host.settings.archiveInlineLog ?? 'inherit',
+      pruneManifests: host.settings.archivePruneManifests ?? 'inherit',
       batchInDirectories: host.settings.archiveBatchInDirectories ?? false,
       newRound,
       isOverloaded: () => host.load.wasSaturated,

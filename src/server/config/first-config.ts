@@ -82,6 +82,8 @@ archive:
   inlineLog: ${settings.isFirstSite === true ? 'new' : 'inherit'}
   # These two settings apply to a directory as they do to S3.
   batchInDirectories: true
+  # Delete manifests with their log (new or inherit, as above). Release 0.4.0 cannot read such an archive.
+  pruneManifests: ${settings.isFirstSite === true ? 'new' : 'inherit'}
 jobs:
   # Any moment within this window can be restored. Older backups and log are deleted.
   retentionMs: ${scalar(keep)}

@@ -50,6 +50,7 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
   archiveLagTargetMs: config.archive.lagTargetMs,
   archiveStandbyLagTargetMs: config.archive.standbyLagTargetMs,
   archiveInlineLog: config.archive.inlineLog,
+  archivePruneManifests: config.archive.pruneManifests,
   archiveBatchInDirectories: config.archive.batchInDirectories,
   restartFencing: config.role.restartFencing,
 });

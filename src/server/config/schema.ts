@@ -304,6 +304,14 @@ export const configSchema = z.strictObject({
         description:
           'Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes.',
       }),
+      pruneManifests: z
+        .enum(['inherit', 'new', 'all'])
+        .default('inherit')
+        .register(notes, {
+          description:
+            'Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. ' +
+            'It applies to tenants that begin to archive there afterwards. Releases before 0.5.0 cannot read their archives.',
+        }),
     },
     'Log archiving.',
   ),

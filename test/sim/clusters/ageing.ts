@@ -34,11 +34,17 @@ export class AgeingSites extends ColdSites {
     }
   }
 
-  /** Gives the archive the settings of `init` and `join`. */
+  /** Gives the archive and the log the settings of `init` and `join`. */
   withBatching(): this {
     for (const { config, site } of this.servers) {
-      const inlineLog = site === this.a ? 'new' : 'inherit';
-      Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog, batchInDirectories: true });
+      Object.assign(config.log, { quiesceAfterMs: 1 });
+      const scope = site === this.a ? 'new' : 'inherit';
+      Object.assign(config.archive, {
+        standbyLagTargetMs: 60_000,
+        inlineLog: scope,
+        pruneManifests: scope,
+        batchInDirectories: true,
+      });
     }
     return this;
   }

@@ -38,7 +38,7 @@ export async function storedBy({ sites, archive }: ColdSites): Promise<Record<st
     diskBytes: bytesOf(files),
     // A log block counts as full, and the WAL of sys, which every checkpoint empties, is left out.
     allowedBytes: bytesOf(lasting) + blocks.length * sites[0].servers[0].config.log.blockBytes,
-    // The format keeps every manifest until the next milestone, and the catalogue is merged in batches.
+    objects: objects.length,
     dataObjects: objects.length - manifests - catalogueObjects,
     manifests,
     catalogueObjects,

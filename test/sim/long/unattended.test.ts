@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import type { ArchiveListing, JobList } from '../../../src/api/cluster/job-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
-import { catalogueSmallObjectsMax } from '../../../src/archive/limits.ts';
+import { smallCatalogueObjectsMax } from '../../../src/archive/limits.ts';
 import { must } from '../../../src/base/assert.ts';
 import { AgeingSites, keepDays } from '../clusters/ageing.ts';
 import { runCommand } from '../clusters/cli.ts';
@@ -164,15 +164,17 @@ test(`day ${lastDay} costs what day ${firstDay} did, and ends with a failover an
     const [first, last] = [await year.liveUntil(firstDay), await year.liveUntil(lastDay)];
     const { primary, standby, dailyRequests } = year;
     if (form !== 'short') console.log({ first, last, dailyRequests });
-    // Reads rise and fall with the manifests since the last full state. At a week a step, that takes months.
-    const requests = isDaily ? 'requests' : 'putsAndLists';
-    for (const key of ['allowedBytes', 'dataObjects', requests, 'sysBytes', 'heapBytes', 'descriptors'])
+    const level = ['allowedBytes', 'dataObjects', 'putsAndLists', 'sysBytes', 'heapBytes', 'descriptors'];
+    // The short form's means have four samples, which one checkpoint or one wake moves too far.
+    for (const key of form === 'short' ? level : [...level, 'diskBytes', 'objects', 'requests'])
       expect
         .soft(Math.abs(last[key] / first[key] - 1), `${key}: ${first[key]}, ${last[key]}`)
         .toBeLessThanOrEqual(0.2);
     for (const name of names.filter((_, index) => index % 3 === 2))
       expect.soft(dailyRequests[name], name).toBeLessThanOrEqual(4);
-    expect.soft(last['catalogueObjects']).toBeLessThanOrEqual(2 * catalogueSmallObjectsMax);
+    expect.soft(last['catalogueObjects']).toBeLessThanOrEqual(2 * smallCatalogueObjectsMax);
+    // Guards come and go, and a role change adds manifests until the tenant's next backup.
+    expect.soft(last['manifests'] - first['manifests'], 'more manifests').toBeLessThanOrEqual(8 * tenants);
     expect.soft(year.overdueObjects).toEqual([]);
     expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t\d, /m);
     const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });

@@ -1,4 +1,5 @@
 /** What a purge lets go of, and that every time of the window can be restored after it. */
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import {
   type SnapshotSource,
@@ -6,6 +7,7 @@ import {
   readBackupFile,
   writeBaseBackup,
 } from '../../../src/archive/backup/base-backup.ts';
+import type { ConversionScope } from '../../../src/archive/conversions.ts';
 import { isManifestKey, TenantLayout } from '../../../src/archive/layout.ts';
 import { retiredKeepMs } from '../../../src/archive/limits.ts';
 import { purgeArchive, type PurgeOptions } from '../../../src/archive/purge.ts';
@@ -15,7 +17,7 @@ import { must } from '../../../src/base/assert.ts';
 import type { LogPosition } from '../../../src/base/log-access.ts';
 import { lsn, roleEpoch, type Scn, scn } from '../../../src/base/scalars.ts';
 import { splitManifest } from '../../../src/codec/manifest.ts';
-import { ArchiveWorld, tenant } from '../../sim/archive-scenario.ts';
+import { ArchiveWorld, differences, tenant } from '../../sim/archive-scenario.ts';
 import { MemoryClog } from '../../support/memory-clog.ts';
 
 const file = new Uint8Array(5_000).fill(7);
@@ -37,11 +39,11 @@ function snapshotAt(start: LogPosition, minimum: LogPosition): SnapshotSource {
 }
 
 /** Three backups among much log, archived in many small segments. */
-async function archived(seed: number, isBilled = false) {
+async function archived(seed: number, isBilled = false, pruneManifests: ConversionScope = 'inherit') {
   const world = new ArchiveWorld(seed);
   const log = new MemoryClog();
   const store = Object.assign(world.store('north'), { traits: { isBilled } });
-  const archiver = world.archiver(log, store, { inlineLog: 'new' });
+  const archiver = world.archiver(log, store, { inlineLog: 'new', pruneManifests });
   archiver.start();
   const write = async (): Promise<LogPosition> => {
     const end = world.write(log, 2);
@@ -99,6 +101,42 @@ async function archived(seed: number, isBilled = false) {
     third: must(third, 'a backup'),
   };
 }
+
+const manifestsOf = ({ medium }: ArchiveWorld) => [...medium.objects].filter(([key]) => isManifestKey(key));
+
+test.for([
+  [true, 'new'],
+  [false, 'new'],
+  [true, 'inherit'],
+] as const)('purges delete manifests only with consent (inline: %s, %s)', async ([isBilled, scope]) => {
+  const { world, log, take, purge, third } = await archived(1, isBilled, scope);
+  for (let day = 0, base = third; day < 6; day += 1) {
+    const next = await take();
+    await purge(base.minimum.scn);
+    base = next;
+    await world.time.run(2 * retiredKeepMs);
+    expect(await differences(world, log)).toEqual([]);
+  }
+  const versions = manifestsOf(world).map(([, bytes]) => bytes[4]);
+  if (scope === 'inherit') {
+    expect(versions).toHaveLength(world.medium.history.filter(isManifestKey).length);
+    expect(versions).not.toContain(3);
+    return;
+  }
+  expect(versions.length).toBeLessThan(20);
+  // An earlier release finds only manifests that it refuses, and cannot create the first.
+  expect(new Set(versions)).toEqual(new Set([3]));
+  expect(world.medium.objects.has(new TenantLayout(tenant.incarnation).manifest(1))).toBe(true);
+});
+
+test('a pruned archive that was written in version 3 stays readable', async () => {
+  const world = new ArchiveWorld(1);
+  const stored = JSON.parse(readFileSync(new URL('pruned-archive.json', import.meta.url), 'utf8'));
+  for (const [key, text] of Object.entries<string>(stored))
+    world.medium.put(key, Buffer.from(text, 'base64'));
+  expect(await world.audit()).toMatchObject({ problems: [], holes: [] });
+  expect((await world.readAll()).bytes.length).toBeGreaterThan(0);
+});
 
 test('purged log also goes from the manifests that contain it, merged or not', async () => {
   const { world, write, take, purge } = await archived(1, true);

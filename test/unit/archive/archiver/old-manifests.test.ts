@@ -128,6 +128,26 @@ test('a tenant that is only ever awake for seconds removes its old manifests', a
   expect(world.fatal).toBe(null);
 });
 
+test('a prunable chain past a milestone keeps its first manifest, and fences its sleepers', async () => {
+  const world = new ArchiveWorld(6);
+  const chain = chainOf(world, 'writer');
+  const append = (head: ChainHead) => world.time.until(chain.append(head, draftOf(world, [nothing])));
+  const own: ChainHead[] = [{ ...must(heads[1], 'a head'), keptFrom: 1 }];
+  world.medium.put(layout.manifest(1), must(objects.get(layout.manifest(1)), 'a manifest'));
+  while (own.length <= manifestMilestone + 2 * manifestWalkMin) {
+    const next = await append(must(own.at(-1), 'a head'));
+    if (next === 'lost') throw new Error('nobody else writes');
+    own.push(next);
+  }
+  const archiver = world.archiver(new MemoryClog(), world.store('archiver'));
+  archiver.start();
+  await world.time.run(2 * oldManifestKeepMs);
+  archiver.close();
+  expect(manifestsOf(world).slice(0, 2)).toEqual([1, manifestMilestone]);
+  expect((await world.audit()).problems).toEqual([]);
+  for (const at of [0, 700, manifestMilestone - 3]) expect(await append(own[at])).toBe('lost');
+});
+
 test('an archive that is put back keeps the manifests that its older head needs', async () => {
   const world = pastFirstMilestone();
   const archiver = world.archiver(new MemoryClog(), world.store('archiver'));
