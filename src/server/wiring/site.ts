@@ -381,7 +381,13 @@ export class SiteComponents {
       return this.keys.pin;
     };
     const { palf, role, jobs, log, tenant } = config;
-    const { sharedKeyFile, ...archive } = config.archive;
+    const { sharedKeyFile, batchInDirectories, pruneManifests, ...olderKeys } = config.archive;
+    // An invited server of release 0.4.0 rejects keys that it does not know.
+    const archive = {
+      ...olderKeys,
+      ...(batchInDirectories && { batchInDirectories }),
+      ...(pruneManifests !== 'inherit' && { pruneManifests }),
+    };
     return {
       name: host.clusterName,
       advertise: () => host.advertise(),
