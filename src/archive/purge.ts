@@ -153,10 +153,13 @@ async function retire(
   const layout = new TenantLayout(tenant.incarnation);
   const chain = new ManifestChain(store, layout, tenant);
   let head = await chain.reload(known);
+  let attempted: ArchiveState['segments'] = [];
   for (let attempt = 0; attempt < manifestRaceMax; attempt += 1) {
     const { state } = head;
     const gone = state.segments.filter(({ end }) => end.lsn <= below);
-    if (planOnly || (gone.length === 0 && keys.length === 0)) return gone;
+    // An attempt can seem lost although it is in the chain, if the archiver wrote a guard right after it.
+    if (gone.length > 0) attempted = gone;
+    if (planOnly || (gone.length === 0 && keys.length === 0)) return attempted;
     const owner = ownerOf(state);
     if (owner?.siteId !== siteId) throw new ObError('OBS_ARCHIVE_FENCED', { dest, epoch: owner?.epoch ?? 0 });
     const { epoch, sealed } = owner;
@@ -182,7 +185,7 @@ async function retire(
     if (next !== 'lost') {
       // Readers search longer from a hint whose manifest has been pruned, but they find the head.
       if (next.keptFrom !== undefined) await unlessFailed(chain.hint(next.state.number));
-      return gone;
+      return attempted;
     }
     head = await chain.load(head);
   }

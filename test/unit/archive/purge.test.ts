@@ -131,7 +131,9 @@ test.for([
 
 test('a pruned archive that was written in version 3 stays readable', async () => {
   const world = new ArchiveWorld(1);
-  const stored = JSON.parse(readFileSync(new URL('pruned-archive.json', import.meta.url), 'utf8'));
+  const stored = JSON.parse(
+    readFileSync(new URL('../../compat/pruned-archive.json', import.meta.url), 'utf8'),
+  );
   for (const [key, text] of Object.entries<string>(stored))
     world.medium.put(key, Buffer.from(text, 'base64'));
   expect(await world.audit()).toMatchObject({ problems: [], holes: [] });
