@@ -183,7 +183,7 @@ test('a login that ends after its replacement does not become the session of the
   try {
     await there.settled(here);
     const { pull } = (await there.led()).userTenant;
-    let abandoned;
+    let abandoned: ReturnType<typeof connect>;
     logins.mockImplementationOnce(function (...parameters) {
       return (abandoned = slowLink.promise.then(() => connect.apply(this, parameters)));
     });
