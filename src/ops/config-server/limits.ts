@@ -1,10 +1,7 @@
 /** Fixed intervals and limits of the config server. */
 
-/** After a change of leader or role, the tenant is sampled at this interval for this long. */
-export const changeSampleMs = 10;
-export const changeWindowMs = 1_000;
-/** With more tenants changing at once, the interval grows in proportion. */
-export const changeSampleTenants = 5;
+/** The pauses before the samples that follow a change of leader or role. The first gathers a burst. */
+export const changeSamplePausesMs: readonly number[] = [5, 20, 50, 150, 400];
 /** Intervals at which the topology, and the active tenants with the lag of their replicas, are sampled. */
 export const topologySampleMs = 200;
 export const tenantSampleMs = 1_000;

@@ -1,25 +1,17 @@
 /**
  * Publishes the routes of the tenants that this server leads. Only a leader writes a tenant's route, so its
- * term and a counter order the records. The route is sampled, because several components decide whether a
- * leader accepts writes: often just after a change of leader or role, once a second while the tenant is
- * written or a replica lags, and otherwise in a slow rotation.
+ * term and a counter order the records. A route is sampled at each change of leader or role, a few more times
+ * while its effects settle, once a second while the tenant is written or a replica lags, and otherwise in a
+ * slow rotation.
  */
 import type { TenantRoute } from '../../api/proxy/route-types.ts';
 import { ChangeCursor } from '../../base/change-cursor.ts';
 import { type NodeId, sysTenantId } from '../../base/scalars.ts';
 import type { TenantEntry, Topology } from '../../cluster/topology.ts';
 import { type TenantChanges, tenantChanges } from '../../cluster/topology-copy.ts';
-import { type Clock, sleep } from '../../platform/clock.ts';
-import { Periodic } from '../../platform/periodic.ts';
+import { type Clock, sleep, type Timer } from '../../platform/clock.ts';
 import { signUrls } from '../../platform/signed-urls.ts';
-import {
-  changeSampleMs,
-  changeSampleTenants,
-  changeWindowMs,
-  sampledAtOnceMax,
-  sweptTenants,
-  topologyMsPerTenant,
-} from './limits.ts';
+import { changeSamplePausesMs, sampledAtOnceMax, sweptTenants, topologyMsPerTenant } from './limits.ts';
 import { isSameRoute, siteRecordOf, unreportedRoute } from './records-core.ts';
 import type { RouteFeed } from './route-feed.ts';
 
@@ -63,23 +55,22 @@ export class RoutePublisher {
   readonly #listed = new Set<number>();
   readonly #tenants = new Map<number, TenantEntry>();
   readonly #cursor = new ChangeCursor(() => this.#tenants.keys(), sweptTenants, { slowsDown: true });
-  /** The recently changed tenants, each with the time until which it is sampled frequently. */
-  readonly #changing = new Map<number, number>();
-  readonly #sampler: Periodic;
+  /** The recently changed tenants, each with its next sample. */
+  readonly #changing = new Map<number, { readonly index: number; readonly timer: Timer }>();
   #stopped = false;
 
   constructor(options: PublisherOptions) {
     this.#options = options;
-    this.#sampler = new Periodic(options.clock, 0, () => this.#sampleChanging());
   }
 
   /** The tenant's leader or role is changing on this server. */
   changed(tenantId: number): void {
     if (this.#stopped) return;
-    const { clock } = this.#options;
     this.#cursor.mark(tenantId);
-    this.#changing.set(tenantId, clock.now() + changeWindowMs);
-    this.#sampler.start();
+    const next = this.#changing.get(tenantId);
+    if (next?.index === 0) return;
+    next?.timer.cancel();
+    this.#scheduleSample(tenantId, 0);
   }
 
   /** The tenant's log has grown, or its state has changed. */
@@ -132,7 +123,7 @@ export class RoutePublisher {
 
   stop(): void {
     this.#stopped = true;
-    this.#sampler.stop();
+    for (const { timer } of this.#changing.values()) timer.cancel();
   }
 
   #publishCatalog(topology: Topology, changes: TenantChanges): void {
@@ -153,15 +144,17 @@ export class RoutePublisher {
       feed.merge({ catalog: { site, tenantIds: [...this.#listed] } });
   }
 
-  #sampleChanging(): number | null {
+  #scheduleSample(tenantId: number, index: number): void {
     const { clock } = this.#options;
-    if (clock.now() >= this.#topologyDueAt) this.sampleTopology();
-    for (const [tenantId, until] of this.#changing) {
+    const pauseMs = changeSamplePausesMs[index];
+    if (pauseMs === undefined) return;
+    const timer = clock.after(pauseMs, () => {
+      this.#changing.delete(tenantId);
+      this.#scheduleSample(tenantId, index + 1);
+      if (clock.now() >= this.#topologyDueAt) this.sampleTopology();
       this.#sample(tenantId, 'if changed');
-      if (clock.now() > until) this.#changing.delete(tenantId);
-    }
-    const intervalMs = changeSampleMs * Math.ceil(this.#changing.size / changeSampleTenants);
-    return this.#changing.size === 0 ? null : intervalMs;
+    });
+    this.#changing.set(tenantId, { index, timer });
   }
 
   /** True if the route changed. */

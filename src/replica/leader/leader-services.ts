@@ -117,7 +117,13 @@ export abstract class LeaderServices {
         this.role.epochSeen({ epoch, site, address: null, certainty: 'claimed', openings }),
     });
     const lease = () => this.standbyProtection.lease(pull.status()?.knownEpoch ?? 0);
-    this.local = new RoleTarget({ replica, term, pull, lease });
+    this.local = new RoleTarget({
+      replica,
+      term,
+      pull,
+      lease,
+      onChange: () => host.routeChanged(options.record.id),
+    });
     this.sharedProbe = new SharedProbe(host.clock, () => pull.contact().time, host.sightings);
     this.retries = new RetryTimer(host.clock, host.roleRetries);
   }

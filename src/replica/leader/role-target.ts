@@ -40,6 +40,7 @@ export class RoleTarget implements LocalTenant {
   readonly #term: LeaderTerm;
   readonly #pull: TenantPull;
   readonly #lease: (() => HeldLease | null) | undefined;
+  readonly #onChange: () => void;
   #refusal: string | null = null;
   /** The delay stopped applying before the tenant's first commit, perhaps inside an adoption. */
   #isBeforeCreation = false;
@@ -49,7 +50,10 @@ export class RoleTarget implements LocalTenant {
     term: LeaderTerm;
     pull: TenantPull;
     lease?: () => HeldLease | null;
+    /** Called when the tenant begins or ceases to accept writes. */
+    onChange: () => void;
   }) {
+    this.#onChange = parts.onChange;
     this.#lease = parts.lease;
     this.#replica = parts.replica;
     this.#term = parts.term;
@@ -102,6 +106,7 @@ export class RoleTarget implements LocalTenant {
   #refuse(why: string | null): void {
     this.#refusal = why;
     this.#replica.policyMayChange();
+    this.#onChange();
   }
 
   async refuseWrites(why: string): Promise<void> {

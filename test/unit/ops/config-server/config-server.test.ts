@@ -71,14 +71,17 @@ function start({
   return { clock, server, leader, sampled, routes: server.feed.routes };
 }
 
-test('a change that follows the notice reaches a watcher within 10 ms', async () => {
+test.for([
+  [0, 5],
+  [55, 20],
+])('a change %i ms after the notice reaches a watcher within %i ms', async ([afterMs, withinMs]) => {
   const { clock, server, leader } = start();
   const { cursor } = await server.feed.watch({ cursor: null, waitMs: 0 });
   const watching = server.feed.watch({ cursor, waitMs: 5_000 });
   server.publisher.changed(1002);
-  await advance(clock, 55);
+  await advance(clock, afterMs);
   leader.state = null;
-  await advance(clock, 10);
+  await advance(clock, withinMs);
   expect(await watching).toMatchObject({
     catalog: null,
     tenants: [{ leader: null, writable: false, term: 1 }],
