@@ -38,6 +38,8 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly advertise: () => string | null;
   /** `jobs.retentionMs`, which a new site copies. */
   readonly retentionMs: number;
+  /** Whether this site may write archives that releases before 0.5.0 cannot read. */
+  readonly prunesManifests: boolean;
   /** `archive.sharedKeyFile`, which a new server or site copies. */
   readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
   /** What a new server needs; null on a standalone server. */
@@ -64,7 +66,7 @@ const claim = hexDigits(64);
 const redemption = z.discriminatedUnion('kind', [
   /** Uses nothing up. */
   z.object({ kind: z.literal('check') }),
-  z.object({ kind: z.literal('site'), claim, pin: hexDigits(32) }),
+  z.object({ kind: z.literal('site'), claim, pin: hexDigits(32), readsPruned: z.boolean().optional() }),
   /** A server asks twice: for the cluster secret, and with its address once it listens. */
   z.object({ kind: z.literal('server'), claim, address: z.string().max(255).nullable() }),
   z.object({ kind: z.literal('proxy'), claim }),
@@ -166,6 +168,11 @@ export class Invitations implements InvitationOperations {
     const { id, kind, invitee } = this.#get(user);
     if (request.kind !== kind)
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
+    if (request.kind === 'site' && ports.prunesManifests && request.readsPruned !== true)
+      throw refusedError(
+        'the inviting site sets archive.pruneManifests, so this release could not read its archive in a failover',
+        'upgrade the joining site to 0.5.0 or later, and use the invitation again',
+      );
     // Read first, so that a missing key does not use up the invitation.
     const shared = kind === 'site' || kind === 'server' ? ports.sharedKey : undefined;
     const archiveKey = shared && { file: shared.file, key: await shared.read() };

@@ -392,6 +392,7 @@ export class SiteComponents {
       name: host.clusterName,
       advertise: () => host.advertise(),
       retentionMs: jobs.retentionMs,
+      prunesManifests: pruneManifests !== 'inherit',
       ...(sharedKeyFile !== null && {
         sharedKey: { file: sharedKeyFile, read: () => readSharedKey(sharedKeyFile) },
       }),
@@ -437,7 +438,7 @@ export class SiteComponents {
           secret: z.string(),
           archiveKey: z.object({ key: z.string() }).optional(),
         });
-        const request = { kind: 'site', claim, pin: pin() } as const;
+        const request = { kind: 'site', claim, pin: pin(), readsPruned: true } as const;
         const { secret, archiveKey } = await callInviter(invitation, request, response, own);
         if (archiveKey !== undefined && sharedKeyFile !== null)
           await storeSecret(sharedKeyFile, archiveKey.key, 'archive');

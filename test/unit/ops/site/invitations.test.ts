@@ -114,6 +114,14 @@ test('a site that has lost its shared key leaves the invitation open', async () 
   expect(a.store.state.pairings).toEqual([]);
 });
 
+test('a site that could not read the archive is refused, and can join after its upgrade', async () => {
+  const a = await site({ prunesManifests: true });
+  const invitation = await a.invite();
+  await expect(a.redeem(invitation, asSite('1'))).rejects.toThrow('archive.pruneManifests');
+  expect(a.store.state.pairings).toEqual([]);
+  expect(await codeOf(a.redeem(invitation, { ...asSite('1'), readsPruned: true }))).toBe('ok');
+});
+
 test('a proxy waits for a site that is invited', async () => {
   const a = await site();
   await a.invite();
