@@ -57,6 +57,9 @@ export async function verifyArchive(
   const found = [...problems, ...damaged, ...broken];
   if (state.number > 0 && (await store.get(layout.format)) === undefined)
     found.push(`${layout.format} is missing`);
+  const flag = await chain.lostFlag(head);
+  if (flag !== undefined)
+    found.push(`${flag} is missing, and fencing needs it: store any text under that name`);
   const salvage = await orDamage(() => findSalvage({ store, tenant }, problems.length === 0 ? head : null));
   return {
     head: headOf(tenant, state),

@@ -241,6 +241,15 @@ export class ManifestChain {
     return (await this.#listAfter(0)).filter(number => mayPrune(head, number));
   }
 
+  /** The key of the flag for `head`'s stretch, if manifests there were pruned and the flag is gone. */
+  async lostFlag(head: ChainHead): Promise<string | undefined> {
+    const milestone = milestoneOf(head.state.number);
+    // A purge deletes the lowest first, and only after it has stored the flag.
+    const first = Math.max(2, milestone + 1);
+    if (!mayPrune(head, first) || (await this.#exists(first))) return undefined;
+    return (await this.#isFlagged(milestone)) ? undefined : this.#layout.pruned(milestone);
+  }
+
   /** Deletes the manifests among these retired objects that may be pruned. Returns the other keys. */
   async prune(head: ChainHead, keys: readonly string[]): Promise<readonly string[]> {
     const { manifests } = this.#layout;

@@ -127,6 +127,10 @@ test.for([
   // An earlier release finds only manifests that it refuses, and cannot create the first.
   expect(new Set(versions)).toEqual(new Set([3]));
   expect(world.medium.objects.has(new TenantLayout(tenant.incarnation).manifest(1))).toBe(true);
+
+  const flag = new TenantLayout(tenant.incarnation).pruned(0);
+  world.medium.objects.delete(flag);
+  expect((await world.audit()).problems).toEqual([expect.stringContaining(`${flag} is missing`)]);
 });
 
 test('a pruned archive that was written in version 3 stays readable', async () => {
