@@ -225,6 +225,12 @@ function archiveTasks(observation: Observation): Task[] {
   });
 }
 
+/** Whether the archiver has found a usable backup. Until it reaches the local log, a gap may follow. */
+export const hasBackup = ({ archive, log }: TenantInfo): boolean =>
+  typeof archive?.lastBackupTime === 'number' &&
+  archive.fault === undefined &&
+  (archive.archivedLsn ?? 0) > log.beginLsn;
+
 /** Spaces the comparisons, whose cost grows with the tenants. They are frequent only around a change. */
 export class ComparisonPace {
   #last = { at: 0, tenants: 0, changes: 0, listed: '' };

@@ -14,6 +14,7 @@ import { reconcileRefreshMs } from './limits.ts';
 import {
   ComparisonPace,
   ComparisonRest,
+  hasBackup,
   hasDestination,
   type Handovers,
   type Observation,
@@ -237,7 +238,8 @@ export class Reconciler {
     if (!hasDestination(archive)) await operations.setLogArchiveDest(name, `LOCATION=${dest}`);
     if (logMode !== 'ARCHIVELOG') await operations.archivelog(name);
     // After a role change, the previous primary's backup is still valid.
-    await operations.backup(name, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});
+    if (!hasBackup(await operations.tenant(name)))
+      await operations.backup(name, { reuse: { since: wallMicros(0), standbySince: null } }, () => {});
     await store.update(({ archiving }) => ({ archiving: others(archiving) }));
   }
 }

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { reconcileMs, reconcileRestMsMax } from '../../../../src/ops/site/limits.ts';
+import { hasBackup } from '../../../../src/ops/site/reconcile-core.ts';
 import { Reconciler } from '../../../../src/ops/site/reconciler.ts';
 import { silentLogger } from '../../../../src/platform/logger.ts';
 import { VirtualTime } from '../../../support/sim/virtual-time.ts';
@@ -79,4 +80,16 @@ test('a site of an earlier release is compared at every poll', async () => {
   sites.remote = undefined;
   await during(reconcileMs);
   expect(await during(3 * reconcileMs)).toEqual(['tenants', 'tenants', 'tenants']);
+});
+
+test.for([
+  [{}, true],
+  [{ lastBackupTime: null }, false],
+  [{ lastBackupTime: undefined }, false],
+  [{ fault: 'needs-backup' }, false],
+  [{ archivedLsn: 100 }, false],
+  [{ archivedLsn: null }, false],
+])('a continued archive with %o needs no search for a backup: %s', ([change, expected]) => {
+  const archive = { lastBackupTime: 1, archivedLsn: 200, ...change };
+  expect(hasBackup({ archive, log: { beginLsn: 100 } })).toBe(expected);
 });
