@@ -24,6 +24,8 @@ export interface DaySystem {
   cpuMs(): number;
   /** Resolves when the new databases are protected, and need no more work. */
   signUp(names: readonly string[]): Promise<void>;
+  /** Ends any setting that only shortened the wait for cold tenants. */
+  useDefaults?(): Promise<void>;
   connect(name: string): Promise<Customer>;
 }
 

@@ -1,6 +1,6 @@
 /**
  * The recommended layout on one machine: three servers, a standby site, an archive and a proxy. The servers
- * have the settings of `init`, except that tenants cool sooner.
+ * have the settings of `init`, except that tenants cool sooner until `useDefaults`.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
@@ -22,6 +22,7 @@ import { treeCpuMs } from './machine.ts';
 const template = 'template';
 const parallelCalls = 4;
 const coldMsMax = 900_000;
+const coolAfterVariable = 'OBSTANDBY_TENANT_COOL_AFTER_MS';
 
 interface DayOptions {
   readonly coolAfterMs: number;
@@ -31,13 +32,13 @@ interface DayOptions {
   readonly proxy?: object;
 }
 
-function settingsOfInit(location: string, isFirstSite: boolean, coolAfterMs: number): Record<string, object> {
+function settingsOfInit(location: string, isFirstSite: boolean): Record<string, object> {
   const ports = { sql: 0, libsql: 0, peer: 0, cluster: 0, http: 0 };
   const unused = { clusterName: '', dataDirectory: '', sysPasswordFile: '', host: '', libsql: false, ports };
   const { archive, jobs, log, role, tenant } = parse(
     firstConfigText({ ...unused, archive: location, isFirstSite, keep: '14d' }),
   ) as Record<'archive' | 'jobs' | 'log' | 'role' | 'tenant', object>;
-  return { archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } };
+  return { archive, jobs, log, role, tenant };
 }
 
 export class DaySites implements DaySystem, AsyncDisposable {
@@ -61,7 +62,8 @@ export class DaySites implements DaySystem, AsyncDisposable {
     const site = (name: string, servers: number, isFirst: boolean): Promise<LocalCluster> =>
       LocalCluster.make(name, directory, {
         servers,
-        settings: settingsOfInit(location, isFirst, coolAfterMs),
+        environment: { ...process.env, [coolAfterVariable]: String(coolAfterMs) },
+        settings: settingsOfInit(location, isFirst),
       });
     return new DaySites(
       await site('rome', 3, true),
@@ -95,6 +97,17 @@ export class DaySites implements DaySystem, AsyncDisposable {
       this.tokens.set(name, (await this.#primary.call('tenant-sign-up', request)).token);
     });
     await this.untilCold();
+  }
+
+  /** Restarts the servers. With early cooling, a database would also close between two sparse commits. */
+  async useDefaults(): Promise<void> {
+    await this.untilCold();
+    for (const site of [this.#standby, this.#primary]) {
+      await site.stop();
+      for (const server of site.servers) server.setEnvironment(coolAfterVariable, null);
+      await site.start();
+    }
+    await this.#primary.leaderOf('sys');
   }
 
   /** Waits until every tenant is archived, and cold at both sites. */

@@ -45,7 +45,7 @@ class Day {
     this.#load = new DayLoad(system);
   }
 
-  /** `whileConnected` is a last step, during which half the tenants have an idle connection. */
+  /** `whileConnected` is a last step, during which each tenant has an idle connection. */
   async run(whileConnected?: (customers: readonly Customer[]) => Promise<void>): Promise<Figures> {
     const { names, phaseMs } = this.#plan;
     const load = this.#load;
@@ -55,13 +55,13 @@ class Day {
     await this.#timed('wake', () => inTurn(names.slice(0, alone), name => load.visit(name)));
     await this.#timed('crowd', () => Promise.all(names.slice(alone).map(name => load.visit(name))));
 
-    const customers = await inTurn(names, name => this.#system.connect(name));
-    await this.#trickle('commit', customers, 1_000);
-    await Promise.all(customers.splice(Math.ceil(names.length / 2)).map(customer => customer.close()));
-    // The tenants that have lost their clients cool meanwhile.
-    await load.trickle(customers, 10_000, phaseMs);
+    await this.#system.useDefaults?.();
+    const half = Math.ceil(names.length / 2);
+    const customers = await inTurn(names.slice(0, half), name => this.#system.connect(name));
     await this.#trickle('sparseCommit', customers, 10_000);
     await this.cost('connectedSecond', phaseMs / 1_000, () => sleep(phaseMs));
+    customers.push(...(await inTurn(names.slice(half), name => this.#system.connect(name))));
+    await this.#trickle('commit', customers, 1_000);
     await whileConnected?.(customers);
     await Promise.all(customers.map(customer => customer.commit().then(() => customer.close())));
 
@@ -75,11 +75,11 @@ class Day {
     this.#record({ [`${name}CpuMs`]: (this.#system.cpuMs() - before) / operations });
   }
 
-  /** The load runs twice, and the first run only warms the system up. */
+  /** Warms the system up first. It usually measures a minute, in which each tenant archives once. */
   async #trickle(name: string, customers: readonly Customer[], periodMs: number): Promise<void> {
-    const run = (): Promise<number[]> => this.#load.trickle(customers, periodMs, this.#plan.phaseMs);
-    await run();
-    await this.#timed(name, run);
+    const { phaseMs } = this.#plan;
+    await this.#load.trickle(customers, 1_000, phaseMs);
+    await this.#timed(name, () => this.#load.trickle(customers, periodMs, 3 * phaseMs));
   }
 
   /** `work` resolves with the latency of each operation. */
