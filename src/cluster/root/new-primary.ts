@@ -69,8 +69,14 @@ export async function takeSmallUpload(
   const looks = await Promise.allSettled(
     replicas.map(each => ask(each.node, 'replica.look', { tenantId: tenant.id })),
   );
+  const failed = looks.find(look => look.status === 'rejected');
+  if (failed !== undefined)
+    options.logger.warn(
+      { tenant: tenant.name, error: String(failed.reason) },
+      'a server did not respond, so the new tenant begins with one replica',
+    );
   const holder = rootState.servers.find(({ nodeId }) => nodeId === node);
-  if (holder === undefined || looks.some(({ status }) => status === 'rejected')) return null;
+  if (holder === undefined || failed !== undefined) return null;
   return parseBody(takenUploadSchema, await ask(holder.nodeId, 'upload.take', { id })).upload;
 }
 
