@@ -56,7 +56,8 @@ test('each operation stays within its budget', async () => {
  */
 const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
   entry: { rest: 0.25, idle: 0, commitEvery1s: 1.1, commitEvery10s: 1.1 },
-  paxos: { rest: 16, idle: 0, commitEvery1s: 6.5, commitEvery10s: 6.5 },
+  paxos: { rest: 1, idle: 0, commitEvery1s: 6.5, commitEvery10s: 6.5 },
+  heartbeat: { rest: 15, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
   siteMessage: { rest: 10.5, idle: 0, commitEvery1s: 3.5, commitEvery10s: 3.5 },
   workerRequest: { rest: 4.5, idle: 0.1, commitEvery1s: 5, commitEvery10s: 5 },
   scrub: { rest: 0.5, idle: 0.3, commitEvery1s: 0.3, commitEvery10s: 3 },

@@ -17,12 +17,14 @@ import { ColdSites } from './cold-sites.ts';
 /**
  * `entry` counts each log entry once, and `call` is a request between the servers of a site. `siteMessage`
  * leaves out the beats of the shared link, whose number does not depend on the tenants.
+ * `heartbeat` renews the lease between two servers, at a fixed pace.
  * `scrub` has the worker requests of each server's rotation, which has a fixed pace.
  * `watermark` has the archive requests of each server's watermark writer, whose pace is fixed too.
  */
 const workKinds = [
   'entry',
   'paxos',
+  'heartbeat',
   'siteMessage',
   'workerRequest',
   'scrub',
@@ -174,10 +176,11 @@ export class OrdinaryDay extends ColdSites {
       wrap(
         NodeLinks.prototype,
         it => it.send,
-        counting(
-          'paxos',
-          (_to, { tenantId, stream }) => `${tenantId > sysTenantId ? 'user' : 'sys'}:${stream}`,
-        ),
+        (real, to, address, ...rest) => {
+          const owner = address.tenantId > sysTenantId ? 'user' : 'sys';
+          this.#seen.push(address.stream === 0 ? 'heartbeat' : `paxos ${owner}`);
+          return real(to, address, ...rest);
+        },
       ),
       wrap(NodeLinks.prototype, it => it.request, call),
       wrap(LoneCalls.prototype, it => it.request, call),
