@@ -3,7 +3,7 @@
  * a change.
  */
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { addressText } from '../../src/base/address.ts';
 import { must } from '../../src/base/assert.ts';
 import { isObError } from '../../src/base/errors.ts';
@@ -77,7 +77,9 @@ test('a leader that heard the one before it opens at once; after a restart of al
   expect(await weakly(led, 'SELECT 1')).toEqual([[1]]);
   // Who takes over from a leader that still asks has to ask too.
   const next = must(cluster.followersOf(led)[0], 'a follower');
-  await cluster.leadAt(next, () => {
+  // A transfer is refused while its target catches up. One that is accepted must end there (E13).
+  await vi.waitFor(() => led.userTenant.log.transfer(next.id), 30_000);
+  await cluster.until('a restart check of the next leader', () => {
     const { leadership } = next.userTenant;
     return leadership?.role.view().writesRefused?.code === 'OBS_ROLE_FENCE_PENDING';
   });

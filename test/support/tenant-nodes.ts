@@ -404,12 +404,12 @@ export class TenantNodes {
   }
 
   /**
-   * Transfers leadership to the node until it is ready, by default for writes. A transfer is refused while
-   * the node catches up, and on a busy machine the new leader can lose its lease.
+   * Transfers leadership to the node until it accepts writes. A transfer is refused while the node catches
+   * up, and on a busy machine the new leader can lose its lease.
    */
-  async leadAt(node: TenantNode, isReady = () => node.isWritable): Promise<void> {
+  async leadAt(node: TenantNode): Promise<void> {
     const deadline = nodeClock.now() + deadlineMs;
-    while (!isReady()) {
+    while (!node.isWritable) {
       const [fatal] = this.running.flatMap(each => each.fatal);
       if (fatal !== undefined) throw fatal;
       const leading = this.running.find(each => each.leads && each !== node);
