@@ -9,7 +9,7 @@ import { bytesText, secondsText } from '../base/quantities.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { type HeldStep, othersAgree } from '../base/steady-time.ts';
 import { type Clock, systemWall, within } from '../platform/clock.ts';
-import { Periodic } from '../platform/periodic.ts';
+import { aligned, Periodic } from '../platform/periodic.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
@@ -63,7 +63,7 @@ export class ServerConditions {
   constructor(options: ServerConditionsOptions) {
     const { calls, clock, onFatal } = options;
     this.#options = options;
-    this.#comparison = new Periodic(clock, clockCheckMs, () => this.#compare(), onFatal);
+    this.#comparison = new Periodic(clock, aligned(clock, clockCheckMs), () => this.#compare(), onFatal);
     calls.onRequest(
       'node.condition',
       async (): Promise<Condition> => ({

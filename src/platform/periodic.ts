@@ -7,6 +7,17 @@ type Pause = number | null;
 /** A task may return the pause before its next run, which replaces the interval. */
 type Task = () => void | Pause | Promise<void | Pause>;
 
+/**
+ * An interval whose runs fall on its multiples, so that the housekeeping of a process shares its wake-ups,
+ * which cost more than the work. A pause may be half an interval shorter or longer: do not use it for leases.
+ */
+export const aligned =
+  (clock: Clock, intervalMs: number): (() => number) =>
+  () => {
+    const now = clock.now();
+    return Math.round((Math.round(now / intervalMs) + 1) * intervalMs - now);
+  };
+
 export class Periodic {
   readonly #clock: Clock;
   readonly #interval: Pause | (() => Pause);

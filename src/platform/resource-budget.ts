@@ -16,7 +16,7 @@ import {
 import { type Clock, sleep } from './clock.ts';
 import { IdleConnections } from './idle-connections.ts';
 import type { Logger } from './logger.ts';
-import { Periodic } from './periodic.ts';
+import { aligned, Periodic } from './periodic.ts';
 import { ResourceGauge } from './resource-gauge.ts';
 
 export interface OpenDatabase {
@@ -60,7 +60,7 @@ export class ResourceBudget {
     this.#logger = logger;
     this.#memory = gauge.memory();
     this.#relief = new Periodic(clock, budgetTiming.reliefMs, () => this.#relieve());
-    this.#checks = new Periodic(clock, budgetTiming.checkMs, () => {
+    this.#checks = new Periodic(clock, aligned(clock, budgetTiming.checkMs), () => {
       this.#memory = gauge.memory();
       if (isTight(this.resources)) this.#relief.start({ runNow: true });
       else gauge.holdSpares();

@@ -5,7 +5,7 @@
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { Periodic } from '../../platform/periodic.ts';
+import { aligned, Periodic } from '../../platform/periodic.ts';
 import type { NewEvent } from './event-log.ts';
 import { leaderBatchMs, leaderEventsMax, leaderPollMs, leaderQuietMs } from './limits.ts';
 
@@ -32,7 +32,7 @@ export function watchLeaderChanges(options: LeaderChangesOptions): () => void {
   const known = new Map<TenantId, NodeId | null>();
   /** The batches are keyed by the previous leader. */
   const batches = new Map<NodeId, Batch>();
-  const polls = new Periodic(clock, leaderPollMs, () => {
+  const polls = new Periodic(clock, aligned(clock, leaderPollMs), () => {
     const now = clock.now();
     for (const [tenant, leader] of options.leaders()) {
       const previous = known.get(tenant) ?? null;

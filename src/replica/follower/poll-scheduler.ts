@@ -8,7 +8,7 @@ import { ChangeCursor } from '../../base/change-cursor.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { Periodic } from '../../platform/periodic.ts';
+import { aligned, Periodic } from '../../platform/periodic.ts';
 import { leaderPollsMax, leaderSweepMs, sweepsAfterTouch, sweptReplicas } from '../limits.ts';
 
 interface Swept {
@@ -25,7 +25,7 @@ export class PollScheduler {
   readonly #sweeps: Periodic;
 
   constructor(clock: Clock) {
-    this.#sweeps = new Periodic(clock, leaderSweepMs, () => this.#sweep());
+    this.#sweeps = new Periodic(clock, aligned(clock, leaderSweepMs), () => this.#sweep());
   }
 
   /** Runs `poll` when there is room for another request to that server. */

@@ -12,7 +12,7 @@ import { coldVoters } from '../../ops/cold/placement.ts';
 import { Vouching } from '../../ops/cold/vouching.ts';
 import { ColdArchives } from '../../ops/site/cold-archives.ts';
 import { ColdRoles, handoverRequest } from '../../ops/site/cold-roles.ts';
-import { Periodic } from '../../platform/periodic.ts';
+import { aligned, Periodic } from '../../platform/periodic.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
@@ -122,7 +122,7 @@ export class ColdComponents {
     });
     this.#loops = [
       new Periodic(clock, coldPollMs, () => this.#poll(), onFatal),
-      new Periodic(clock, coolSweepMs, () => cooler.sweep(), onFatal),
+      new Periodic(clock, aligned(clock, coolSweepMs), () => cooler.sweep(), onFatal),
     ];
     // The records hold no secrets, and are too many to encrypt.
     calls.onRequest('cold.changes', async body => table().changes(...parseBody(changesBody, body)));
