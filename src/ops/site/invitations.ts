@@ -13,8 +13,9 @@ import type {
   InvitationRequest,
 } from '../../api/site/invitation-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
+import { prunesManifests } from '../../archive/conversions.ts';
 import { isLocalHost, parseAddress } from '../../base/address.ts';
-import { ObError } from '../../base/errors.ts';
+import { isSurvivable, ObError } from '../../base/errors.ts';
 import { deriveScramKeys, scramIterationsMin, scramVerifierOf } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -24,6 +25,7 @@ import { newCredential } from './credential.ts';
 import { expiredError, hexDigits, invitationText, refusedError } from './invitation-text.ts';
 import { invitationKeepMs, invitationsMax } from './limits.ts';
 import { ProxyAdmission, type ProxyAdmissionPorts } from './proxy-admission.ts';
+import type { OpenArchive } from './site-restore.ts';
 import {
   issuedPairing,
   type SiteState,
@@ -38,8 +40,9 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly advertise: () => string | null;
   /** `jobs.retentionMs`, which a new site copies. */
   readonly retentionMs: number;
-  /** Whether this site may write archives that releases before 0.5.0 cannot read. */
+  /** Whether `archive.pruneManifests` lets this site convert locations. */
   readonly prunesManifests: boolean;
+  readonly openArchive: OpenArchive;
   /** `archive.sharedKeyFile`, which a new server or site copies. */
   readonly sharedKey?: { readonly file: string; readonly read: () => Promise<string> };
   /** What a new server needs; null on a standalone server. */
@@ -168,9 +171,9 @@ export class Invitations implements InvitationOperations {
     const { id, kind, invitee } = this.#get(user);
     if (request.kind !== kind)
       throw new ObError('OBS_INVITATION_WRONG_KIND', { kind, why: `it was given to a ${request.kind}` });
-    if (request.kind === 'site' && ports.prunesManifests && request.readsPruned !== true)
+    if (request.kind === 'site' && request.readsPruned !== true && (await this.#mayPrune()))
       throw refusedError(
-        'the inviting site sets archive.pruneManifests, so this release could not read its archive in a failover',
+        'the inviting site uses archive.pruneManifests, so this release could not read its archive in a failover',
         'upgrade the joining site to 0.5.0 or later, and use the invitation again',
       );
     // Read first, so that a missing key does not use up the invitation.
@@ -203,6 +206,25 @@ export class Invitations implements InvitationOperations {
     // The pairing was ended since.
     if (secret === undefined) throw new ObError('OBS_INVITATION_USED');
     return { secret, archiveKey };
+  }
+
+  /** A site that joined has no such setting, and follows what the first site stored in the archive. */
+  async #mayPrune(): Promise<boolean> {
+    const { ports, store, logger } = this.#options;
+    if (ports.prunesManifests) return true;
+    const { defaultArchive, pairings } = store.state;
+    const paired = pairings.flatMap(({ archive, reportedArchive }) => archive ?? reportedArchive ?? []);
+    for (const location of defaultArchive === null ? paired : [defaultArchive]) {
+      try {
+        const archive = await ports.openArchive(location, 'read');
+        if (await prunesManifests(archive, 'inherit').finally(() => archive.close())) return true;
+      } catch (error) {
+        if (!isSurvivable(error)) throw error;
+        // Earlier releases admit a site while the archive is away.
+        logger.warn({ code: error.code }, 'cannot tell whether the invited site can read the archive');
+      }
+    }
+    return false;
   }
 
   #refusal(stored: StoredInvitation, claimed: string | null): ObError | null {

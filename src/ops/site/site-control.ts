@@ -37,7 +37,7 @@ import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler, type SiteListing } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
 import { type KeyState, keyStateOf, rotateKey } from './site-keys.ts';
-import { type OpenArchive, SiteRestore } from './site-restore.ts';
+import { SiteRestore } from './site-restore.ts';
 import {
   issuedPairing,
   movedTo,
@@ -57,7 +57,6 @@ export interface SitePorts extends InvitationPorts {
   readonly distributeKeys: (state: KeyState) => Promise<void>;
   /** This site's tenants, with a status that is current as far as a comparison needs. */
   readonly tenants: () => Promise<readonly TenantInfo[]>;
-  readonly openArchive: OpenArchive;
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
   /** Throws unless an archive can be started there. */
   readonly checkArchive: (location: string) => Promise<void>;

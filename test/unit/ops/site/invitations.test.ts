@@ -122,6 +122,16 @@ test('a site that could not read the archive is refused, and can join after its 
   expect(await codeOf(a.redeem(invitation, { ...asSite('1'), readsPruned: true }))).toBe('ok');
 });
 
+test.for([
+  ['prune-manifests', 'OBS_INVITATION_REFUSED'],
+  ['inline-log', 'ok'],
+])('without the setting, an archive with %s decides on an earlier release: %s', async ([stored, code]) => {
+  const archive = { get: async key => (key === stored ? new Uint8Array(1) : undefined), close() {} };
+  const a = await site({ openArchive: async () => archive });
+  await a.store.update(() => ({ defaultArchive: 'file:///archive' }));
+  expect(await codeOf(a.redeem(await a.invite(), asSite('1')))).toBe(code);
+});
+
 test('a proxy waits for a site that is invited', async () => {
   const a = await site();
   await a.invite();
