@@ -32,7 +32,8 @@ test.runIf(isPresent('the example of a sign-up', ['a network namespace'], canIso
   { tags: 'shard4', timeout: 600_000 },
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'obstandby-sign-up-'));
-    const [setUp, application, migrate, failOver, debug] = blocks;
+    const [setUp, application, migrate, failOver] = blocks;
+    const debug = blocks.find(block => block.includes('acme-debug'));
     installPackages(directory);
     writeFileSync(join(directory, 'app.mjs'), application);
     const script = [
