@@ -16,7 +16,7 @@ const blocks = [...page.matchAll(/^```\w+\n(.*?)^```$/gms)].map(match => match[1
 
 /** What a reader does by looking at `status`. */
 const untilCaughtUp = `
-until obstandby sql --all -e 'SELECT done FROM notes' --config oslo/obstandby.yaml 2>&1 | grep -q '^acme'; do sleep 1; done`;
+until obstandby sql --all -e 'SELECT done FROM notes' --config oslo/obstandby.yaml 2>&1 | grep -qE '^acme +done'; do sleep 1; done`;
 
 /** The checkout has no `dist`, so the application gets the library's source under the package's name. */
 function installPackages(directory: string) {
