@@ -3,7 +3,7 @@ import { type FileHandle, open, rm } from 'node:fs/promises';
 import { ObError } from '../../base/errors.ts';
 import { admitPollMs } from '../../base/limits.ts';
 import { momentText } from '../../base/moment.ts';
-import type { Scn } from '../../base/scalars.ts';
+import { type Scn, scnUnlimited } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
 import { codeOf } from '../../platform/disk.ts';
 import type { TenantHost } from '../host.ts';
@@ -32,12 +32,16 @@ export async function openExport(
 /** Waits until the replica shows every commit from before the call. Returns a warning on timeout. */
 export async function catchUp(
   { clock, siteLease }: TenantHost,
-  { replica }: UserTenant,
+  { replica, leadership }: UserTenant,
 ): Promise<string | null> {
   if (replica.engine.leads && !siteLease.isHeld)
     return 'this site has no lease, so the other site may be primary, with commits that the export lacks';
   const [asOf, deadline] = [clock.wall(), clock.now() + exportCatchUpMs];
+  const isRestoredCopy =
+    leadership?.pull.source === null && leadership.role.view().row.recoveryUntilScn !== scnUnlimited;
   for (;;) {
+    // No more log will come.
+    if (isRestoredCopy && replica.engine.state().appliedLsn === replica.log.state().end.lsn) return null;
     const readable = replica.scns.probe();
     if (readable >= asOf || (replica.engine.leads && replica.log.holdsLease())) return null;
     if (clock.now() >= deadline) {
