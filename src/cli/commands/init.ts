@@ -50,7 +50,7 @@ export function addInit(program: CliCommand): void {
     .option('--keep <duration>', 'how far back a tenant can be restored', defaultKeep)
     .option('--host <address>', 'address at which other sites and servers reach this machine', '127.0.0.1')
     .option('--port <port>', 'port for MySQL clients; the other ports keep their distance from it', '2881')
-    .option('--libsql', 'also serve libSQL clients, on port 2890')
+    .option('--libsql', 'also serve libSQL clients, at --port plus 9 (2890)')
     .option(
       '--systemd',
       'as root: write the files to /var/lib/obstandby, and install and start a systemd service',

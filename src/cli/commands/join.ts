@@ -80,7 +80,7 @@ export function addJoin(program: CliCommand): void {
       '--port <port>',
       "port for MySQL clients (default: 2881; for a proxy 2883), or an observer's port (2889)",
     )
-    .option('--libsql', 'also serve libSQL clients, on port 2890; for a proxy 2891')
+    .option('--libsql', 'also serve libSQL clients, at --port plus 9 (2890); for a proxy plus 8 (2891)')
     .option(
       '--ca-file <file>',
       'for a proxy: PEM CA certificates of sites that have their own (default: $OBSTANDBY_CA_FILE)',
