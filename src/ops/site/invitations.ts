@@ -217,7 +217,11 @@ export class Invitations implements InvitationOperations {
     for (const location of defaultArchive === null ? paired : [defaultArchive]) {
       try {
         const archive = await ports.openArchive(location, 'read');
-        if (await prunesManifests(archive, 'inherit').finally(() => archive.close())) return true;
+        try {
+          if (await prunesManifests(archive, 'inherit')) return true;
+        } finally {
+          await archive.close();
+        }
       } catch (error) {
         if (!isSurvivable(error)) throw error;
         // Earlier releases admit a site while the archive is away.
