@@ -5,6 +5,7 @@
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { ChildProcesses, interruptible, removeDirectory } from '../interruption.ts';
 import { type Machine, measureMachine } from './machine.ts';
 
 export type Figures = Record<string, number>;
@@ -70,13 +71,17 @@ export interface BenchReport {
 
 /**
  * Works in a new directory below `context.directory`. After an error or a failed run, only the logs stay
- * there.
+ * there. An interrupted run leaves nothing.
  */
 export async function runBench(bench: Bench, context: BenchContext): Promise<BenchReport> {
   const directory = mkdtempSync(join(context.directory, 'obstandby-bench-'));
   let report: BenchReport | undefined;
+  using children = new ChildProcesses();
   try {
-    report = await measureBench(bench, { ...context, directory });
+    report = await interruptible(
+      () => measureBench(bench, { ...context, directory }),
+      () => children.end().then(() => removeDirectory(directory)),
+    );
     for (const line of verdictLines(report)) context.note(line);
     return report;
   } finally {

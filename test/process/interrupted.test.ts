@@ -1,4 +1,4 @@
-/** Ctrl-C during the demo, whose servers and files are to be gone with it. */
+/** Ctrl-C during the demo or a benchmark, whose servers and files are to be gone with it. */
 // @module-tag shard1
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -51,4 +51,16 @@ test.each([
   expect(await ended).toEqual([130, null]);
   expect(processesThere()).toEqual([]);
   expect(demosThere()).toEqual([]);
+});
+
+test('a benchmark that alone gets a signal ends its servers and removes their data', async () => {
+  const bench = spawn(process.execPath, [program, 'bench', 'switchover', '--directory', directory], {
+    stdio: 'ignore',
+  });
+  const ended = once(bench, 'exit');
+  await expect.poll(() => processesThere().length).toBeGreaterThan(1);
+  bench.kill('SIGTERM');
+  expect(await ended).toEqual([130, null]);
+  expect(processesThere()).toEqual([]);
+  expect(readdirSync(directory)).toEqual([]);
 });
