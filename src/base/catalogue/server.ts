@@ -32,7 +32,7 @@ export const serverErrors = {
     kind: 'disk',
     retry: ['unsettled'],
     message: 'cannot write to data directory {path}: {why}',
-    hint: 'Check the owner, permissions and mount options of the directory.',
+    hint: 'Check the free space on its disk, and the owner, permissions and mount options of the directory.',
   },
   OBS_SERVER_FORMAT_NEWER: {
     retry: ['unsettled'],
