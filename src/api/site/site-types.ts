@@ -94,6 +94,8 @@ interface PairingInfo {
   readonly from: string | null;
   readonly pattern: string;
   readonly archive: string | null;
+  /** Where the other site's tenants are archived once they are primary here. Absent if this site has a default. */
+  readonly inheritedArchive?: string;
   /** After an invitation, the pin of the TLS key that this site requires of the other. */
   readonly pin?: string;
   readonly protection?: ProtectionPolicy;

@@ -117,6 +117,7 @@ export function addStatus(program: CliCommand): void {
           ...autoFailoverLines(autoFailover),
           ...siteLines(output, site, abridgeNames(output, unprotected)),
           ...pendingModeLines(output, tenants),
+          ...coldLines(tenants),
           ...warmLines(tenants),
           ...checkLines(tenants, checks),
           ...archiveCostLines(tenants),
@@ -176,10 +177,20 @@ const siteLines = (output: Output, site: SiteInfo | null, unprotected: readonly 
       `Paired with ${name}${from === null ? '' : ` at ${from}`}: tenants ${pattern}${protection ? `; policy ${protectionText(protection)}` : ''}`,
   ),
   ...(site?.defaultArchive ? [`Default archive: ${site.defaultArchive}`] : []),
+  ...(site?.pairings ?? []).flatMap(({ site: name, inheritedArchive }) =>
+    inheritedArchive
+      ? `Archive of the tenants that this site takes over from ${name}: ${inheritedArchive}`
+      : [],
+  ),
   ...(site?.pending.length ? [`Being set up: ${abridgeNames(output, site.pending).join(', ')}`] : []),
   ...(site?.copies ?? []).map(({ tenant, step, detail }) => `Copying ${tenant} (${step}): ${detail}`),
   ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),
 ];
+
+function coldLines(tenants: readonly TenantInfo[]): string[] {
+  const count = tenants.filter(({ cold }) => cold === true).length;
+  return count === 0 ? [] : [`Cold: ${count} of ${countText(tenants.length, 'tenant')}`];
+}
 
 const warmLines = (tenants: readonly TenantInfo[]): string[] =>
   [...Map.groupBy(tenants, ({ staysWarm }) => staysWarm)].flatMap(([why, [first, ...others]]) => {

@@ -220,14 +220,18 @@ export class SiteControl extends Invitations implements SiteOperations {
     const { pairings, defaultArchive } = this.#options.store.state;
     return {
       pin: this.#options.ports.pin,
-      pairings: pairings.map(({ site, from, pattern, archive, pin, secret, protection }) => ({
-        site,
-        ...(protection && { protection }),
-        ...(pin !== undefined && isPinned(secret) && { pin }),
-        from,
-        pattern,
-        archive: withoutKeys(archive),
-      })),
+      pairings: pairings.map(({ site, from, pattern, archive, reportedArchive, pin, secret, protection }) => {
+        const inheritedArchive = defaultArchive === null ? withoutKeys(archive ?? reportedArchive) : null;
+        return {
+          site,
+          ...(protection && { protection }),
+          ...(pin !== undefined && isPinned(secret) && { pin }),
+          from,
+          pattern,
+          archive: withoutKeys(archive),
+          ...(inheritedArchive !== null && { inheritedArchive }),
+        };
+      }),
       defaultArchive: withoutKeys(defaultArchive),
       pending: this.#reconciler.pending,
       findings: [...this.#reconciler.findings, ...this.#policies.findings, ...this.catalogue.findings],

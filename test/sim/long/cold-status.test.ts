@@ -34,6 +34,15 @@ test('a cold tenant is full by the limit of the site that has become its primary
     expect(await status(b, 't0')).toEqual({ exitCode: 4, output });
   }).run());
 
+test('status counts the cold tenants', () =>
+  new SiteRoles({ tenants: 2, cools: true }, async world => {
+    await world.untilCold();
+    expect((await status(world.b)).output).toContain('Cold: 2 of 2 tenants');
+    await world.mustWrite(world.a, 't0');
+    await world.scheduler.sleep(500);
+    expect((await status(world.a)).output).toContain('Cold: 1 of 2 tenants');
+  }).run());
+
 test('a tenant that is waking needs no attention at either site', () =>
   new SiteRoles({ tenants: 1, cools: true, sizes: [3, 1] }, async world => {
     await world.untilCold();
