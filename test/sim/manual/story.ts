@@ -2,7 +2,9 @@
  * The story whose commands and output the manual shows. The site rome has three servers and an archive, and
  * oslo is its standby site. Both have the settings of `init` and `join`, except that tenants cool sooner.
  */
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import Database from 'better-sqlite3';
 import { must } from '../../../src/base/assert.ts';
 import { portsFrom } from '../../../src/cli/commands/init.ts';
 import { firstConfigText } from '../../../src/server/config/first-config.ts';
@@ -43,6 +45,7 @@ export class Story extends ColdSites {
     await this.#disaster();
     await this.#coldTenants();
     await this.#automaticFailover();
+    await this.#customers();
     return {};
   }
 
@@ -144,6 +147,19 @@ export class Story extends ColdSites {
     await this.#show('certified', this.#oslo, 'failover orders --certificate');
   }
 
+  async #customers(): Promise<void> {
+    const oslo = this.#oslo;
+    const folder = join(this.directory, 'customers');
+    mkdirSync(folder);
+    for (const name of ['shop-east', 'shop-west'])
+      new Database(join(folder, `${name}.db`)).exec('CREATE TABLE orders (item TEXT)').close();
+    await this.#show('adopt', oslo, `adopt ${folder}`);
+    const migration = "--migration add-notes -e 'ALTER TABLE orders ADD notes TEXT'";
+    await this.#show('migration', oslo, `sql 'shop-*' ${migration}`);
+    await this.#show('migrations', oslo, "tenant migrations 'shop-*'");
+    await this.#show('export', oslo, `tenant export shop-east --to ${this.directory}/copy.db`);
+  }
+
   get #wallMs(): number {
     return must(this.sites.flatMap(servingAt)[0], 'a server').process.clock.wall() / 1_000;
   }
@@ -177,13 +193,14 @@ export class Story extends ColdSites {
 
   /** Runs a command, and keeps it under `name`. The temporary directories get the paths of an installation. */
   async #show(name: string, site: Site, line: string, expectedExitCode = 0): Promise<void> {
-    const words = line.replaceAll("'", '').split(' ');
+    const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
     const { exitCode, output } = await runCommand(must(servingAt(site)[0], 'a server'), words);
     if (exitCode !== expectedExitCode) throw new Error(`${line} exits with ${exitCode}: ${output}`);
     const installed = (text: string): string =>
       text
         .replaceAll(join(this.directory, 'archive'), '/mnt/archive')
-        .replaceAll(new RegExp(`${this.directory}/[ab]\\d`, 'g'), '/var/lib/obstandby');
+        .replaceAll(new RegExp(`${this.directory}/[ab]\\d`, 'g'), '/var/lib/obstandby')
+        .replaceAll(this.directory, '/srv');
     this.examples.set(name, { command: installed(`obstandby ${line}`), output: installed(output) });
   }
 }
