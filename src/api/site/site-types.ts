@@ -94,7 +94,7 @@ interface PairingInfo {
   readonly from: string | null;
   readonly pattern: string;
   readonly archive: string | null;
-  /** Where the other site's tenants are archived once they are primary here. Absent if this site has a default. */
+  /** Where this site archives the tenants that it takes over. Absent if it has a default archive. */
   readonly inheritedArchive?: string;
   /** After an invitation, the pin of the TLS key that this site requires of the other. */
   readonly pin?: string;

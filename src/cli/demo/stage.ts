@@ -38,8 +38,12 @@ export function onStage<Result>(play: (stage: Stage) => Promise<Result>): Promis
   // The directory is made only once a signal would remove it.
   let stage: Stage | undefined;
   const clear = async (): Promise<void> => stage?.clear();
-  return interruptible(() => {
+  return interruptible(async () => {
     stage = new Stage();
-    return play(stage).finally(clear);
+    try {
+      return await play(stage);
+    } finally {
+      await clear();
+    }
   }, clear);
 }
