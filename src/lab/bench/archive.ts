@@ -12,7 +12,6 @@ import {
   measureRounds,
   secondsOf,
 } from './bench.ts';
-import { benchTenant } from './primary-site.ts';
 import {
   archiveLog,
   fillTenant,
@@ -38,15 +37,12 @@ async function run(context: BenchContext): Promise<Figures> {
 }
 
 async function runRound(directory: string, sizeMiB: number, hasMinio: boolean): Promise<Figures> {
-  await using site = await startLargeSite('archive', directory);
-  const archiveTo = async (location: string): ReturnType<typeof measure> => {
-    await site.api.call('archive-dest', { name: benchTenant, dest: `LOCATION=${location}` });
-    const measured = await measure(site, () => archiveLog(site));
-    await site.api.call('archive-stop', { name: benchTenant });
-    return measured;
+  const archiveTo = async (name: string, location: string): ReturnType<typeof measure> => {
+    await using site = await startLargeSite(name, directory);
+    await fillTenant(site, sizeMiB, location);
+    return await measure(site, () => archiveLog(site));
   };
-  await fillTenant(site, sizeMiB);
-  const { seconds, peakMiB } = await archiveTo(`file://${directory}/objects?create=true`);
+  const { seconds, peakMiB } = await archiveTo('to-directory', `file://${directory}/objects?create=true`);
   const cpSeconds = await copySeconds(directory, sizeMiB);
   const figures = {
     directoryMiBPerSecond: sizeMiB / seconds,
@@ -56,7 +52,7 @@ async function runRound(directory: string, sizeMiB: number, hasMinio: boolean): 
   };
   if (!hasMinio) return figures;
   await using minio = await startMinio(directory);
-  const s3 = await archiveTo(minio.location('bench/archive'));
+  const s3 = await archiveTo('to-s3', minio.location('bench/archive'));
   const sdkSeconds = await putSeconds(minio, sizeMiB);
   return {
     ...figures,

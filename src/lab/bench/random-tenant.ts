@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { assert } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import type { LocalSite } from '../local-site.ts';
 import { type BenchContext, secondsOf } from './bench.ts';
@@ -25,14 +26,23 @@ export const sizesMiB = ({ long, small }: BenchContext): { full: number; base: n
 export const startLargeSite = (name: string, directory: string): Promise<LocalSite> =>
   startSite(name, directory, process.env, { log: { diskBytesMax: 4_096 * mebibyte } });
 
-export async function fillTenant(site: LocalSite, sizeMiB: number): Promise<void> {
-  await site.api.call('tenant-create', { name: benchTenant, rootPassword });
+/**
+ * Leaves the rows as a backlog for a stopped archive at `location`. Without an archive their log would be
+ * recycled, and `archive start` would also take a base backup.
+ */
+export async function fillTenant(site: LocalSite, sizeMiB: number, location: string): Promise<void> {
+  const name = benchTenant;
+  await site.api.call('tenant-create', { name, rootPassword });
+  await site.api.call('archive-dest', { name, dest: `LOCATION=${location}` });
+  await archiveLog(site);
+  await site.api.call('archive-stop', { name });
   await query(site, [createRows, ...Array.from({ length: sizeMiB / 4 }, () => insertRows)]);
 }
 
 export async function archiveLog({ api }: LocalSite): Promise<void> {
   const name = benchTenant;
   const { log } = await api.call('tenant-show', { name });
+  assert(log.beginLsn === 0, 'the whole log is there to be archived');
   await api.call('archive-start', { name });
   for (;;) {
     const { archive } = await api.call('tenant-show', { name });

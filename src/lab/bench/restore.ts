@@ -52,8 +52,7 @@ async function archiveOf(directory: string, sizeMiB: number): Promise<string> {
   const site = await startLargeSite(`source-${sizeMiB}`, directory);
   const location = `file://${directory}/archive-${sizeMiB}`;
   try {
-    await fillTenant(site, sizeMiB);
-    await site.api.call('archive-dest', { name: benchTenant, dest: `LOCATION=${location}?create=true` });
+    await fillTenant(site, sizeMiB, `${location}?create=true`);
     await archiveLog(site);
     await site.api.call('backup', { name: benchTenant });
     return location;
