@@ -4,18 +4,20 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { rmSync } from 'node:fs';
 import { endProcess } from './local-process.ts';
 
-const interruptedExitCode = 130;
 const signals = ['SIGINT', 'SIGTERM'] as const;
 
-/** Runs `work`. If a signal arrives meanwhile, runs `cleanUp` and then exits this process. */
+/** Runs `work`. If a signal arrives meanwhile, runs `cleanUp` and then lets the signal end this process. */
 export async function interruptible<Result>(
   work: () => Promise<Result>,
   cleanUp: () => Promise<void>,
 ): Promise<Result> {
   let ending: Promise<void> | undefined;
   // The listener stays, so that a second Ctrl-C does not cut the clean-up short.
-  const interrupted = (): void => {
-    ending ??= cleanUp().then(() => process.exit(interruptedExitCode));
+  const interrupted = (signal: NodeJS.Signals): void => {
+    ending ??= cleanUp().then(() => {
+      process.off(signal, interrupted);
+      process.kill(process.pid, signal);
+    });
   };
   for (const signal of signals) process.on(signal, interrupted);
   try {

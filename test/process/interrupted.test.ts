@@ -60,7 +60,7 @@ test('a benchmark that alone gets a signal ends its servers and removes their da
   const ended = once(bench, 'exit');
   await expect.poll(() => processesThere().length).toBeGreaterThan(1);
   bench.kill('SIGTERM');
-  expect(await ended).toEqual([130, null]);
+  expect(await ended).toEqual([null, 'SIGTERM']);
   expect(processesThere()).toEqual([]);
   expect(readdirSync(directory)).toEqual([]);
 });

@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import { interruptible, removeDirectory } from '../../lab/interruption.ts';
 import type { LocalProcess } from '../../lab/local-process.ts';
 
+const interruptedExitCode = 130;
+
 export class Stage {
   readonly directory = mkdtempSync(join(tmpdir(), 'obstandby-demo-'));
   readonly #actors: LocalProcess[] = [];
@@ -38,12 +40,15 @@ export function onStage<Result>(play: (stage: Stage) => Promise<Result>): Promis
   // The directory is made only once a signal would remove it.
   let stage: Stage | undefined;
   const clear = async (): Promise<void> => stage?.clear();
-  return interruptible(async () => {
-    stage = new Stage();
-    try {
-      return await play(stage);
-    } finally {
-      await clear();
-    }
-  }, clear);
+  return interruptible(
+    async () => {
+      stage = new Stage();
+      try {
+        return await play(stage);
+      } finally {
+        await clear();
+      }
+    },
+    () => clear().then(() => process.exit(interruptedExitCode)),
+  );
 }
