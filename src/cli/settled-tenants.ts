@@ -1,6 +1,6 @@
 /**
- * Waits for tenants in a transient state that needs no operator: electing a leader, opening, or running the
- * restart check.
+ * Waits for tenants in a transient state that needs no operator: electing a leader, opening, running the
+ * restart check, or starting the archiver.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TenantInfo } from '../api/tenant-types.ts';
@@ -10,6 +10,13 @@ const pollMs = 200;
 const isTransient = ({ settling, nextStep, standby }: TenantInfo): boolean =>
   settling || (nextStep === null ? standby?.syncStatus === 'NOT AVAILABLE' : nextStep.startsWith('Wait'));
 
+/** An archiver that fails or hangs leaves these states for `INTERRUPTED`. */
+const isStartingArchiver = ({ role, cold, writesRefused, archive }: TenantInfo): boolean =>
+  role === 'PRIMARY' &&
+  cold !== true &&
+  writesRefused === null &&
+  (archive?.state === 'PREPARE' || archive?.state === 'BEGINNING');
+
 /** The last list that was read; after `waitMs` some may still be in a transient state. */
 export async function settledTenants(
   list: () => Promise<readonly TenantInfo[]>,
@@ -18,7 +25,8 @@ export async function settledTenants(
   const deadline = performance.now() + waitMs;
   for (;;) {
     const tenants = await list();
-    if (!tenants.some(isTransient) || performance.now() >= deadline) return tenants;
+    const isSettled = !tenants.some(info => isTransient(info) || isStartingArchiver(info));
+    if (isSettled || performance.now() >= deadline) return tenants;
     await sleep(pollMs);
   }
 }

@@ -32,3 +32,32 @@ test('a tenant that needs a person is not waited for', async () => {
 test('when the time is over they are shown as they are', async () => {
   expect(await settledTenants(() => Promise.resolve([here, away]), 0)).toEqual([here, away]);
 });
+
+const archived = (state, differences = {}) =>
+  tenantInfo({
+    archive: {
+      dest: 'file:///a',
+      state,
+      roundId: 0,
+      pieceId: 0,
+      checkpointScn: 0,
+      archivedLsn: null,
+      comment: '',
+    },
+    ...differences,
+  });
+
+test('a primary whose archiver is starting is waited for, so that it is not called unprotected', async () => {
+  const answers = ['PREPARE', 'BEGINNING', 'DOING'].map(state => [archived(state)]);
+  expect(await settledTenants(async () => answers.shift(), 30_000)).toEqual([archived('DOING')]);
+});
+
+test.each([
+  ['has failed', archived('INTERRUPTED')],
+  ['belongs to a standby', archived('PREPARE', { role: 'STANDBY' })],
+  ['belongs to a cold tenant', archived('PREPARE', { cold: true })],
+  ['belongs to a primary that refuses writes', archived('PREPARE', { writesRefused: 'fenced' })],
+])('an archiver that %s is not waited for', async (_, tenant) => {
+  const answers = [[tenant], [here]];
+  expect(await settledTenants(async () => answers.shift(), 30_000)).toEqual([tenant]);
+});
