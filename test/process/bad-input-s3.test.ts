@@ -2,6 +2,7 @@
  * S3 stores that are down, slow, wrong or unreliable, before a real server: what cannot be trusted is refused
  * by name; what fails for a while is told, holds no client up, and loses nothing.
  */
+// @module-tag shard1
 import { afterEach, expect, test } from 'vitest';
 import type { LocalSite } from '../../src/lab/local-site.ts';
 import { obstandby } from '../support/command.ts';

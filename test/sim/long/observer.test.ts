@@ -41,7 +41,9 @@ const coverage: Readonly<Record<string, number>> = {
   'sites lost for good': 50,
 };
 
-test(`${seedCounts.observer.long} runs keep X1 to X4, and reach every outcome`, async () => {
+test(`${seedCounts.observer.long} runs keep X1 to X4, and reach every outcome`, {
+  tags: 'shard2',
+}, async () => {
   const counts = await runSeedRange('observer', longSeeds('observer'));
   for (const [outcome, least] of Object.entries(coverage))
     expect
