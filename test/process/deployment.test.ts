@@ -12,6 +12,7 @@ import { Containers, image } from '../support/containers.ts';
 import { isPresent } from '../support/requirement.ts';
 
 const root = join(import.meta.dirname, '../..');
+const manual = readFileSync(join(root, 'docs/operate/deployment.md'), 'utf8');
 const slowly = { interval: 1_000 };
 
 const has = (...programs: string[]): boolean => isPresent('a test of the deployment files', programs);
@@ -31,6 +32,14 @@ async function succeeds({ ended }): Promise<string> {
   expect(code, output).toBe(0);
   return output;
 }
+
+test('init prints what the manual shows', async () => {
+  const [, command, shown] = /^\$ (obstandby init .*?)\n(.*?)^```$/ms.exec(manual);
+  const containers = containersFor(['rome']);
+  const mounts = { [image.directory]: containers.volume('site') };
+  const init = containers.run({ host: 'rome', mounts, environment: {} }, command.split(' '));
+  expect(await succeeds(init)).toBe(shown);
+});
 
 test('the image does not run as root', () => {
   expect(image.user).toMatch(/^[1-9]\d*:[1-9]\d*$/);
@@ -160,7 +169,6 @@ test.runIf(has('kustomize'))(
       selector: { matchLabels: metadata.labels },
     });
 
-    const manual = readFileSync(join(root, 'docs/operate/deployment.md'), 'utf8');
     const [, namespace, bootstrap] = /^kubectl -n (\w+) exec obstandby-0 -- (.*)$/m.exec(manual);
     const names = Array.from({ length: set.spec.replicas }, (_, index) => `${set.metadata.name}-${index}`);
     const hostOf = name => `${name}.${service.metadata.name}.${namespace}.svc`;

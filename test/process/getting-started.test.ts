@@ -11,6 +11,7 @@ import { isPresent } from '../support/requirement.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const portPattern = /\b[23]\d8[12356]\b/g;
+const withoutLsns = (text: string): string => text.replaceAll(/LSN \d+/g, 'LSN');
 
 async function blocksOf(page: string) {
   const text = readFileSync(join(root, page), 'utf8');
@@ -19,6 +20,11 @@ async function blocksOf(page: string) {
   for (const port of new Set(blocks.join('').match(portPattern))) ports.set(port, String(await freePort()));
   return {
     ports,
+    /** For each `sh` block, the `text` block after it, which is a part of its output. */
+    excerpts: text
+      .split(/^```sh$/m)
+      .slice(1)
+      .map(part => /^```text\n(.*?)^```$/ms.exec(part)?.[1] ?? ''),
     blocks: blocks.map(block => block.replaceAll(portPattern, port => ports.get(port) ?? port)),
   };
 }
@@ -28,7 +34,7 @@ async function blocksOf(page: string) {
  * COMMAND`.
  */
 async function run(page: string) {
-  const { ports, blocks } = await blocksOf(page);
+  const { ports, blocks, excerpts } = await blocksOf(page);
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-manual-'));
   const script = [
     'exec 2>&1',
@@ -57,6 +63,8 @@ async function run(page: string) {
   const outputs = transcript.split('@block\n').slice(1);
   return {
     ports,
+    excerpts,
+    outputs,
     failures: [...transcript.matchAll(/^@failed (.*)$/gm)].map(match => match[1] ?? ''),
     /** The output of the first block that contains `command`. */
     outputOf: (command: string) => outputs[blocks.findIndex(block => block.includes(command))],
@@ -67,12 +75,14 @@ describe.skipIf(!isPresent('the examples of the manual', ['bash']))('the manual'
   test('the tour writes to one address, without retries, through a leader kill, a switchover and a failover', {
     tags: 'shard1',
   }, async () => {
-    const { ports, failures, outputOf } = await run('docs/start/getting-started.md');
+    const { ports, excerpts, outputs, failures, outputOf } = await run('docs/start/getting-started.md');
     // A status command exits with 4 while work is in progress. The only other failure is the strong read at a
     // follower.
     expect(failures.filter(line => !/^4 obstandby (cluster )?status /.test(line))).toEqual([
       `1 obstandby sql orders --address 127.0.0.1:${ports.get('2281')} -e "SELECT * FROM t"`,
     ]);
+    for (const [index, excerpt] of excerpts.entries())
+      expect(withoutLsns(outputs[index] ?? '')).toContain(withoutLsns(excerpt));
     const refusal = outputOf(`:${ports.get('2281')} -e "SELECT`);
     expect(refusal).toContain('error 4038');
     expect(refusal).toContain(`serves clients at 127.0.0.1:${ports.get('2181')}`);

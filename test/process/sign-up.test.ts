@@ -12,7 +12,12 @@ const isolated = ['--net', '--map-root-user', 'bash', '-c'];
 const canIsolate = () => spawnSync('unshare', [...isolated, 'ip link set lo up']).status === 0;
 
 const page = readFileSync(join(root, 'docs/applications/sign-up.md'), 'utf8');
-const blocks = [...page.matchAll(/^```\w+\n(.*?)^```$/gms)].map(match => match[1]);
+const blocks = [...page.matchAll(/^```(?:sh|js|bash)\n(.*?)^```$/gms)].map(match => match[1]);
+const proxyPage = readFileSync(join(root, 'docs/applications/proxy.md'), 'utf8');
+
+/** The lines of output that a page shows. */
+const outputIn = (text: string): string[] =>
+  [...text.matchAll(/^```text\n(.*?)\n```$/gms)].flatMap(match => match[1].split('\n'));
 
 /** What a reader does by looking at `status`. */
 const untilCaughtUp = `
@@ -67,11 +72,8 @@ test.runIf(isPresent('the example of a sign-up', ['a network namespace'], canIso
     });
     await once(shell, 'close');
 
-    expect(transcript.match(/^(acme|globex) \[.*/gm)).toEqual([
-      'acme [{"id":1,"text":"hello"}]',
-      'acme [{"id":1,"text":"hello","done":0},{"id":2,"text":"hello","done":0}]',
-      'globex [{"id":1,"text":"hello","done":0}]',
-    ]);
+    expect(transcript.match(/^(acme|globex) \[.*/gm)).toEqual(outputIn(page));
+    expect(readFileSync(join(directory, 'app.log'), 'utf8').match(/^ready.*/gm)).toEqual(outputIn(proxyPage));
     expect(transcript).toContain('copied 2');
   },
 );

@@ -46,6 +46,9 @@ export class Story extends ColdSites {
     await this.#coldTenants();
     await this.#automaticFailover();
     await this.#customers();
+    await this.#romeReturns();
+    await this.#tokens();
+    await this.#upgrade();
     return {};
   }
 
@@ -145,6 +148,7 @@ export class Story extends ColdSites {
     for (const server of rome.servers) server.kill();
     await this.scheduler.sleep(36_000);
     await this.#show('certified', this.#oslo, 'failover orders --certificate');
+    observer.cutOff.clear();
   }
 
   async #customers(): Promise<void> {
@@ -158,6 +162,32 @@ export class Story extends ColdSites {
     await this.#show('migration', oslo, `sql 'shop-*' ${migration}`);
     await this.#show('migrations', oslo, "tenant migrations 'shop-*'");
     await this.#show('export', oslo, `tenant export shop-east --to ${this.directory}/copy.db`);
+    await this.#show('sql-many', oslo, "sql 'shop-*' -e 'SELECT count(*) FROM orders'");
+    await this.#show('size-limit', oslo, 'tenant limit orders --size 2GiB');
+  }
+
+  async #romeReturns(): Promise<void> {
+    await this.start(this.#rome);
+    await this.#serveClients(this.#rome);
+    await this.scheduler.sleep(15_000);
+  }
+
+  /** The manual does not show the output of `token create`, which is a secret. */
+  async #tokens(): Promise<void> {
+    const rome = this.#rome;
+    await this.#run(rome, 'tenant create shop');
+    await this.#run(rome, 'token create app --tenant shop');
+    await this.scheduler.sleep(10_000);
+    await this.#show('tenant-token-list', rome, 'token list --tenant shop');
+    await this.#show('tenant-token-revoke', rome, 'token revoke app --tenant shop');
+    await this.#run(rome, 'token create prometheus --scope read --valid 90d');
+    await this.#show('token-list', rome, 'token list');
+    await this.#show('token-revoke', rome, 'token revoke prometheus');
+  }
+
+  async #upgrade(): Promise<void> {
+    await this.#show('stop-server', this.#rome, 'cluster stop-server a1:2885');
+    await this.#show('start-server', this.#rome, 'cluster start-server a1:2885');
   }
 
   get #wallMs(): number {
@@ -191,11 +221,16 @@ export class Story extends ColdSites {
     await this.scheduler.sleep(4_000);
   }
 
-  /** Runs a command, and keeps it under `name`. The temporary directories get the paths of an installation. */
-  async #show(name: string, site: Site, line: string, expectedExitCode = 0): Promise<void> {
+  async #run(site: Site, line: string, expectedExitCode = 0): Promise<string> {
     const words = [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
     const { exitCode, output } = await runCommand(must(servingAt(site)[0], 'a server'), words);
     if (exitCode !== expectedExitCode) throw new Error(`${line} exits with ${exitCode}: ${output}`);
+    return output;
+  }
+
+  /** Runs a command, and keeps it under `name`. The temporary directories get the paths of an installation. */
+  async #show(name: string, site: Site, line: string, expectedExitCode = 0): Promise<void> {
+    const output = await this.#run(site, line, expectedExitCode);
     const installed = (text: string): string =>
       text
         .replaceAll(join(this.directory, 'archive'), '/mnt/archive')
