@@ -27,6 +27,7 @@ export type JobReport = Pick<JobList, 'queue' | 'jobs' | 'restoreTestTimes' | 'c
 interface SiteReport {
   readonly unready?: readonly UnreadyTenant[] | undefined;
   readonly autoFailover?: AutoFailoverInfo | undefined;
+  readonly defaultArchive?: string | null;
 }
 
 const reasonsMax = 3;
@@ -70,7 +71,7 @@ export function survivalIn(
       server: serverAnswer(info, quorumOf(tenantId, name), sys, site),
       site: site.verdict === 'yes' ? { ...site, ...lease } : site,
       mistake: {
-        ...mistakeAnswer(info, jobs === null ? null : (problems.get(name) ?? [])),
+        ...mistakeAnswer(info, jobs === null ? null : (problems.get(name) ?? []), report),
         ...(times === undefined ? {} : { testedTime: times[tenantId] ?? null }),
       },
     };
@@ -257,7 +258,7 @@ function siteAnswerAtStandby(info: TenantInfo): Answer {
   };
 }
 
-function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null): Answer {
+function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null, site: SiteReport | null): Answer {
   const { name, role, archive, createTime } = info;
   const see = `See why with obstandby archive status ${name}.`;
   const backup = `Take a base backup: obstandby backup ${name}`;
@@ -269,7 +270,9 @@ function mistakeAnswer(info: TenantInfo, jobs: readonly JobInfo[] | null): Answe
   if (archive === null || archive.dest === 'none')
     return no(
       'There is no archive, and replicas and standbys repeat the DELETE.',
-      'Archive every tenant: obstandby archive default URI',
+      site?.defaultArchive
+        ? 'The default archive starts by itself. Check again with obstandby status.'
+        : 'Archive every tenant: obstandby archive default URI',
     );
   if (archive.state === 'STOP') return no('Archiving is off.', `Start it: obstandby archive start ${name}`);
   if (archive.state === 'SUSPEND')

@@ -54,13 +54,14 @@ export function addDoctor(program: CliCommand): void {
           tenants: async () => connectTarget(target).call('tenant-list', {}),
           async site() {
             const api = connectTarget(target);
-            const [{ sysPasswordSet }, cluster, jobs, { autoFailover, unready }] = await Promise.all([
+            const [{ sysPasswordSet }, cluster, jobs, site] = await Promise.all([
               api.about(),
               api.call('cluster-status', {}),
               api.call('jobs', { tenant: null, problemsOnly: true }),
               api.call('site-status', {}),
             ]);
-            return { sysPasswordSet, cluster, jobs, autoFailover, unready };
+            const { autoFailover, unready, defaultArchive } = site;
+            return { sysPasswordSet, cluster, jobs, autoFailover, unready, defaultArchive };
           },
         },
       });

@@ -43,7 +43,7 @@ export function addStatus(program: CliCommand): void {
     .argument('[tenant]', 'show this tenant in detail')
     .option(
       '--wait <time>',
-      'wait up to this long for the server to respond, and for its tenants to have leaders and start archiving, e.g. 30s',
+      'wait up to this long for the server to respond, and for its tenants to have leaders and resume archiving, e.g. 30s',
     )
     .option('--watch', 'show the data at risk of all tenants, worst first, until interrupted')
     .option(...listAllOption)

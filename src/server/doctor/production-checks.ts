@@ -31,6 +31,7 @@ export interface SiteReport {
   readonly jobs: JobList;
   readonly autoFailover: AutoFailoverInfo | undefined;
   readonly unready: readonly UnreadyTenant[] | undefined;
+  readonly defaultArchive: string | null;
 }
 
 /** `site` and `tenants` are null if the server did not report them. */

@@ -48,6 +48,12 @@ test.each([
   expect([survival.site.verdict, state, isUrgent]).toEqual(expected);
 });
 
+test('the advice for a tenant without an archive is to set a default only if the site has none', () => {
+  const answerWith = defaultArchive => assess(primary(), { defaultArchive }).survival.mistake;
+  expect(answerWith(null)).toMatchObject({ verdict: 'no', fix: expect.stringContaining('archive default') });
+  expect(answerWith('file:///a')).toMatchObject({ verdict: 'no', fix: expect.stringContaining('by itself') });
+});
+
 test('a standby that stores log without applying it does not count, but a sound one beside it does', () => {
   const stuck = { ...follower, appliedLsn: 0, appliedScn: endScn - 90e6 };
   expect(assess(primary({ followers: [stuck] })).survival.site).toMatchObject({
