@@ -3,7 +3,7 @@
  * order.
  */
 // @module-tag shard2
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -14,7 +14,7 @@ import { BenchLoad } from '../../src/lab/bench/bench-tenant.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalProxy } from '../../src/lab/local-proxy.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import { obstandby } from '../support/command.ts';
+import { obstandby, runProgram } from '../support/command.ts';
 import { credentials, password, tenant } from '../support/two-sites.ts';
 import { until } from '../support/wait.ts';
 import { settled } from '../support/settled.ts';
@@ -86,6 +86,16 @@ test('a session that asks for it reads the columnstore at any server, at a stand
   await expect(query(columnOf(rome), sql)).rejects.toMatchObject({ errno: 1064 });
   const tables = "SELECT table_name FROM information_schema.tables WHERE table_schema <> '__obs_state'";
   expect(await analyse(proxy, tables)).toEqual([['sales'], ['sales']]);
+});
+
+test('the query of the manual prints what the manual shows', async () => {
+  const manual = readFileSync(new URL('../../docs/applications/columnstore.md', import.meta.url), 'utf8');
+  const [, sql, output] = /^\$ obstandby sql orders -e "(.*?)"\n(.*?)^```$/ms.exec(manual);
+  const words = ['sql', tenant, '-e', sql, '--config', fullOf(rome).configFile];
+  expect(await runProgram(words, { ...process.env, OBSTANDBY_PASSWORD: password })).toEqual({
+    code: 0,
+    output,
+  });
 });
 
 test('a session reports the SCN of its result, binds values, and cannot write', async () => {
