@@ -4,6 +4,7 @@
  */
 import type { TenantInfo } from '../api/tenant-types.ts';
 import type { ConversionScope } from '../archive/conversions.ts';
+import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
 import type { TaskLimiter } from '../base/task-limiter.ts';
 import type { DurableEnds } from '../logstream/durable-ends.ts';
@@ -41,6 +42,8 @@ import type { SourceContacts } from './sites/source-contacts.ts';
 
 /** The running configuration. Read a value when it is needed, since a reload may change it. */
 export interface TenantSettings {
+  /** The level in effect. Test it with `hasDefaults`. */
+  readonly defaults?: DefaultsLevel | null;
   readonly blockBytes: number;
   readonly logDiskBytesMax: number;
   readonly pageBytes: number;

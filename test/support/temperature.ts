@@ -9,7 +9,7 @@ export type Temperature = 'warm' | 'cold';
 
 /** The sections that `init` writes, without an archive location. Cold tenants cool in seconds, not minutes. */
 export function settingsOfInit(temperature: Temperature) {
-  const { archive, jobs, log, role, tenant } = parse(
+  const { defaults, archive, jobs, log, role, tenant } = parse(
     firstConfigText({
       clusterName: 'unused',
       dataDirectory: 'unused',
@@ -23,6 +23,7 @@ export function settingsOfInit(temperature: Temperature) {
     }),
   );
   return {
+    defaults,
     archive,
     jobs,
     log,

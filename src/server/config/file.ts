@@ -9,7 +9,7 @@ import { messageOf, ObError } from '../../base/errors.ts';
 import { configBytesMax } from '../../base/limits.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
 import { type ConfigKey, keysOf } from './keys.ts';
-import { expectedForm, normalized } from './values.ts';
+import { expectedForm, normalized, valueAt } from './values.ts';
 import { type Override, overridesOf, type Program, type Variables, variableOf } from './variables.ts';
 
 /** Throws OBS_CONFIG_UNREADABLE, OBS_CONFIG_INVALID. */
@@ -40,6 +40,8 @@ export const noEnvironment: Environment = { variables: {} };
 export interface ConfigFormat<Schema extends z.ZodObject> {
   readonly program: Program;
   readonly schema: Schema;
+  /** Fills in values that depend on other keys. `explicit` has the paths that the file or a variable sets. */
+  readonly complete?: (config: z.output<Schema>, explicit: ReadonlySet<string>) => z.output<Schema>;
   /** Checks the relations between keys. Each problem starts with the paths of its keys, and a colon. */
   readonly relations: (config: z.output<Schema>, overridden: ReadonlySet<string>) => readonly string[];
 }
@@ -47,7 +49,7 @@ export interface ConfigFormat<Schema extends z.ZodObject> {
 /** Throws OBS_CONFIG_INVALID. */
 export function parseSettings<Schema extends z.ZodObject>(
   source: string,
-  { program, schema, relations }: ConfigFormat<Schema>,
+  { program, schema, complete = config => config, relations }: ConfigFormat<Schema>,
   { variables, onUnknown }: Environment,
 ): z.output<Schema> {
   const keys = keysOf(schema.shape);
@@ -69,7 +71,10 @@ export function parseSettings<Schema extends z.ZodObject>(
           return [`${path}: has an unknown key`];
         return issueTexts(issue);
       });
-  if (parsed.success && found.length + problems.length === 0) return parsed.data;
+  if (parsed.success && found.length + problems.length === 0) {
+    const explicit = keys.map(({ path }) => path).filter(path => valueAt(merged, path) !== undefined);
+    return complete(parsed.data, new Set(explicit));
+  }
   throw invalidConfig([...problems, ...found.map(problem => withVariables(problem, values))]);
 }
 

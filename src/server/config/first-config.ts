@@ -1,5 +1,6 @@
 /** The text of the configuration that `obstandby init` writes: production settings for one server. */
 import { stringify } from 'yaml';
+import { newestDefaults } from '../../base/defaults-level.ts';
 
 export interface FirstSettings {
   readonly clusterName: string;
@@ -44,6 +45,8 @@ export function firstConfigText(settings: FirstSettings): string {
   return `# obstandby server configuration. obstandby server --sample lists every key.
 # Paths are relative to this file. A variable such as OBSTANDBY_SQL_PORT overrides its key.
 
+# The settings that this release recommends. docs/operate/deployment.md lists them. Explicit keys win.
+defaults: '${newestDefaults}'
 # The name of this site.
 clusterName: ${scalar(clusterName)}
 # Put it on a local SSD.

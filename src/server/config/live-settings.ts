@@ -33,6 +33,7 @@ export const reloadableSettings = ({ log, role }: ServerConfig) => ({
 
 export const tenantSettings = (config: ServerConfig): TenantSettings => ({
   ...reloadableSettings(config),
+  defaults: config.defaults,
   blockBytes: config.log.blockBytes,
   pageBytes: config.tenant.pageBytes,
   engine: {

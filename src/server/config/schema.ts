@@ -8,6 +8,7 @@
  */
 import { z } from 'zod';
 import { tenantCollations } from '../../base/collations.ts';
+import { defaultsLevels } from '../../base/defaults-level.ts';
 import { leaseMsMax } from '../../base/limits.ts';
 import {
   address,
@@ -30,6 +31,10 @@ const isRedisUrl = (text: string): boolean =>
   URL.canParse(text) && /^rediss?:\/\/([^\s/?#%]|%[0-7][0-9a-fA-F])+(\/\d*)?$/.test(text);
 
 export const configSchema = z.strictObject({
+  defaults: z.enum(defaultsLevels).nullable().default(null).register(notes, {
+    description:
+      'Level of defaults: the settings and the opt-in behaviour that this release recommends. Explicit keys win.',
+  }),
   clusterName: z
     .string()
     .regex(/^[A-Za-z0-9_.-]{1,64}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"')

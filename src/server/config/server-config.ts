@@ -16,6 +16,7 @@ import {
   readSource,
   sampleText,
 } from './file.ts';
+import { withLevelSettings } from './level-settings.ts';
 import { libsqlProblems } from './libsql-section.ts';
 import { configKeys, configSchema, type ServerConfig } from './schema.ts';
 import { configPath, optionalPath, tlsProblems, withTlsPaths } from './values.ts';
@@ -27,7 +28,11 @@ export function parseConfig(
   baseDirectory: string,
   environment = noEnvironment,
 ): ServerConfig {
-  const config = parseSettings(source, { program: 'server', schema: configSchema, relations }, environment);
+  const config = parseSettings(
+    source,
+    { program: 'server', schema: configSchema, complete: withLevelSettings, relations },
+    environment,
+  );
   return {
     ...config,
     dataDirectory: configPath(baseDirectory, config.dataDirectory),

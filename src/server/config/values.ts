@@ -36,6 +36,8 @@ export function normalized(value: unknown, schema: z.core.$ZodType, key = ''): u
   }
   if (inner instanceof z.ZodArray && Array.isArray(value))
     return value.map(item => normalized(item, inner.element, key));
+  // YAML reads an unquoted level of defaults, such as 0.6, as a number.
+  if (inner instanceof z.ZodEnum && typeof value === 'number') return String(value);
   if (typeof value !== 'string' || inner instanceof z.ZodString) return value;
   const text = value.trim().toLowerCase();
   if (inner instanceof z.ZodEnum)
@@ -45,6 +47,12 @@ export function normalized(value: unknown, schema: z.core.$ZodType, key = ''): u
   if (/^\d+(_\d{3})*$/.test(text)) return Number(text.replaceAll('_', ''));
   return quantityOf(key)?.parse(text) ?? value;
 }
+
+/** The value at a dotted path, or undefined. */
+export const valueAt = (config: unknown, path: string): unknown =>
+  path
+    .split('.')
+    .reduce((value, name) => (value as Record<string, unknown> | null | undefined)?.[name], config);
 
 /** Relative to the file's directory. `~/` is the home directory, unless a directory is really named `~`. */
 export function configPath(baseDirectory: string, path: string): string {

@@ -8,6 +8,7 @@ import { isObError, messageOf } from '../../base/errors.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { readConfig } from './server-config.ts';
 import { configKeys, type ServerConfig } from './schema.ts';
+import { valueAt } from './values.ts';
 
 const settleMs = 200;
 
@@ -70,6 +71,3 @@ export function watchConfig(
     return watcher.close();
   };
 }
-
-const valueAt = (config: object, path: string): unknown =>
-  path.split('.').reduce<unknown>((value, name) => (value as Record<string, unknown>)[name], config);

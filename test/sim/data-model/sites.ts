@@ -70,8 +70,8 @@ export abstract class DataSites extends ColdSites {
         host,
         ports: portsFrom('2881'),
       });
-      const { archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
-      Object.assign(config, { archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } });
+      const { defaults, archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
+      Object.assign(config, { defaults, archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } });
     }
     await this.start(site);
   }

@@ -207,8 +207,16 @@ export class Story extends ColdSites {
         host,
         ports: portsFrom('2881'),
       });
-      const { archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
-      Object.assign(config, { clusterName, archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } });
+      const { defaults, archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
+      Object.assign(config, {
+        clusterName,
+        defaults,
+        archive,
+        jobs,
+        log,
+        role,
+        tenant: { ...tenant, coolAfterMs },
+      });
     }
   }
 
