@@ -1,15 +1,20 @@
 /**
  * The archive that both sites share: a real directory, accessed by the production code. Only the child
  * process that normally makes the file system calls is replaced, so that they run under virtual time.
+ * After `useBucket` it is an S3 bucket. Either kind can half fail for some sites: see `fail`.
  */
-import { mkdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { fileStoreError } from '../../../src/archive/file/errno.ts';
 import { Media, type MediaCall } from '../../../src/archive/file/media.ts';
 import { ObjectDirectory } from '../../../src/archive/file/object-directory.ts';
-import { must } from '../../../src/base/assert.ts';
+import { assert, must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { sleep } from '../../../src/platform/clock.ts';
+import type { SimBucket } from './bucket.ts';
+import { onMount } from './mount.ts';
 import { processOf, type SimProcess } from './process.ts';
+import type { Site } from './server.ts';
+import { type HalfFailure, Room, standInOf, type View } from './store-views.ts';
 
 /**
  * `silent`: calls time out, as on a dead NFS server. `unmounted`: the mount point is an empty directory, so
@@ -18,7 +23,7 @@ import { processOf, type SimProcess } from './process.ts';
 export type ArchiveState = 'available' | 'silent' | 'unmounted';
 
 export class SimArchive {
-  readonly location: string;
+  location: string;
   state: ArchiveState = 'available';
   /** The round trip of a request. */
   latencyMs = 0;
@@ -27,6 +32,9 @@ export class SimArchive {
   /** Requests for these keys time out. */
   failingKeys: RegExp | null = null;
   readonly #path: string;
+  /** By host name. */
+  readonly #views = new Map<string, View>();
+  #bucket: SimBucket | null = null;
   readonly #directories = new WeakMap<SimProcess, Map<string, ObjectDirectory>>();
   readonly #running = new Set<Promise<unknown>>();
 
@@ -39,9 +47,42 @@ export class SimArchive {
     Media.of = () => media as unknown as Media;
   }
 
+  /**
+   * Changes `location` to a bucket, which obeys only `fail`, `heal` and `keepCopy`. Time must stand still until
+   * this resolves. The SDK is loaded only now, because that takes longer than most seeds.
+   */
+  async useBucket(): Promise<void> {
+    this.#bucket = new (await import('./bucket.ts')).SimBucket(host => this.#views.get(host));
+    this.location = this.#bucket.location;
+  }
+
+  /** Takes the earlier copy for `older` and `cold-storage`. Time must stand still until this resolves. */
+  async keepCopy(): Promise<void> {
+    if (this.#bucket !== null) return this.#bucket.keepCopy();
+    await this.#untilIdle();
+    rmSync(`${this.#path}.older`, { recursive: true, force: true });
+    cpSync(this.#path, `${this.#path}.older`, { recursive: true });
+  }
+
+  /**
+   * The servers of these sites see the state from their next request on, also after a restart. `foreign` is
+   * empty until a site has archived there, as in `ColdSites.foundForeignArchive`.
+   */
+  fail(state: HalfFailure, sites: readonly Pick<Site, 'hosts'>[]): void {
+    assert(state !== 'cold-storage' || this.#bucket !== null, 'only a bucket has storage classes');
+    if (standInOf(state) !== undefined) mkdirSync(`${this.#path}.${state}`, { recursive: true });
+    const view = { state, room: new Room() };
+    for (const host of sites.flatMap(({ hosts }) => hosts)) this.#views.set(host, view);
+  }
+
+  /** Ends what `fail` began, at all sites. */
+  heal(): void {
+    this.#views.clear();
+  }
+
   /** Time must stand still until this resolves. */
   async become(state: ArchiveState): Promise<void> {
-    while (this.#running.size > 0) await Promise.allSettled(this.#running);
+    await this.#untilIdle();
     const away = `${this.#path}.unmounted`;
     if (this.state === 'unmounted') {
       rmSync(this.#path, { recursive: true });
@@ -54,6 +95,10 @@ export class SimArchive {
     this.state = state;
   }
 
+  async #untilIdle(): Promise<void> {
+    while (this.#running.size > 0) await Promise.allSettled(this.#running);
+  }
+
   async #call({
     directory: path,
     call,
@@ -64,12 +109,13 @@ export class SimArchive {
     dest,
     what,
   }: MediaCall): Promise<unknown> {
+    const process = must(processOf(clock), 'the process that calls the archive');
+    const view = this.#views.get(process.host);
     const isFailing = this.failingKeys?.test(String(parameters[0])) === true;
-    if (isFailing || this.state === 'silent' || this.cutOff.includes(processOf(clock))) {
+    if (isFailing || [this.state, view?.state].includes('silent') || this.cutOff.includes(process)) {
       await sleep(clock, withinMs);
       throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest, why: `${what} took longer than ${withinMs} ms` });
     }
-    const process = must(processOf(clock), 'the process that calls the archive');
     const opened = this.#directories.get(process) ?? new Map<string, ObjectDirectory>();
     const directory = opened.get(path) ?? new ObjectDirectory(path);
     this.#directories.set(process, opened.set(path, directory));
@@ -80,8 +126,9 @@ export class SimArchive {
     }
     return process.io(() => {
       const all = bytes === undefined ? parameters : [...parameters, bytes];
+      const perform = () => Reflect.apply(directory[call], directory, all);
       const work = Promise.resolve()
-        .then(() => Reflect.apply(directory[call], directory, all))
+        .then(() => (view === undefined ? perform() : onMount(this.#path, view, perform)))
         .catch((error: unknown) => Promise.reject(fileStoreError(directory.name, error)))
         .finally(() => this.#running.delete(work));
       this.#running.add(work);

@@ -61,6 +61,18 @@ export abstract class ColdSites extends SimSites {
     await this.untilCold();
   }
 
+  /** Lets another installation, with a tenant `t0` of its own, fill the archive that `foreign` shows. */
+  async foundForeignArchive(): Promise<void> {
+    const site = this.addSite('x');
+    this.archive.fail('foreign', [site]);
+    await this.start(site);
+    await this.call(site, 'archive-default', { dest: this.archive.location });
+    await this.call(site, 'tenant-create', { name: 't0', rootPassword: 'secret' });
+    await this.scheduler.sleep(3_000);
+    await this.call(site, 'backup', { name: 't0' });
+    await this.removeSite(site);
+  }
+
   call<Result = object>(site: Site, name: OperationName, input: object = {}): Promise<Result> {
     return call(must(servingAt(site)[0], 'a server'), name, input) as Promise<Result>;
   }

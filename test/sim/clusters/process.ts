@@ -23,7 +23,13 @@ const processes = new WeakMap<Clock, SimProcess>();
 /** The process that owns a clock. */
 export const processOf = (clock: Clock): SimProcess | undefined => processes.get(clock);
 
+const latest = new Map<string, SimProcess>();
+
+/** The latest process of a server. */
+export const processNamed = (host: string): SimProcess => must(latest.get(host), `a process at ${host}`);
+
 export class SimProcess {
+  readonly host: string;
   readonly clock: Clock;
   readonly disk: Disk;
   readonly pool: WorkerPool;
@@ -43,7 +49,9 @@ export class SimProcess {
     this.#directory = directory;
     const clock = driftingClock(scheduler.loop, scheduler.clocks);
     this.clock = { ...clock, after: (ms, run) => clock.after(ms, () => this.isAlive && run()) };
+    this.host = basename(directory);
     processes.set(this.clock, this);
+    latest.set(this.host, this);
     this.disk = {
       ...this.#guarded(nodeDisk),
       open: (path, options) => this.io(() => this.#open(path, options)),
@@ -54,7 +62,7 @@ export class SimProcess {
   }
 
   count(kind: CostKind, what: string): void {
-    if (this.isAlive) this.#scheduler.costs.add(kind, basename(this.#directory), what);
+    if (this.isAlive) this.#scheduler.costs.add(kind, this.host, what);
   }
 
   /** Starts real work. Never settles once the process is dead. */

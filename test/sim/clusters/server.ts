@@ -253,7 +253,7 @@ export class Server {
         peerTls: null,
         siteNames,
         sourceServers: new SourceServers(platform),
-        variables: {},
+        variables: { AWS_ACCESS_KEY_ID: name, AWS_SECRET_ACCESS_KEY: 'unused', AWS_REGION: 'us-east-1' },
         followers: incarnation => logServer.followers(incarnation),
         forgetFollowers: incarnation => logServer.forget(incarnation),
         mayChangeRoles: async (_engine, user) => user === 'root' || parts.site.isPaired(user),

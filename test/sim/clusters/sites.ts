@@ -63,6 +63,12 @@ export abstract class SimSites {
     return site;
   }
 
+  /** Stops an added site for good. */
+  async removeSite(site: Site): Promise<void> {
+    for (const server of site.servers) await server.stop();
+    this.#added.splice(this.#added.indexOf(site), 1);
+  }
+
   /** Resolves with counts of what happened. Rejects with the violation and the story that led to it. */
   async run(): Promise<Record<string, number>> {
     const { log, error } = console;
