@@ -72,7 +72,7 @@ function* claimArchive(context: RoleContext, primary: RoleRow): Procedure<void> 
   yield* refuseShorterLog(context, cut);
   // A cold tenant is handed over only to a site that has its archive as the destination.
   const archive = yield* call('archive', 'configured');
-  const isOptional = clearedWhileCold(context).archive;
+  const isOptional = clearedWhileCold(context).archive || context.settings.excused?.archive === true;
   try {
     if (archive === null || (yield* isClaimed(context, primary, archive, isOptional))) return;
     const answer = yield* call(

@@ -57,6 +57,12 @@ export interface EpochSign {
   readonly openings: readonly EpochStart[];
 }
 
+/** The standby sites, by id, that a tenant's restart check need not hear from, and whether its archive too. */
+export interface Excused {
+  readonly sites: readonly string[];
+  readonly archive: boolean;
+}
+
 export interface RoleSettings {
   /** This site's peer address, which it gives to sites that must follow it; null if it has none. */
   readonly address: string | null;
@@ -73,6 +79,8 @@ export interface RoleSettings {
   readonly confirmedBy?: string | null;
   /** Its site has found no notice of a claim since it restarted. That round then needs no archive. */
   readonly isUnclaimed?: boolean;
+  /** The witnesses that the site's operator has decided to do without (`tenant open --all`). */
+  readonly excused?: Excused | undefined;
   /** The site's current run (`ColdSite`), if the tenant has ever been cold. */
   readonly coldRun?: number | undefined;
   /** The source may be dormant, and background requests should not wake it. `source-awake` ends this. */

@@ -22,6 +22,7 @@ import type { RoleEpoch } from '../../base/scalars.ts';
 import { isLeaderless, isSilence } from '../../base/silence.ts';
 import type { ControlReply, ControlRequest, SilentSite, SiteDescription } from '../protocol/control-ops.ts';
 import { describe } from '../protocol/description.ts';
+import { areExcused, ExcuseGuard } from './excused.ts';
 import { heedEpoch, staleEpoch } from './fence.ts';
 import { roleProbesMax } from '../limits.ts';
 import type { ChainHead, Follower } from '../ports.ts';
@@ -90,6 +91,7 @@ function* awaitAnswers(
   const { epoch: asked } = context.row();
   // Once the data is known to be an older copy, an outage of the reporting party must not open the tenant.
   let isOlder = false;
+  const guard = new ExcuseGuard();
   for (let cleared = clearedWhileCold(context); ; cleared = { sites: [], archive: false }) {
     const { fenced, epoch } = context.row();
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
@@ -109,7 +111,10 @@ function* awaitAnswers(
         (waived.archive || (!isOlder && (cleared.archive || (yield* isLeased(context)))));
       const archive = skipsArchive ? null : archived;
       if (archive === null && sites.length === 0) return context.fencing() === null;
-      waiting(refusalFor(context, archive, sites));
+      const objection = guard.objection(isOlder, heard);
+      if (objection === undefined && areExcused(context.settings.excused, archive !== null, sites))
+        return context.fencing() === null;
+      waiting(refusalFor(context, archive, sites, objection));
     } catch (error) {
       // The standby list is in the sys tenant, which may be electing. Nothing else would restart the check.
       if (!isObError(error) || error.code === 'OBS_ROLE_STOPPED') throw error;
@@ -263,7 +268,12 @@ function* askArchiveAbout(context: RoleContext, seal: SealRecord): Procedure<rea
 }
 
 /** Reports first what an operator must know before giving up on any site. */
-function refusalFor(context: RoleContext, archive: ArchiveDoubt | null, sites: readonly Doubt[]): ObError {
+function refusalFor(
+  context: RoleContext,
+  archive: ArchiveDoubt | null,
+  sites: readonly Doubt[],
+  objection: string | undefined,
+): ObError {
   const { tenant, site: own } = context.row();
   const ahead = sites.filter(({ isAhead }) => isAhead === true).map(each => silentText(context, each));
   if (ahead.length > 0) return new ObError('OBS_ROLE_DATA_OLDER', { tenant, ahead: ahead.join('; ') });
@@ -280,7 +290,9 @@ function refusalFor(context: RoleContext, archive: ArchiveDoubt | null, sites: r
   return new ObError('OBS_ROLE_FENCE_PENDING', {
     tenant,
     waiting: waiting.join('; '),
+    archive: archive?.archive,
     archiveCode: archive?.error.code,
+    objection,
     sites: canForget ? sites.map(({ site }) => site).join(' ') : undefined,
     isPromoting: sites.some(({ problem }) => problem === null),
     isRefusing: sites.some(doubt => !isWaived(doubt, 'unreachable')),

@@ -1,0 +1,40 @@
+/**
+ * How the restart check applies the site's decision to open without the witnesses that are away. Pure.
+ *
+ * The decision excuses only silence. Must never open a tenant against what a witness has said, even if that
+ * witness has become unreachable since.
+ */
+import { isLeaderless, isSilence } from '../../base/silence.ts';
+import type { Excused } from '../procedure.ts';
+import type { SilentSite } from '../protocol/control-ops.ts';
+
+/** Whether the decision covers everything that a round of the check still waits for. */
+export function areExcused(
+  excused: Excused | undefined,
+  awaitsArchive: boolean,
+  sites: readonly SilentSite[],
+): boolean {
+  if (excused === undefined || (awaitsArchive && !excused.archive)) return false;
+  return sites.every(
+    ({ site, problem }) =>
+      excused.sites.includes(site) && problem !== null && (isSilence(problem) || isLeaderless(problem)),
+  );
+}
+
+/** Remembers, across the rounds of one check, what the witnesses have said against opening. */
+export class ExcuseGuard {
+  /** The sites whose last response was that they are primary, or are being promoted. */
+  #rivals: readonly string[] = [];
+
+  /** Call once in each round, with the sites that have not confirmed. Says why no decision may apply. */
+  objection(isOlder: boolean, unconfirmed: readonly SilentSite[]): string | undefined {
+    this.#rivals = unconfirmed
+      .filter(({ site, problem }) => problem === null || this.#rivals.includes(site))
+      .map(({ site }) => site);
+    if (isOlder) return 'a standby or the archive has shown that its data is an older copy';
+    const [rival] = this.#rivals;
+    return rival === undefined
+      ? undefined
+      : `site ${rival} has reported that it is primary or being promoted`;
+  }
+}
