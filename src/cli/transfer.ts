@@ -115,12 +115,13 @@ export async function exportTenant(
     warnings.push(text);
     printWarning(text);
   };
-  await writeExport(to, async path => {
+  const unfinished = await writeExport(to, async path => {
     if (typeof source !== 'string')
       return pipeline(await source.download(name, untilScn, warn), createWriteStream(path, { mode: 0o600 }));
     await using archive = await ArchiveLocation.open(source);
     await archive.copy({ name: archive.tenant ?? name }, untilScn ?? null, path, warn);
   });
+  unfinished.forEach(warn);
   return warnings;
 }
 
@@ -132,17 +133,18 @@ export function makeFolder(path: string): void {
   }
 }
 
-/** Makes a plain database of the tenant that `copy` writes. The file appears only when it is complete. */
-export async function writeExport(to: string, copy: (path: string) => Promise<void>): Promise<void> {
+/** Makes a plain database of the tenant that `copy` writes, and returns warnings. It appears only when whole. */
+export async function writeExport(to: string, copy: (path: string) => Promise<void>): Promise<string[]> {
   try {
     const taken = [to, `${to}-wal`, `${to}-journal`].find(path => existsSync(path));
     if (taken !== undefined) throw new Error(`${taken} already exists`);
-    await inTemporaryDirectory(newDirectoryIn(dirname(to)), async path => {
+    return await inTemporaryDirectory(newDirectoryIn(dirname(to)), async path => {
       await copy(path);
-      finishExport(path);
+      const warnings = finishExport(path);
       await using file = await open(path, 'r+');
       await file.sync();
       await rename(path, to);
+      return warnings;
     });
   } catch (error) {
     if (isObError(error)) throw error;

@@ -64,3 +64,6 @@ export function serverWarnings(usage: ServerUsage, now: number): LimitWarning[] 
       .slice(0, namedTenantsMax),
   ];
 }
+
+/** The copy of a template up to this size is rewritten in less time than a thread needs to start. */
+export const templateInlineBytesMax = 1_048_576;

@@ -33,7 +33,8 @@ export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_user: credentials,
   __obs_user_origin: credentials,
   __obs_request: { ...ofTheTenant, template: 'removed' },
-  __obs_counter: ofTheTenant,
+  // Only a rewind reads it, and it names tables that were dropped.
+  __obs_counter: { ...ofTheTenant, template: 'removed' },
   __obs_size_limit: ofTheTenant,
   __obs_dialect: ofTheTenant,
   __obs_isolation: ofTheTenant,

@@ -12,7 +12,13 @@ import { fillCompileCache } from './compile-cache.ts';
 
 const root = join(import.meta.dirname, '../..');
 const sources = join(root, 'src/');
-const entries = ['cli/main', 'tenant/worker/thread', 'sql/translation/thread', 'archive/file/media-process'];
+const entries = [
+  'cli/main',
+  'tenant/worker/thread',
+  'sql/translation/thread',
+  'archive/file/media-process',
+  'server/sqlite/template-thread',
+];
 const urlOf = (...names: string[]): string => pathToFileURL(join(...names)).href;
 
 /** Modules find threads, processes and data files beside their source, so each keeps its own URL. */

@@ -51,14 +51,14 @@ export async function exportAll(
       const file = join(folder, `${basename(name)}.db`);
       const notes = [file];
       const doubts: string[] = [];
-      await writeExport(file, async path => {
+      const warnings = await writeExport(file, async path => {
         const head = await archive.copy({ incarnation }, until, path, text => notes.push(text));
         const why = time === null ? whyOutdated(tenant, head) : null;
         if (why !== null) doubts.push(why);
       });
       return {
         state: doubts.length === 0 && !isShortened ? 'done' : 'incomplete',
-        detail: [...notes, ...doubts].join('; '),
+        detail: [...notes, ...warnings, ...doubts].join('; '),
       };
     }),
   );

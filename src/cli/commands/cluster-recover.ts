@@ -84,7 +84,8 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
     const file = join(folder, `${name}.db`);
     if (!options.plan && (isExport || !existsSync(file))) {
       makeFolder(folder);
-      await writeExport(file, path => replica.copyTo(path));
+      for (const warning of await writeExport(file, path => replica.copyTo(path)))
+        output.note(`warning: ${file}: ${warning}`);
     }
     const note = ended.has(tenant.id) ? '; its archive says that it was dropped or erased' : '';
     if (isExport) return { state: 'done', detail: `${file}; ${reach}${note}` };

@@ -1,18 +1,21 @@
 /**
- * The work on SQLite files that adoption and export do in the command's own process: a checked copy of a
- * user's database or dump, and the removal of the server's tables from an exported one. Must never write to a
- * source.
+ * The work on SQLite files that enter or leave a tenant: a checked copy of a user's database or dump, an
+ * export, and the copy of a template. Must never write to a source.
  */
 import { createHash } from 'node:crypto';
 import { statSync, truncateSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import Database from 'better-sqlite3';
+import type Database from 'better-sqlite3';
+import type { Cell } from '../../base/cell.ts';
 import { withCollated, withoutCollated } from '../../base/collations.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { isObError, messageOf, ObError } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
 import { type DialectName, storeDialectSql } from '../../sql/native/tenant-dialect.ts';
+import { createUserTable, upsertUser } from '../../sql/users.ts';
 import { hiddenTables } from '../../tenant/hidden-tables.ts';
+import { editSchema, schemaOf, withDatabase } from './closed-database.ts';
+import { dropUnusedSpace, forgetDeletedRows } from './living-rows.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
 import { checkSchema } from './sqlite-schema-check.ts';
 import { copySource, headerOf } from './sqlite-source.ts';
@@ -68,56 +71,69 @@ async function digestOf(path: string, start: number, prefix: string): Promise<st
 export function prepareCopy(source: string, path: string, dialect: DialectName): string[] {
   try {
     requoteStrings(path);
-    return withDatabase(path, database => {
+    const warnings = withDatabase(path, database => {
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database, 'export');
       rewriteSchema(database, withCollated);
       const found = checkSchema(database, source);
       mustBeIntact(database);
       for (const sql of storeDialectSql(dialect)) database.exec(sql);
-      database.pragma('journal_mode = WAL');
       return found;
     });
+    // The file may be the template of many customers.
+    dropUnusedSpace(path);
+    withDatabase(path, database => database.pragma('journal_mode = WAL'));
+    return warnings;
   } catch (error) {
     throw refusalOf(source, error);
   }
 }
 
-/** Turns a copy of a tenant into a plain database. Throws SQLite's errors. */
-export function finishExport(path: string): void {
+/** Turns a copy of a tenant into a plain database. Returns warnings. Throws SQLite's errors. */
+export function finishExport(path: string): string[] {
   withDatabase(path, database => {
     database.pragma('journal_mode = DELETE');
     if (dropServerTables(database, 'export') === 0)
       throw new Error('the tenant did not exist yet at that time');
     rewriteSchema(database, withoutCollated);
   });
-}
-
-export function withDatabase<Result>(path: string, use: (database: Database.Database) => Result): Result {
-  const database = new Database(path);
   try {
-    database.pragma('synchronous = OFF');
-    return use(database);
-  } finally {
-    database.close();
+    dropUnusedSpace(path);
+    return [];
+  } catch (error) {
+    // An export may be the last way to save the rows of a damaged tenant, or to save them on a small disk.
+    return [`the file may contain deleted rows, because it could not be rewritten: ${messageOf(error)}`];
   }
 }
 
-/** Changes the text of indexes, views and triggers in place, which keeps the order in which triggers fire. */
+export interface TemplateFile {
+  readonly path: string;
+  /** The parameters of `upsertUser` for each user of the new tenant. */
+  readonly users: readonly Cell[][];
+}
+
+/** Turns a copy of a tenant into the database of another owner. Throws SQLite's errors. */
+export function finishTemplateCopy({ path, users }: TemplateFile): void {
+  withDatabase(path, database => {
+    dropServerTables(database, 'template');
+    forgetDeletedRows(database);
+  });
+  dropUnusedSpace(path);
+  withDatabase(path, database => {
+    database.exec(createUserTable);
+    for (const user of users) database.prepare(upsertUser).run(user);
+    database.pragma('journal_mode = WAL');
+  });
+}
+
+/** Changes the text of indexes, views and triggers. */
 function rewriteSchema(database: Database.Database, rewrite: (sql: string) => string): void {
-  const changed = database
-    .prepare<[], { type: string; name: string; sql: string }>(
-      "SELECT type, name, sql FROM sqlite_schema WHERE type <> 'table' AND sql NOT NULL",
-    )
-    .all()
-    .filter(({ sql }) => rewrite(sql) !== sql);
-  if (changed.length === 0) return;
-  registerFunctions(database);
-  database.unsafeMode(true).pragma('writable_schema = ON');
-  const update = database.prepare('UPDATE sqlite_schema SET sql = ? WHERE type = ? AND name = ?');
-  for (const { type, name, sql } of changed) update.run(rewrite(sql), type, name);
-  database.pragma('writable_schema = RESET');
-  database.unsafeMode(false);
+  const objects = schemaOf(database).filter(({ type }) => type !== 'table');
+  const changed = editSchema(
+    database,
+    objects.map(object => ({ ...object, sql: rewrite(object.sql) })),
+  );
+  if (changed.length > 0) registerFunctions(database);
   for (const { type, name } of changed) if (type === 'index') database.exec(`REINDEX ${doubleQuoted(name)}`);
 }
 
@@ -127,7 +143,7 @@ function mustBeIntact(database: Database.Database): void {
 }
 
 /** Returns how many it dropped. Their pages are overwritten, because they hold password verifiers. */
-export function dropServerTables(database: Database.Database, use: 'export' | 'template'): number {
+function dropServerTables(database: Database.Database, use: 'export' | 'template'): number {
   database.pragma('secure_delete = ON');
   const names = database
     .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")

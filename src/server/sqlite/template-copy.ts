@@ -2,16 +2,19 @@
  * Turns a template into an upload for an adoption. The copy gets its root and its token before it becomes a
  * tenant, so a repeated sign-up has nothing to add, and cannot bring back a token that was revoked.
  *
- * Must never leave a credential of the template in the copy.
+ * Must never leave a credential of the template in the copy, or anything that was deleted from it.
  */
+import { once } from 'node:events';
 import type { SignUpCalls } from '../../api/sign-up.ts';
+import { startThread } from '../../platform/thread.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { copyApplied } from '../../replica/transfer/database-copy.ts';
 import type { Staging } from '../../replica/transfer/staging.ts';
 import { tokenUser } from '../../sql/libsql/tokens.ts';
-import { createUserTable, credentialsOf, rootWith, rowOfUser, upsertUser } from '../../sql/users.ts';
-import { dropServerTables, withDatabase } from './sqlite-files.ts';
+import { credentialsOf, rootWith, rowOfUser } from '../../sql/users.ts';
+import { templateInlineBytesMax } from '../server-limits.ts';
+import { finishTemplateCopy, type TemplateFile } from './sqlite-files.ts';
 
 export function templateStager(
   { random }: TenantHost,
@@ -27,14 +30,22 @@ export function templateStager(
     // Only a leader with a lease is sure to show the latest migration.
     await tenant.replica.admit();
     const { databasePages, pageBytes } = tenant.engine.state();
-    return staging.stage(databasePages * pageBytes, async path => {
+    const bytes = databasePages * pageBytes;
+    return staging.stage(bytes, async path => {
       await copyApplied(tenant, { path });
-      withDatabase(path, database => {
-        dropServerTables(database, 'template');
-        database.exec(createUserTable);
-        for (const user of users) database.prepare(upsertUser).run(rowOfUser(user));
-        database.pragma('journal_mode = WAL');
-      });
+      const file = { path, users: users.map(rowOfUser) };
+      if (bytes <= templateInlineBytesMax) finishTemplateCopy(file);
+      else await finishInThread(file);
     });
   };
+}
+
+async function finishInThread(workerData: TemplateFile): Promise<void> {
+  const thread = startThread('./template-thread', import.meta.url, { workerData });
+  try {
+    const [failure] = (await once(thread, 'message')) as [string | null];
+    if (failure !== null) throw new Error(failure);
+  } finally {
+    await thread.terminate();
+  }
 }
