@@ -30,10 +30,14 @@ export interface Destination {
 
 interface Shared extends Omit<Destination, 'release'> {
   users: number;
-  checkedAt: number;
+  /** When the store last passed the checks of each access. */
+  readonly checkedAt: Map<Access, number>;
 }
 
 type Access = Exclude<StoreAccess, 'begin'>;
+
+/** `existing` and `write` differ only in their checks, so they share a store. */
+const sharedAccess = (access: Access): Access => (access === 'read' ? 'read' : 'existing');
 
 const keyOf = (location: string, access: Access): string =>
   `${access} ${location.replaceAll(/[?&]tenant=[^&]*/g, '')}`;
@@ -50,9 +54,10 @@ export class DestinationPool {
 
   /** Returns the destination if it is open and has just been checked. */
   borrow(location: string, access: Access): Destination | null {
-    const key = keyOf(location, access);
+    const key = keyOf(location, sharedAccess(access));
     const shared = this.#shared.get(key);
-    if (shared === undefined || this.#options.clock.now() - shared.checkedAt >= checkKeptMs) return null;
+    const checkedAt = shared?.checkedAt.get(access) ?? Number.NEGATIVE_INFINITY;
+    if (shared === undefined || this.#options.clock.now() - checkedAt >= checkKeptMs) return null;
     return this.#use(key, shared);
   }
 
@@ -67,10 +72,13 @@ export class DestinationPool {
       this.#options.open(location, access).then(
         store => {
           this.#opening.delete(key);
-          const shared = this.#share(key, store, async () =>
-            (await this.#options.open(location, access)).close(),
+          const sharedKey = keyOf(location, sharedAccess(access));
+          const shared = this.#share(sharedKey, store, async () =>
+            (await this.#options.open(location, sharedAccess(access))).close(),
           );
-          for (const { resolve } of callers) resolve(this.#use(key, shared));
+          for (const passed of [access, sharedAccess(access)])
+            shared.checkedAt.set(passed, this.#options.clock.now());
+          for (const { resolve } of callers) resolve(this.#use(sharedKey, shared));
         },
         (error: unknown) => {
           this.#opening.delete(key);
@@ -86,7 +94,6 @@ export class DestinationPool {
     // The key file may have been replaced.
     if (known?.store.name === store.name && known.store.traits?.keyId === store.traits?.keyId) {
       store.close().catch(this.#options.onFatal);
-      known.checkedAt = this.#options.clock.now();
       return known;
     }
     const { random, clock, logger, onFatal } = this.#options;
@@ -96,7 +103,7 @@ export class DestinationPool {
       watcher: new WatermarkWatcher({ store, clock, onFatal }),
       mustBeMounted,
       users: 0,
-      checkedAt: clock.now(),
+      checkedAt: new Map<Access, number>(),
     };
     this.#shared.set(key, shared);
     return shared;

@@ -160,9 +160,10 @@ export interface ArchiveFence {
   configured(): Promise<string | null>;
   /**
    * Reads the newest claim and the chain's state. Rejects with kind `unavailable` if the storage does not
-   * respond. With `mayBeKnown`, it only opens the storage if the head was read a moment ago.
+   * respond. It needs no write, except with `precedesClaim`. That tests whether the storage accepts a claim,
+   * and reuses a head that was read a moment ago.
    */
-  head(mayBeKnown?: boolean, isOptional?: boolean): Promise<ChainHead>;
+  head(precedesClaim?: boolean, isOptional?: boolean): Promise<ChainHead>;
   /**
    * Claims an epoch if it is above the head's. `lost` names the head that was there. Claiming again what is
    * the head is `claimed`. After a rejection the claim may or may not be there: claim again. Unless

@@ -23,3 +23,13 @@ export function fileStoreError(dest: string, error: unknown): ObError {
       return new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest, why }, error);
   }
 }
+
+/** A full or read-only file system supports the calls that an archive needs, so it gets other advice. */
+export function preflightError(failed: Record<'dest' | 'call' | 'path', string>, error: unknown): ObError {
+  const named = fileStoreError(failed.dest, error);
+  if (named === error || named.code === 'OBS_ARCHIVE_FULL') return named;
+  const isProtected = codeOf(error) === 'EROFS' || codeOf(error) === 'EACCES';
+  const nextStep = "Mount the file system read-write, and give the server's user access to the directory.";
+  const details = { ...failed, why: messageOf(error), ...(isProtected && { nextStep }) };
+  return new ObError('OBS_ARCHIVE_PREFLIGHT_FAILED', details, error);
+}

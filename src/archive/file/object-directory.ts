@@ -12,14 +12,14 @@
  */
 import { chmod, link, mkdir, readdir, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { messageOf, ObError } from '../../base/errors.ts';
+import { ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { listedKeysMaxDefault, storeObjectBytesMax } from '../limits.ts';
 import { sameBytes } from '../store/object-key.ts';
 import type { StoreAccess } from '../store/location.ts';
 import { mustBeApart } from './apart.ts';
-import { absent } from './errno.ts';
+import { absent, preflightError } from './errno.ts';
 import { callChooser, type FileCalls, type OpenFile, pooledCalls } from './file-calls.ts';
 import { FreshLookup } from './fresh-lookup.ts';
 
@@ -74,8 +74,11 @@ export class ObjectDirectory {
     const folder = join(directory, staging);
     if (isNew) await this.#probe('mkdir', folder, this.#makeDirectory(folder));
     else await this.#probe('stat', folder, this.#requireDirectory(folder));
-    await this.#probe('write and fsync', draft, writeFlushed(draft, bytes, await this.#mode()));
+    if (access === 'existing') return;
+    // The drafts of dead processes may be what fills the file system.
+    await this.#probe('cleanup', folder, this.#sweepStaging());
     try {
+      await this.#probe('write and fsync', draft, writeFlushed(draft, bytes, await this.#mode()));
       await this.#probe('link', final, link(draft, final));
       const second = await this.#probe('exclusive link', final, outcomeOfLink(link(draft, final)));
       if (second === 'created')
@@ -89,11 +92,12 @@ export class ObjectDirectory {
         throw new ObError('OBS_ARCHIVE_PREFLIGHT_FAILED', { dest, call: 'read', path: final, why });
       }
       await this.#probe('fsync of the directory', folder, flushDirectory(folder));
-    } finally {
-      await this.#probe('unlink', draft, removeFile(draft));
-      await this.#probe('unlink', final, removeFile(final));
+    } catch (error) {
+      // A failed removal must not hide the first error. The sweep removes what is left.
+      await Promise.allSettled([removeFile(draft), removeFile(final)]);
+      throw error;
     }
-    await this.#sweepStaging();
+    for (const path of [draft, final]) await this.#probe('unlink', path, removeFile(path));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
@@ -258,9 +262,7 @@ export class ObjectDirectory {
     try {
       return await work;
     } catch (error) {
-      if (error instanceof ObError) throw error;
-      const why = messageOf(error);
-      throw new ObError('OBS_ARCHIVE_PREFLIGHT_FAILED', { dest: this.name, call, path, why }, error);
+      throw preflightError({ dest: this.name, call, path }, error);
     }
   }
 }

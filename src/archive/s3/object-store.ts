@@ -73,6 +73,8 @@ export class S3ObjectStore implements ObjectStore {
   async preflight(access: StoreAccess): Promise<void> {
     if (access !== 'read') this.#mustBeWritable();
     await this.#mustHavePast();
+    // Any request reports a missing bucket, and a listing is billed at the higher price.
+    if (access === 'existing') return;
     try {
       await this.list(tenantsPrefix, { max: 1 });
     } catch (error) {

@@ -22,11 +22,12 @@ interface S3Credentials {
 
 /**
  * `read` checks only that the location exists, and works with read-only credentials.
- * `write` tests all that an archiver or a claim needs, at a location that was written to before. An empty one
- * is refused, because it may be the mount point of a missing mount.
+ * `existing` needs a location that was written to before. An empty one is refused, because it may be the
+ * mount point of a missing mount. It writes nothing, so a full or read-only archive passes.
+ * `write` also tests all that an archiver or a claim needs.
  * `begin` tests the same at a location that is new to the tenant, and may create what is missing.
  */
-export type StoreAccess = 'read' | 'write' | 'begin';
+export type StoreAccess = 'read' | 'existing' | 'write' | 'begin';
 
 export type StoreLocation =
   | {

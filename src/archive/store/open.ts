@@ -42,7 +42,8 @@ export async function openObjectStore(location: string, environment: StoreEnviro
       : await s3Store(parsed, environment);
   try {
     await store.preflight(environment.access);
-    if (environment.access !== 'read') await probe(store, parsed.kind, environment);
+    if (environment.access === 'write' || environment.access === 'begin')
+      await probe(store, parsed.kind, environment);
   } catch (error) {
     await store.close();
     const isVersioned = 'traits' in store && store.traits.keepsVersions;

@@ -49,7 +49,7 @@ export interface ColdWatermarkOptions {
   /** A tenant that archives there. It may be warm. */
   readonly tenant: TenantId;
   /** Null if that tenant has another location by now, or none yet. */
-  readonly open: (tenant: TenantId) => Promise<Destination | null>;
+  readonly open: (tenant: TenantId, access: 'existing' | 'write') => Promise<Destination | null>;
   /** Stops the primaries that a notice names. True once none of them is left. */
   readonly heedFailover: (notice: FailoverNotice) => Promise<boolean>;
 }
@@ -76,6 +76,7 @@ export class ColdWatermark {
   #stepAt = 0;
   #lateRoundsLeft = lateRounds;
   #listenAt = 0;
+  #isWritable = false;
   /** Since when requests have been failing or running. */
   #troubledSince: number | null = null;
   #trouble = '';
@@ -139,7 +140,7 @@ export class ColdWatermark {
     const { table, view, key, open } = this.#options;
     const members = this.#members();
     if (members[0] !== undefined) [this.#tenant, this.#lateRoundsLeft] = [members[0].id, lateRounds];
-    this.#destination ??= await open(this.#tenant);
+    this.#destination ??= await open(this.#tenant, 'existing');
     if (this.#destination === null) {
       if (members.length === 0) this.#lateRoundsLeft = 0;
       return;
@@ -151,9 +152,9 @@ export class ColdWatermark {
     if (now >= this.#roundAt) {
       const closedScn = view.head?.scn ?? this.#scn;
       await this.#checkStored(this.#destination);
-      await this.#heedNotices(store);
-      this.#lateRoundsLeft -= 1;
+      const heeded = await this.#heedNotices(store);
       if (this.#isContinued) await table.noteChecked(key);
+      await this.#beginWriting(store, heeded);
       if (this.#rounds++ % rounds === 0) this.#scn = closedScn;
     } else if (this.tickets().join() !== this.#open.join()) {
       // The next watermark overwrites the only sign that the archive was replaced.
@@ -161,6 +162,7 @@ export class ColdWatermark {
     }
     await this.#publish(store, watermarkRoundMs * rounds);
     if (now >= this.#roundAt) {
+      this.#lateRoundsLeft -= 1;
       await this.wakeUnarchived(members);
       this.#roundAt = now + watermarkRoundMs;
     }
@@ -176,9 +178,16 @@ export class ColdWatermark {
   /** This leadership has vouched for no tenant here, so it leaves the stored watermark as it is. */
   async #listen(store: ObjectStore, now: number): Promise<void> {
     if (now < this.#listenAt) return;
-    await this.#heedNotices(store);
+    await this.#beginWriting(store, await this.#heedNotices(store));
     this.#lateRoundsLeft -= 1;
     this.#listenAt = now + watermarkRoundMs;
+  }
+
+  /** Follows all of a round's reading, because a full or read-only archive still shows its notices. */
+  async #beginWriting(store: ObjectStore, heeded: readonly string[]): Promise<void> {
+    for (const key of heeded.slice(0, deletedNoticesMax)) await store.delete(key);
+    if (!this.#isWritable) (await this.#options.open(this.#tenant, 'write'))?.release();
+    this.#isWritable = true;
   }
 
   /** If the archive was emptied or put back, its tenants wake, and their archivers repair it. */
@@ -224,12 +233,13 @@ export class ColdWatermark {
 
   /**
    * A primary whose archive another site has claimed wakes, and its restart check fences it. The paired
-   * site's failover claims nothing for its cold tenants, and names them all in one notice.
+   * site's failover claims nothing for its cold tenants, and names them all in one notice. Returns the
+   * notices that may be deleted.
    */
-  async #heedNotices(store: ObjectStore): Promise<void> {
+  async #heedNotices(store: ObjectStore): Promise<readonly string[]> {
     const { table, view, writer, heedFailover } = this.#options;
     const notices = await listAll(store, this.#layout.prefix);
-    if (notices.length === 0) return;
+    if (notices.length === 0) return [];
     const tickets = new Set(notices.map(key => this.#layout.ticketOfNotice(key)));
     await view.refresh();
     const claimed = this.#members().filter(({ number }) => tickets.has(number));
@@ -243,7 +253,7 @@ export class ColdWatermark {
       if (notice === undefined || (await heedFailover(notice))) heeded.push(key);
     }
     await view.refresh();
-    for (const key of heeded.slice(0, deletedNoticesMax)) await store.delete(key);
+    return heeded;
   }
 
   async #publish(store: ObjectStore, renewMs: number): Promise<void> {

@@ -85,10 +85,10 @@ export class ColdWatermarks {
   #watch(key: string, tenant: TenantId): void {
     if (this.#watermarks.has(key)) return;
     const { host } = this.#options;
-    const open: ColdWatermarkOptions['open'] = async id => {
+    const open: ColdWatermarkOptions['open'] = async (id, access) => {
       const location = (await host.store.startState(id)).archiveDest?.location;
       const isSame = location !== undefined && keysOf(location).includes(key);
-      return isSame ? destinationsOf(host).acquire(location, 'write') : null;
+      return isSame ? destinationsOf(host).acquire(location, access) : null;
     };
     const writer = coldWriterOf(host.siteId, key);
     const options = { ...this.#options, clock: host.clock, key, writer, tenant, open };

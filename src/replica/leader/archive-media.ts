@@ -26,9 +26,13 @@ export class ArchiveMedia {
   }
 
   /** Throws what `openHostStore` and `prepare` throw, and OBS_ROLE_STOPPED as soon as this is closed. */
-  async open(location: string, prepare?: (destination: Destination) => Promise<void>): Promise<Destination> {
+  async open(
+    location: string,
+    access: 'existing' | 'write',
+    prepare?: (destination: Destination) => Promise<void>,
+  ): Promise<Destination> {
     this.mustBeOpen();
-    const opening = destinationsOf(this.#host).acquire(location, 'write');
+    const opening = destinationsOf(this.#host).acquire(location, access);
     try {
       const destination = await this.#term.race(opening);
       if (prepare !== undefined) await this.#term.race(prepare(destination));

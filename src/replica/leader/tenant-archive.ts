@@ -13,7 +13,7 @@ import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import type { Destination } from '../../archive/destination-pool.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import { RecentHead } from '../../archive/chain/recent-head.ts';
-import { archiverStopMs, checkKeptMs } from '../../archive/limits.ts';
+import { archiverRetryMsMax, archiverStopMs, checkKeptMs } from '../../archive/limits.ts';
 import { probeWrite } from '../../archive/store/probe.ts';
 import { RunBudget } from '../../archive/archiver/run-budget.ts';
 import { publicLocation } from '../../archive/store/location.ts';
@@ -77,6 +77,7 @@ export class TenantArchive implements ArchiveFence {
   #isAwaited = false;
   #fence: {
     readonly location: string;
+    readonly access: 'existing' | 'write';
     readonly destination: Destination;
     readonly fence: EpochFence;
   } | null = null;
@@ -86,6 +87,7 @@ export class TenantArchive implements ArchiveFence {
   #backupTime: WallMicros | undefined;
   #retry: Timer | null = null;
   #fencedRetry: Timer | null = null;
+  #claimLookAt = 0;
   readonly #media: ArchiveMedia;
   /** Serializes starts and stops. */
   readonly #turns = new SerialQueue();
@@ -241,15 +243,16 @@ export class TenantArchive implements ArchiveFence {
   async prepareSwitchover(): Promise<void> {
     if (this.#location() === null) return;
     try {
-      await this.head();
+      await (await this.#openFence('write')).head();
     } catch (error) {
       if (!isSurvivable(error)) throw error;
     }
   }
 
-  async head(mayBeKnown = false, isOptional = false): Promise<ChainHead> {
-    if (isOptional) return this.optional.ask(await this.configured(), () => this.head(mayBeKnown));
-    return chainHeadOf(await (await this.#openFence()).head(mayBeKnown ? checkKeptMs : 0));
+  async head(precedesClaim = false, isOptional = false): Promise<ChainHead> {
+    if (isOptional) return this.optional.ask(await this.configured(), () => this.head(precedesClaim));
+    const fence = await this.#openFence(precedesClaim ? 'write' : 'existing');
+    return chainHeadOf(await fence.head(precedesClaim ? checkKeptMs : 0));
   }
 
   async claim(
@@ -263,7 +266,7 @@ export class TenantArchive implements ArchiveFence {
     // The tenant may open before an optional claim has ended, so these are read first.
     const cut = log.state().end;
     const history = { log, openings: openings() };
-    const fence = await this.#openFence();
+    const fence = await this.#openFence('write');
     await fence.claimMissed(history, { epoch: next, cut });
     const outcome = await fence.claimEpoch({
       epoch: next,
@@ -303,7 +306,7 @@ export class TenantArchive implements ArchiveFence {
     await this.#turns.settled;
     const { position, epoch, operationId } = record;
     if (!this.#isSealNew) {
-      const { epochs } = await (await this.#openFence()).head();
+      const { epochs } = await (await this.#openFence('existing')).head();
       if (epochs.some(({ sealed }) => sealed?.switchoverId === operationId)) return;
     }
     this.#isSealNew = false;
@@ -311,7 +314,7 @@ export class TenantArchive implements ArchiveFence {
   }
 
   async sealed(): Promise<SealRecord | null> {
-    const head = await (await this.#openFence()).sealedHead();
+    const head = await (await this.#openFence('write')).sealedHead();
     const { sealed } = head;
     if (sealed === null) return null;
     const sealer = head.epochs.find(record => record.sealed?.switchoverId === sealed.switchoverId);
@@ -341,15 +344,16 @@ export class TenantArchive implements ArchiveFence {
     return this.#options.sourceLocation() ?? dest;
   }
 
-  async #openFence(): Promise<EpochFence> {
+  async #openFence(access: 'existing' | 'write'): Promise<EpochFence> {
     this.#media.mustBeOpen();
     const location = this.#location();
     if (location === null)
       throw new ObError('OBS_ARCHIVE_NOT_CONFIGURED', { tenant: this.#options.tenant.name });
-    if (this.#fence?.location === location) return this.#fence.fence;
+    if (this.#fence?.location === location && [access, 'write'].includes(this.#fence.access))
+      return this.#fence.fence;
     const { host, tenant } = this.#options;
     const { clock, random } = host;
-    const destination = await this.#media.open(location);
+    const destination = await this.#media.open(location, access);
     if (this.#media.closed) destination.release();
     this.#media.mustBeOpen();
     this.#fence?.destination.release();
@@ -363,7 +367,7 @@ export class TenantArchive implements ArchiveFence {
       clock,
       random,
     });
-    this.#fence = { location, destination, fence };
+    this.#fence = { location, access, destination, fence };
     return fence;
   }
 
@@ -381,7 +385,7 @@ export class TenantArchive implements ArchiveFence {
     const { clock, random } = host;
     let destination: Destination;
     try {
-      destination = await this.#media.open(dest.location, async ({ store }) => {
+      destination = await this.#media.open(dest.location, 'write', async ({ store }) => {
         if (this.#options.hasBeenCold === true) await new QuietMarkers(store, tenant.incarnation).markAwake();
       });
     } catch (error) {
@@ -390,6 +394,7 @@ export class TenantArchive implements ArchiveFence {
       this.#problem = `${error.code}: ${error.message}`;
       host.logger.error({ tenant: tenant.name, code: error.code }, 'the archive destination cannot be used');
       this.#retryLater();
+      this.#lookForClaim().catch(host.onFatal);
       return;
     }
     if (this.#media.closed) {
@@ -467,16 +472,28 @@ export class TenantArchive implements ArchiveFence {
     });
   }
 
+  /** No archiver can run into another site's claim while the archive refuses this site's writes. */
+  async #lookForClaim(): Promise<void> {
+    const { clock, siteId } = this.#options.host;
+    if (clock.now() < this.#claimLookAt) return;
+    this.#claimLookAt = Number.POSITIVE_INFINITY;
+    // `problem` already reports that the archive cannot be used.
+    const head = await unlessFailed(this.#openFence('existing').then(fence => fence.head()));
+    this.#claimLookAt = clock.now() + archiverRetryMsMax;
+    const epoch = this.#opening?.epoch ?? Number.POSITIVE_INFINITY;
+    if (head !== undefined && head.epoch >= epoch && head.owner?.siteId !== siteId) this.#reportOwner(head);
+  }
+
+  #reportOwner(head: ArchiveHead): void {
+    if (head.owner === null || this.#media.closed) return;
+    const { epoch, siteId: site, operationId } = head.owner;
+    this.#options.onFenced({ epoch, site, operationId }, openingsOf(head));
+  }
+
   async #tellFenced(): Promise<void> {
-    const { host, tenant, onFenced } = this.#options;
+    const { host, tenant } = this.#options;
     try {
-      const head = await (await this.#openFence()).head();
-      const { owner } = head;
-      if (owner !== null && !this.#media.closed)
-        onFenced(
-          { epoch: owner.epoch, site: owner.siteId, operationId: owner.operationId },
-          openingsOf(head),
-        );
+      this.#reportOwner(await (await this.#openFence('existing')).head());
     } catch (error) {
       if (this.#media.closed) return;
       if (!isObError(error)) host.onFatal(error);
