@@ -38,13 +38,26 @@ export interface ScriptOutcome {
   }[];
 }
 
+interface AppliedMigrations {
+  readonly migrations: readonly string[];
+  /** Of each migration's text, or null for a mark that stands for any. Leaders before 0.6.0 leave this out. */
+  readonly digests?: readonly (string | null)[];
+  readonly dialect: 'mysql' | 'sqlite';
+}
+
+export interface RecordChange {
+  readonly migration: string;
+  readonly action: 'replace' | 'remove';
+  /** The text that `replace` records. An empty one stands for any. */
+  readonly sql: string;
+}
+
 export interface SqlOperations {
   runScript(name: string, request: Pick<ScriptRequest, 'sql' | 'migration'>): Promise<ScriptOutcome>;
   /** A method of its own, because a leader of release 0.4.0 would ignore the options and commit a trial. */
   runScriptWithOptions(name: string, request: ScriptRequest): Promise<ScriptOutcome>;
-  migrations(
-    name: string,
-  ): Promise<{ readonly migrations: readonly string[]; readonly dialect: 'mysql' | 'sqlite' }>;
+  migrations(name: string): Promise<AppliedMigrations>;
+  amendMigration(name: string, change: RecordChange): Promise<{ readonly wasRecorded: boolean }>;
   /** 0 bytes stand for no limit. */
   sizeLimit(name: string): Promise<{ readonly bytes: number; readonly isDefault: boolean }>;
   /** Null returns to the server's limit. */
@@ -60,7 +73,8 @@ const name = z.string().min(1).max(64);
 const script = z
   .string()
   .refine(sql => new TextEncoder().encode(JSON.stringify(sql)).length <= 524_288, 'must be at most 512 KiB');
-const migration = z.string().min(1).max(255).nullable().default(null);
+const migrationName = z.string().min(1).max(255);
+const migration = migrationName.nullable().default(null);
 
 export const dataOperations = {
   'tenant-sql': operation({
@@ -98,6 +112,19 @@ export const dataOperations = {
     method: 'migrations',
     parameters: input => [input.name],
     route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+  }),
+  'tenant-migration-amend': operation({
+    summary: "Replace the text in a tenant's record of a migration, or remove that record. Nothing runs.",
+    input: z.strictObject({
+      name,
+      migration: migrationName,
+      action: z.enum(['replace', 'remove']),
+      sql: script.default(''),
+    }),
+    changes: true,
+    method: 'amendMigration',
+    parameters: ({ name, ...change }) => [name, change],
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
   }),
   'tenant-limit': operation({
     summary: 'Show the size limit of a tenant.',

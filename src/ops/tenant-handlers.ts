@@ -153,6 +153,7 @@ export class TenantHandlers implements LocalOperations {
   readonly runScriptWithOptions: SqlOperations['runScriptWithOptions'] = (...all) =>
     this.#sql().runScriptWithOptions(...all);
   readonly migrations: SqlOperations['migrations'] = name => this.#sql().migrations(name);
+  readonly amendMigration: SqlOperations['amendMigration'] = (...all) => this.#sql().amendMigration(...all);
   readonly sizeLimit: SqlOperations['sizeLimit'] = name => this.#sql().sizeLimit(name);
   readonly setSizeLimit: SqlOperations['setSizeLimit'] = (...all) => this.#sql().setSizeLimit(...all);
 

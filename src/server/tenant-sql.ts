@@ -3,7 +3,7 @@ import type { SqlOperations } from '../api/data-operations.ts';
 import { ObError } from '../base/errors.ts';
 import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
 import { readTenantDialect } from '../sql/native/tenant-dialect.ts';
-import { readMigrations } from '../sql/scripts/migration-record.ts';
+import { amendMigration, readMigrations } from '../sql/scripts/migration-record.ts';
 import { runScript } from '../sql/scripts/run-script.ts';
 import type { SessionHost } from '../sql/session-host.ts';
 import { readSizeLimit, storeSizeLimit } from '../sql/size-limit.ts';
@@ -26,8 +26,17 @@ export function sqlOperations(
     runScriptWithOptions: run,
     async migrations(name) {
       const { engine } = await admitted(name);
-      return { migrations: await readMigrations(engine), dialect: (await readTenantDialect(engine)).dialect };
+      const records = await readMigrations(engine);
+      const { dialect } = await readTenantDialect(engine);
+      return {
+        migrations: records.map(([each]) => each),
+        digests: records.map(([, digest]) => digest),
+        dialect,
+      };
     },
+    amendMigration: async (name, change) => ({
+      wasRecorded: await amendMigration((await admitted(name)).engine, change),
+    }),
     async sizeLimit(name) {
       const own = await readSizeLimit((await admitted(name)).engine);
       return { bytes: own ?? sizeBytesMax, isDefault: own === null };

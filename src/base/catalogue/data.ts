@@ -14,11 +14,15 @@ export const dataErrors = {
   },
   OBS_MIGRATION_DOWN_SECTION: {
     message: 'the migration has a down section, whose statements would undo it',
-    hint: 'Nothing was changed. Give only the statements of the up section.',
+    hint: 'Nothing was changed. Give only the statements of the up section. If the comment "{marker}" starts no down section, reword it.',
+  },
+  OBS_MIGRATION_ROLLBACK: {
+    message: 'the migration has a ROLLBACK, so it would be recorded without its changes',
+    hint: 'Nothing was changed. Remove the ROLLBACK, or write COMMIT. To try a migration, use --plan.',
   },
   OBS_MIGRATION_CHANGED: {
     message: "tenant '{tenant}' has already applied a migration '{migration}' with another text",
-    hint: 'Nothing was changed. Use the original text, and give further changes a new name.',
+    hint: 'Nothing was changed. Use the original text, and give further changes a new name. If this text should take its place, run the command once with --replace-record, and then again without.',
   },
   OBS_MIGRATION_FOREIGN_KEY: {
     message: 'the migration violates a foreign key, or needs one to cascade: {why}',

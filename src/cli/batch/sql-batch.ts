@@ -1,32 +1,28 @@
 /** `obstandby sql --all` and `--migration`: runs a script through the API, with a result for each tenant. */
 import { text as wholeText } from 'node:stream/consumers';
 import type { ScriptOutcome, ScriptRequest } from '../../api/data-operations.ts';
-import { runBatch, selectTenants, whyNotFollowing } from '../../api/tenant-batch.ts';
-import type { TenantInfo } from '../../api/tenant-types.ts';
-import { isObError, ObError, reviveError } from '../../base/errors.ts';
-import type { ApiClient } from '../../client/api-client.ts';
-import { dialectDifference } from '../../sql/scripts/dialect-difference.ts';
-import { hasLoneCarriageReturn } from '../../sql/scripts/script-reader.ts';
-import { awakeTenant } from '../awake-tenant.ts';
+import { isObError, type ObError } from '../../base/errors.ts';
 import { forEachTenant, type ManyTenants, type Selection } from './batch.ts';
 import type { CommandContext } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
 import { scriptInput } from '../script-input.ts';
+import { isRestoredCopy, sendScript, surveyTenants } from './script-survey.ts';
 
 export interface ScriptOptions {
   readonly execute?: string;
   readonly migration?: string;
   readonly plan?: boolean;
   readonly markApplied?: boolean;
+  readonly replaceRecord?: boolean;
+  readonly removeRecord?: boolean;
   readonly dialect?: 'mysql' | 'sqlite';
 }
 
 export const asMany = (selection: Selection): ManyTenants =>
   selection.kind === 'many' ? selection : { kind: 'many', pattern: selection.name, parallel: 1 };
 
-const isRestoredCopy = (tenant: TenantInfo): boolean =>
-  tenant.role !== 'PRIMARY' && whyNotFollowing(tenant) !== null;
+const skippedCopy = { state: 'skipped', detail: 'a restored copy, which is read-only' } as const;
 
 export async function runOnTenants(
   { api, output }: CommandContext,
@@ -35,20 +31,19 @@ export async function runOnTenants(
 ): Promise<number> {
   const request = await requestOf(options);
   const { migration, action } = request;
-  const refusals = selection.kind === 'many' ? await checkDialects(api, selection, request) : undefined;
+  const survey = selection.kind === 'many' ? await surveyTenants(api, selection, request) : undefined;
   const resultsOf = new Map<string, ScriptOutcome['results']>();
   const withRows: Output = {
     ...output,
     result: (value, text) => output.result(value, [...tablesOf(resultsOf), text].join('\n\n')),
   };
   return forEachTenant({ api, output: withRows }, asMany(selection), async tenant => {
-    const refusal = refusals?.get(tenant.name);
-    if (refusal !== undefined) throw refusal;
+    const known = survey?.(tenant.name);
+    if (isObError(known)) throw known;
     const maySkip = selection.kind === 'many' && isRestoredCopy(tenant);
-    const skipped = { state: 'skipped', detail: 'a restored copy, which is read-only' } as const;
-    if (maySkip && migration !== null) return skipped;
+    if (maySkip && migration !== null) return skippedCopy;
     try {
-      const { wasApplied, changes, results } = await send(api, tenant.name, request);
+      const { wasApplied, changes, results } = known ?? (await sendScript(api, tenant.name, request));
       if (wasApplied) return { state: 'skipped', detail: `${migration} was already applied` };
       if (action === 'mark') return { state: 'done', detail: `${migration} is marked as applied` };
       if (!output.json) resultsOf.set(tenant.name, results);
@@ -56,9 +51,34 @@ export async function runOnTenants(
         ? { state: 'planned', detail: `${changes} changed, and rolled back`, changes, results }
         : { state: 'done', detail: `${changes} changed`, changes, results };
     } catch (error) {
-      if (maySkip && isObError(error) && readOnlyErrors.has(error.code)) return skipped;
+      if (maySkip && isObError(error) && readOnlyErrors.has(error.code)) return skippedCopy;
       throw error;
     }
+  });
+}
+
+/** `--replace-record` and `--remove-record`. A tenant that lacks the migration keeps lacking it. */
+export async function amendRecords(
+  context: CommandContext,
+  selection: Selection,
+  migration: string,
+  { execute, removeRecord }: ScriptOptions,
+): Promise<number> {
+  const action = removeRecord === true ? 'remove' : 'replace';
+  const sql = action === 'remove' ? '' : await textOf(execute);
+  if (action === 'replace' && execute === undefined && sql.trim() === '') throw noStatements();
+  return forEachTenant(context, asMany(selection), async tenant => {
+    const { name } = tenant;
+    if (selection.kind === 'many' && isRestoredCopy(tenant)) return skippedCopy;
+    const { wasRecorded } = await context.api.call('tenant-migration-amend', {
+      name,
+      migration,
+      action,
+      sql,
+    });
+    return wasRecorded
+      ? { state: 'done', detail: `the record of ${migration} is ${action}d` }
+      : { state: 'skipped', detail: `${migration} is not recorded` };
   });
 }
 
@@ -67,6 +87,11 @@ const readOnlyErrors: ReadonlySet<ObError['code']> = new Set([
   'OBS_TENANT_READ_TRANSACTION',
 ]);
 
+const noStatements = (): ObError => usageError('give the statements with --execute or on standard input');
+
+const textOf = async (execute: string | undefined): Promise<string> =>
+  execute !== undefined || !process.stdin.isTTY ? wholeText(scriptInput(execute)) : '';
+
 async function requestOf({
   execute,
   migration,
@@ -74,66 +99,10 @@ async function requestOf({
   markApplied,
   dialect,
 }: ScriptOptions): Promise<ScriptRequest> {
-  const hasInput = execute !== undefined || !process.stdin.isTTY;
-  const sql = hasInput ? await wholeText(scriptInput(execute)) : '';
+  const sql = await textOf(execute);
   const action = markApplied === true ? 'mark' : plan === true ? 'try' : 'run';
-  if (sql.trim() === '' && action !== 'mark')
-    throw usageError('give the statements with --execute or on standard input');
+  if (sql.trim() === '' && action !== 'mark') throw noStatements();
   return { sql, migration: migration ?? null, action, dialect };
-}
-
-/** Release 0.4.0 has only `tenant-sql`, in which a carriage return never ends a comment. */
-function send(api: ApiClient, name: string, request: ScriptRequest): Promise<ScriptOutcome> {
-  const { sql, migration, action, dialect } = request;
-  return action === 'run' && dialect === undefined && !hasLoneCarriageReturn(sql)
-    ? api.call('tenant-sql', { name, sql, migration })
-    : api.call('tenant-script', { name, ...request });
-}
-
-/** Returns an error for each tenant that must not run the script, because its dialect is in doubt. */
-async function checkDialects(
-  api: ApiClient,
-  { pattern, parallel }: ManyTenants,
-  { sql, migration, action, dialect }: ScriptRequest,
-): Promise<ReadonlyMap<string, ObError>> {
-  const refusals = new Map<string, ObError>();
-  const what = dialect === undefined && action !== 'mark' ? dialectDifference(sql) : undefined;
-  if (what === undefined) return refusals;
-  const tenantOfDialect = new Map<string, string>();
-  const outcomes = await runBatch(
-    selectTenants(await api.call('tenant-list', {}), pattern),
-    async tenant => {
-      if (isRestoredCopy(await awakeTenant(api, tenant.name, tenant)))
-        return { state: 'skipped', detail: '' };
-      const found = await migrationsOf(api, tenant.name);
-      tenantOfDialect.set(found.dialect, tenant.name);
-      return { state: found.migrations.some(name => name === migration) ? 'skipped' : 'planned', detail: '' };
-    },
-    { parallel, now: () => performance.now() },
-  );
-  for (const { tenant, state, error } of outcomes) {
-    if (error !== undefined) refusals.set(tenant, reviveError(error));
-    else if (state === 'planned' && tenantOfDialect.size > 1)
-      refusals.set(
-        tenant,
-        new ObError('OBS_SCRIPT_DIALECTS', { what, ...Object.fromEntries(tenantOfDialect) }),
-      );
-  }
-  return refusals;
-}
-
-/** A server of release 0.4.0 refuses the operation, whether it gets it directly or forwarded. */
-async function migrationsOf(
-  api: ApiClient,
-  name: string,
-): Promise<{ readonly dialect: string; readonly migrations: readonly string[] }> {
-  try {
-    return await api.call('tenant-migrations', { name });
-  } catch (error) {
-    if (!isObError(error, 'OBS_API_NO_SUCH_VERB') && !isObError(error, 'OBS_NODE_BAD_REQUEST')) throw error;
-    const { results } = await api.call('tenant-sql', { name, sql: 'SELECT @@ob_sql_dialect' });
-    return { dialect: String(results[0]?.rows[0]?.[0]), migrations: [] };
-  }
 }
 
 /** One table for each query, with the rows of all tenants whose result has the same columns. */

@@ -7,7 +7,7 @@ import { type SelectionOptions, selectionOf, withSelection } from '../batch/batc
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, passwordFrom, withTarget } from '../command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
-import { runOnTenants, type ScriptOptions } from '../batch/sql-batch.ts';
+import { amendRecords, runOnTenants, type ScriptOptions } from '../batch/sql-batch.ts';
 import { connectTarget, trustAuthorities } from '../options/target.ts';
 import { scriptInput } from '../script-input.ts';
 import { SqlShell, throwSqlError } from '../sql-shell.ts';
@@ -51,6 +51,11 @@ export function addSql(program: CliCommand): void {
     )
     .option('--plan', 'with --migration: run and check it, then roll it back')
     .option('--mark-applied', 'with --migration: record it as applied without running it')
+    .option(
+      '--replace-record',
+      'with --migration: where it is recorded, record this text instead; nothing runs',
+    )
+    .option('--remove-record', 'with --migration: forget that it was applied; its changes stay')
     .addOption(
       new Option('--dialect <name>', "SQL dialect of the statements (default: each tenant's)").choices([
         'mysql',
@@ -69,15 +74,21 @@ export function addSql(program: CliCommand): void {
     )
     .run(async (output, given: string | undefined, options: SqlOptions) => {
       const selection = selectionOf(given, options);
-      const actions = [options.plan, options.markApplied].filter(Boolean).length;
-      if (actions > (options.migration === undefined ? 0 : 1))
-        throw usageError('--plan and --mark-applied require --migration, and exclude each other');
-      if (selection.kind === 'many' || options.migration !== undefined) {
+      const { migration, plan, markApplied, replaceRecord, removeRecord } = options;
+      const actions = [plan, markApplied, replaceRecord, removeRecord].filter(Boolean).length;
+      if (actions > (migration === undefined ? 0 : 1))
+        throw usageError(
+          '--plan, --mark-applied, --replace-record and --remove-record require --migration, and exclude each other',
+        );
+      if (selection.kind === 'many' || migration !== undefined) {
         if (options.user !== 'root' || options.address !== undefined)
           throw usageError(
             '--all, a pattern and --migration run as root through the API, without --user or --address',
           );
-        return runOnTenants({ api: connectTarget(options), output }, selection, options);
+        const context = { api: connectTarget(options), output };
+        return migration !== undefined && (replaceRecord === true || removeRecord === true)
+          ? amendRecords(context, selection, migration, options)
+          : runOnTenants(context, selection, options);
       }
       const { name } = selection;
       const { createConnection } = await import('mysql2/promise');

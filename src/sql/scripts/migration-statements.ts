@@ -6,15 +6,10 @@ import type { EnclosingTransaction } from './enclosing-transaction.ts';
 
 /** `DROP TABLE IF EXISTS main.name` is the longest start of a statement that matters here. */
 const headTokensMax = 7;
-/** The files of goose, dbmate and sql-migrate also have the statements that undo them, after this comment. */
-const downMarker = /^--[ \t]*(\+goose down|migrate:down|\+migrate down)\b/im;
-/** The npm package `sqlite` uses plain headings. One alone may be an ordinary comment. */
-const [upHeading, downHeading] = [/^--[ \t]*up[ \t]*$/im, /^--[ \t]*down[ \t]*$/im];
 
 export class MigrationStatements {
   readonly #transaction: EnclosingTransaction;
   readonly #temporaryTables = new Set<string>();
-  #hasUpHeading = false;
 
   constructor(transaction: EnclosingTransaction) {
     this.#transaction = transaction;
@@ -22,12 +17,8 @@ export class MigrationStatements {
 
   async run(session: Session, text: string): Promise<StatementAnswer> {
     const run = (sql: string): Promise<StatementAnswer> => session.run({ text: sql, textIsBytes: false }, []);
-    const tokens = [...sqliteTokens(text)].slice(0, headTokensMax);
-    const comments = text.slice(0, tokens[0]?.start);
-    this.#hasUpHeading ||= upHeading.test(comments);
-    if (downMarker.test(comments) || (this.#hasUpHeading && downHeading.test(comments)))
-      throw new ObError('OBS_MIGRATION_DOWN_SECTION');
     if (session.settings.dialect !== 'sqlite') return run(text);
+    const tokens = [...sqliteTokens(text)].slice(0, headTokensMax);
     const names = tokens.map(token => tokenName(text, token));
     const head = tokens.map(token => token.text).join(' ');
     // Rails rebuilds through a temporary table. Nobody else sees an ordinary one inside this transaction.

@@ -20,7 +20,8 @@ import { rootUser } from '../users.ts';
 import { EnclosingTransaction } from './enclosing-transaction.ts';
 import { hasApplied, recordMigration } from './migration-record.ts';
 import { MigrationStatements } from './migration-statements.ts';
-import { ScriptReader } from './script-reader.ts';
+import { MigrationText } from './migration-text.ts';
+import { mayChangeMode, ScriptReader, type TextCheck } from './script-reader.ts';
 
 const alreadyApplied: ScriptOutcome = { wasApplied: true, changes: 0, results: [] };
 
@@ -76,9 +77,10 @@ async function runStatements(
     await session.connectTo(tenant.name);
     if (dialect !== undefined)
       await session.parts.assign({ scope: 'session', name: dialectVariable, value: dialect });
+    if (migration !== undefined) await checkAhead(sql, session);
     const results: ScriptOutcome['results'][number][] = [];
     let [changes, bytes] = [0, 0];
-    for await (const text of statementsOf(sql, session)) {
+    for await (const text of statementsOf(sql, session, migration && new MigrationText())) {
       const answer = await (migration?.run(session, text) ?? session.run({ text, textIsBytes: false }, []));
       if (answer.kind === 'ok') {
         changes += answer.changes;
@@ -103,13 +105,25 @@ async function runStatements(
   }
 }
 
+/**
+ * Reads a migration before any of it runs. How the text after a change of the mode is read shows only when
+ * that change has run, so the run checks the text again. Its transaction is then rolled back.
+ */
+async function checkAhead(sql: string, session: Session): Promise<void> {
+  for await (const text of statementsOf(sql, session, new MigrationText())) if (mayChangeMode(text)) return;
+}
+
 /** It pauses for other work, because reading and statements such as SET use only the main thread. */
-async function* statementsOf(sql: string, session: Session): AsyncGenerator<string> {
+async function* statementsOf(
+  sql: string,
+  session: Session,
+  check: TextCheck | undefined,
+): AsyncGenerator<string> {
   // A caller of the API may have escaped values by MySQL's rules, which shows only in the whole text.
   const what =
     session.settings.dialect === 'sqlite' ? misreadValue(sql, session.owner.clientName) : undefined;
   if (what !== undefined) throw new ObError('OBS_SQL_NOT_SUPPORTED', { what });
-  const reader = new ScriptReader(() => session.settings);
+  const reader = new ScriptReader(() => session.settings, check);
   let count = 0;
   for (let at = 0; at < sql.length; at += scriptPartLength) {
     if (at > 0) await setImmediate();

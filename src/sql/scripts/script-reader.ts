@@ -18,6 +18,11 @@ export interface ScriptMode {
   readonly ansiQuotes?: boolean;
 }
 
+/** Sees each text between semicolons before it is yielded, also one of mere comments. Throws to refuse it. */
+export interface TextCheck {
+  check(text: string, mode: ScriptMode): void;
+}
+
 interface Span {
   readonly start: number;
   readonly end: number;
@@ -30,13 +35,15 @@ export const hasLoneCarriageReturn = (text: string): boolean => /\r(?!\n)/.test(
 
 export class ScriptReader {
   readonly #currentMode: () => ScriptMode;
+  readonly #check: TextCheck | undefined;
   #pending = '';
   /** The line on which `#pending` starts. */
   #line = 1;
   #hasLineFeed = false;
 
-  constructor(currentMode: () => ScriptMode) {
+  constructor(currentMode: () => ScriptMode, check?: TextCheck) {
     this.#currentMode = currentMode;
+    this.#check = check;
   }
 
   /** The text after the last complete statement. */
@@ -95,6 +102,7 @@ export class ScriptReader {
       const { at, ...details } = problem;
       throw new ObError('OBS_SCRIPT_TEXT', { line: this.#line + lineFeeds(text.slice(0, at)), ...details });
     }
+    this.#check?.check(text, mode);
     this.#pending = this.#pending.slice(length + 1);
     this.#line += lineFeeds(text);
     if (!/^\s*\w/.test(text) && tokensOf(text, mode).next().done === true) return [];
@@ -121,7 +129,7 @@ function statementEnds(text: string, mode: ScriptMode): readonly number[] {
 }
 
 /** Everything but spaces and comments. Text that the lexer cannot read counts as one token. */
-function* tokensOf(text: string, mode: ScriptMode): Generator<Span> {
+export function* tokensOf(text: string, mode: ScriptMode): Generator<Span> {
   if (mode.dialect === 'sqlite') yield* sqliteTokens(text);
   else if (mode.dialect === 'duckdb')
     for (const { 0: token, index } of duckdbTokens(text)) yield { start: index, end: index + token.length };

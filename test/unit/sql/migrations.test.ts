@@ -3,7 +3,7 @@ import { generateSQLiteDrizzleJson, generateSQLiteMigration } from 'drizzle-kit/
 import { integer, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { ScriptRequest } from '../../../src/api/data-operations.ts';
-import { readMigrations } from '../../../src/sql/scripts/migration-record.ts';
+import { amendMigration, readMigrations } from '../../../src/sql/scripts/migration-record.ts';
 import { runScript } from '../../../src/sql/scripts/run-script.ts';
 import { outcomeOf } from '../../support/tenant-site.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -154,6 +154,13 @@ test.each([
     cascade,
   ],
   ['keeps a temporary table', 'CREATE TEMP TABLE extra AS SELECT 1', "temporary table 'extra'"],
+  ['rolls back', 'BEGIN; CREATE TABLE extra (a); ROLLBACK TRANSACTION', 'ROLLBACK'],
+  ['fails before its down section', 'SELECT * FROM missing; -- migrate:down\nDROP TABLE task', 'undo'],
+  [
+    'changes its dialect before its down section',
+    "DELETE FROM task; SET ob_sql_dialect = 'mysql'; # it's\n# migrate:down\nDROP TABLE task",
+    'undo',
+  ],
   ['also undoes itself', '-- +goose Up\nCREATE TABLE extra (a);\n-- +goose Down\nDROP TABLE extra;', 'undo'],
 ])('a migration that %s is refused, also on trial', async (_, sql, message) => {
   const before = await everything();
@@ -179,7 +186,7 @@ test.each([
 });
 
 test('an old orphan may get another table name, column name and type', async () => {
-  await migrate(`${both} DROP TABLE task;\n-- Down
+  await migrate(`${both} DROP TABLE task;\n-- Down to one table
     CREATE TABLE extra (name PRIMARY KEY, squad TEXT REFERENCES team) WITHOUT ROWID;
     INSERT INTO extra SELECT name, team FROM member; DROP TABLE member`);
   expect(await rows('SELECT squad FROM extra')).toEqual([['1'], ['2'], ['9']]);
@@ -214,5 +221,18 @@ test.each([
   expect(await migrate('DELETE FROM task')).toMatchObject({ wasApplied: true });
   expect(await outcomeOf(migrate('DELETE FROM team'))).toBe(withOtherText);
   expect(await data()).toEqual(before);
-  expect(await readMigrations(server.site.engine)).toContain(migration);
+  expect(new Map(await readMigrations(server.site.engine)).has(migration)).toBe(true);
+});
+
+test('a record can be replaced and removed, but only where there is one', async () => {
+  const amend = (action: 'replace' | 'remove', sql = '') =>
+    amendMigration(server.site.engine, { migration, action, sql });
+  const [first, second] = ['INSERT INTO task VALUES (1)', 'INSERT INTO task VALUES (2)'];
+  expect(await amend('replace', second)).toBe(false);
+  await migrate(first);
+  expect(await amend('replace', second)).toBe(true);
+  expect(await outcomeOf(migrate(first))).toBe('OBS_MIGRATION_CHANGED');
+  expect(await migrate(second)).toMatchObject({ wasApplied: true });
+  expect([await amend('remove'), await amend('remove')]).toEqual([true, false]);
+  expect(await migrate(second)).toMatchObject({ wasApplied: false, changes: 1 });
 });

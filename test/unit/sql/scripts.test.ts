@@ -30,7 +30,7 @@ const migration = `UPDATE account SET balance = balance + 1;
   ALTER TABLE account MODIFY balance DECIMAL(10, 3), ADD COLUMN note INT;
   CREATE TRIGGER noted AFTER INSERT ON note FOR EACH ROW BEGIN INSERT INTO entry VALUES (1); END;
   BEGIN; INSERT INTO note (body) VALUES ('it\\'s; here'); COMMIT;
-  BEGIN; DELETE FROM entry; ROLLBACK;
+  BEGIN; SAVEPOINT s; DELETE FROM entry; ROLLBACK TO s; COMMIT;
   CREATE USER reader IDENTIFIED BY 'secret';
   UPDATE account SET note = LAST_INSERT_ID()`;
 const migrated = [['account'], ['entry'], ['note'], [1, '11.000', 1], [2, '21.000', 1], [1], [2], [1]];
