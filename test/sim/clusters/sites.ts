@@ -21,6 +21,23 @@ crypto.pbkdf2 = (password, salt, iterations, bytes, digest, done) =>
   queueMicrotask(() => done(null, crypto.pbkdf2Sync(password, salt, iterations, bytes, digest)));
 syncBuiltinESMExports();
 
+let sharedWorkers: WorkerPool | null = null;
+
+/** Later worlds use one SQLite thread, whose start costs as much as a short run. Returns how to end it. */
+export function shareWorkers(): () => Promise<void> {
+  const workers = new WorkerPool({
+    workers: 1,
+    onFatal: error => {
+      throw error;
+    },
+  });
+  sharedWorkers = workers;
+  return () => {
+    sharedWorkers = null;
+    return workers.close();
+  };
+}
+
 export abstract class SimSites {
   readonly scheduler = new Scheduler();
   readonly sites: readonly [Site, Site];
@@ -30,7 +47,8 @@ export abstract class SimSites {
   );
   protected readonly network = new Network(this.scheduler);
   protected readonly story: string[] = [];
-  readonly #workers = new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
+  readonly #workers =
+    sharedWorkers ?? new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
   readonly #trace: ((line: string) => void) | undefined;
   readonly #surroundings: Surroundings;
   readonly #added: Site[] = [];
@@ -87,7 +105,7 @@ export abstract class SimSites {
       Object.assign(console, { log, error });
       for (const server of this.servers) server.kill();
       await this.scheduler.settle();
-      await this.#workers.close();
+      if (this.#workers !== sharedWorkers) await this.#workers.close();
       rmSync(this.directory, { recursive: true, force: true });
     }
   }

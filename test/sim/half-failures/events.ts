@@ -1,0 +1,121 @@
+/** What happens during a half-failure. A command may be refused, but exit code 0 must mean that it was done. */
+import Database from 'better-sqlite3';
+import type { LossCertificate } from '../../../src/role/row.ts';
+import { must } from '../../../src/base/assert.ts';
+import { ObError } from '../../../src/base/errors.ts';
+import { Violation } from '../clusters/history.ts';
+import type { Site } from '../clusters/server.ts';
+import type { Event, HalfWorld } from './world.ts';
+
+/** A restarted site has this long until its `status` must be right. It exceeds the timeout of a request. */
+const startMs = 20_000;
+/** By then an archiver has tried to store the log that it held back. Other events come before that. */
+const heldBackMs = 65_000;
+/** A purge deletes its objects after ten minutes. */
+const purgedMs = 660_000;
+
+async function restart(world: HalfWorld, down: readonly Site[], up: readonly Site[] = down): Promise<void> {
+  for (const site of down) await world.kill(site);
+  // After a shorter outage, a primary may skip its restart check.
+  await world.scheduler.sleep(11_000);
+  for (const site of up) await world.start(site);
+  await world.scheduler.sleep(startMs);
+}
+
+async function rewind(world: HalfWorld): Promise<void> {
+  const { a, earlier } = world;
+  world.hasClients = false;
+  for (const name of world.names) {
+    const { exitCode } = await world.type(a, `tenant rewind ${name} --until-scn ${earlier}`);
+    const ledger = world.ledgerOf(name);
+    const ids = await world.select(a, name);
+    if (ids instanceof ObError) continue;
+    const later = ledger.rows.filter(({ time }) => time > earlier);
+    const isRewound = !later.some(({ id }) => ids.includes(id));
+    if (exitCode === 0 && !isRewound)
+      throw new Violation(`differs: the rewind of ${name} has left later rows`);
+    // After exit code 4 or 5, the outcome may be either.
+    if (isRewound && (exitCode === 0 || exitCode > 3))
+      ledger.rows = ledger.rows.filter(row => !later.includes(row));
+    ledger.mustBeIn(ids, `after exit code ${exitCode}, the rewind`);
+  }
+  world.hasClients = true;
+}
+
+async function switchOver(world: HalfWorld): Promise<void> {
+  if ((await world.type(world.b, 'switchover --all')).exitCode === 0) world.primary = world.b;
+}
+
+/** The old primary returns where it cannot reach the other site, so only the archive can tell it. */
+async function failOver(world: HalfWorld): Promise<void> {
+  const { a, b, network, scheduler } = world;
+  await world.kill(a);
+  await scheduler.sleep(3_000);
+  const { exitCode, tenants = [] } = await world.type(b, 'failover --all');
+  for (const { tenant, certificate } of tenants as readonly {
+    tenant: string;
+    certificate?: LossCertificate;
+  }[])
+    if (certificate) world.ledgerOf(tenant).certified(certificate);
+  if (exitCode === 0) {
+    world.primary = b;
+    await world.checkService(false);
+  }
+  network.partition(a.hosts, b.hosts);
+  await restart(world, [], [a]);
+}
+
+async function purge(world: HalfWorld): Promise<void> {
+  const { a, scheduler } = world;
+  await world.type(a, 'backup --all');
+  await scheduler.sleep(2_000);
+  await world.type(a, 'archive purge --all --keep 1s');
+  scheduler.clocks.skewMicros += purgedMs * 1_000;
+  await scheduler.sleep(2_000);
+}
+
+/** The primary's site exports the last commits from the archive, and the other site restores a copy. */
+async function restore(world: HalfWorld): Promise<void> {
+  const { a, b, archive } = world;
+  for (const ledger of world.ledgers.values()) {
+    const [path, { time }] = [world.folder.newPath(), must(ledger.last, 'a commit')];
+    const { exitCode } = await world.type(a, `tenant export ${ledger.name} --to ${path} --until-scn ${time}`);
+    if (exitCode !== 0) continue;
+    const file = new Database(path, { readonly: true });
+    const ids = file.prepare('SELECT id FROM list').pluck().all() as number[];
+    file.close();
+    ledger.mustBeIn(ids, 'an export', time);
+  }
+  const ledger = world.ledgerOf('idle');
+  const { time } = must(ledger.last, 'a commit');
+  const { exitCode } = await world.type(
+    b,
+    `restore copy --from ${archive.location}?tenant=idle --until-scn ${time}`,
+  );
+  if (exitCode === 0) {
+    const ids = await world.select(b, 'copy');
+    if (ids instanceof ObError)
+      throw new Violation(`differs: a restored copy cannot be read: ${ids.message}`);
+    ledger.mustBeIn(ids, 'a restored copy', time);
+  }
+  if ((await world.list(b)).some(({ name }) => name === 'copy'))
+    await world.type(b, 'tenant drop copy --force --yes');
+}
+
+export const events: readonly Event[] = [
+  { name: 'restart', happen: world => restart(world, world.sites) },
+  { name: 'restart alone', mayClose: true, happen: world => restart(world, world.sites, [world.a]) },
+  // The judge's clients wake the cold tenant.
+  { name: 'wake', happen: ({ scheduler }) => scheduler.sleep(heldBackMs) },
+  { name: 'sign-up', happen: async world => void (await world.signUp('new')) },
+  { name: 'rewind', happen: rewind },
+  { name: 'switchover', mayClose: true, happen: switchOver },
+  {
+    name: 'late switchover',
+    mayClose: true,
+    happen: world => world.scheduler.sleep(heldBackMs).then(() => switchOver(world)),
+  },
+  { name: 'failover', mayClose: true, happen: failOver },
+  { name: 'purge', happen: purge },
+  { name: 'restore', happen: restore },
+];

@@ -1,0 +1,104 @@
+/** One pair: a state begins, an event happens during it, and the state ends. `judge.ts` has the checks. */
+import { Violation } from '../clusters/history.ts';
+import { Judge } from './judge.ts';
+
+export type Store = 'directory' | 'bucket';
+
+/** A half-failure. The world has one server at each site, and `a` is the primary until the event. */
+export interface State {
+  readonly name: string;
+  /** The only kind of archive that can have the state. Otherwise the pairs take turns with both. */
+  readonly store?: Store;
+  /** Whether the state alone may close a tenant, if `status` says so. That of an archive never may. */
+  readonly mayClose?: boolean;
+  /** Runs when the tenants exist at both sites. Each of them commits again before `begin`. */
+  readonly prepare?: (world: HalfWorld) => Promise<void>;
+  /** Both sites must run again when this returns. */
+  readonly begin: (world: HalfWorld) => Promise<void> | void;
+  /** Removes the cause. The operator of the judge then runs the commands that `status` prints. */
+  readonly heal: (world: HalfWorld) => Promise<void> | void;
+}
+
+export interface Event {
+  readonly name: string;
+  /** Whether a tenant may be closed afterwards, if `status` says so: the event is a second fault. */
+  readonly mayClose?: boolean;
+  /** It may leave a site down or the network cut. Both end with the state. */
+  readonly happen: (world: HalfWorld) => Promise<void>;
+}
+
+export interface Pair {
+  readonly state: State;
+  readonly event: Event;
+  readonly store: Store;
+}
+
+export class HalfWorld extends Judge {
+  /** A time before the state, in microseconds. Every tenant has committed since. */
+  earlier = 0;
+  readonly #pair: Pair;
+
+  constructor(pair: Pair, trace?: (line: string) => void) {
+    super(1, trace);
+    this.#pair = pair;
+  }
+
+  protected override async play(): Promise<Record<string, number>> {
+    const { state, event } = this.#pair;
+    await this.#setUp();
+    this.tell(`the state begins: ${state.name}`);
+    await state.begin(this);
+    await this.scheduler.sleep(1_000);
+    this.tell(`the event: ${event.name}`);
+    await event.happen(this);
+    await this.checkService(state.mayClose !== true && event.mayClose !== true);
+    this.tell('the state ends');
+    await state.heal(this);
+    this.network.heal();
+    for (const site of this.sites.filter(({ isDown }) => isDown)) await this.start(site);
+    await this.checkRecovery();
+    this.tell('both sites have recovered');
+    await this.checkArchive();
+    return this.counts;
+  }
+
+  async #setUp(): Promise<void> {
+    const { a, archive, scheduler } = this;
+    if (this.#pair.store === 'bucket') await scheduler.io(archive.useBucket());
+    await this.install(a, archive.location);
+    await this.pair();
+    for (const name of ['busy', 'idle', 'cold'])
+      if (!(await this.signUp(name))) throw new Violation(`setup: ${name} cannot be created`);
+    await this.#commitToAll();
+    await this.#until('the tenants have standbys and backups', async () => {
+      const [primaries, standbys] = [await this.list(a), await this.list(this.b)];
+      return (
+        primaries.every(info => info.archive?.lastBackupTime) &&
+        standbys.filter(info => info.standby?.syncStatus === 'NORMAL').length === this.names.length
+      );
+    });
+    await this.#pair.state.prepare?.(this);
+    this.earlier = this.now;
+    await scheduler.sleep(10);
+    await this.#commitToAll();
+    this.startClients();
+    await this.#until('one tenant is cold, and log of another is held back', async () => {
+      const infos = [...(await this.list(a)), ...(await this.list(this.b))];
+      return (
+        infos.every(({ name, cold }) => (name === 'cold') === (cold === true)) &&
+        infos.some(info => info.archive?.holdsLogBack && info.archive.archivedLsn !== info.log.endLsn)
+      );
+    });
+  }
+
+  async #commitToAll(): Promise<void> {
+    for (const name of this.names) {
+      const refusal = await this.insert(this.a, name);
+      if (refusal !== null) throw refusal;
+    }
+  }
+
+  #until(what: string, isMet: () => Promise<boolean>): Promise<void> {
+    return this.eventually(async () => ((await isMet()) ? null : `the setup waits until ${what}`));
+  }
+}

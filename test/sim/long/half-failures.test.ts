@@ -1,0 +1,25 @@
+/** Half-failures against events, on two whole sites. See docs/internals/testing.md. */
+import { afterAll, expect, test } from 'vitest';
+import { inShards } from '../../support/shards.ts';
+import { shareWorkers } from '../clusters/sites.ts';
+import { expectedFailures, nameOf, selectPairs } from '../half-failures/pairs.ts';
+import { HalfWorld } from '../half-failures/world.ts';
+
+/** A running command holds the console. */
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+const trace = process.env['OBS_HALF_TRACE'] === '1' ? print : undefined;
+
+afterAll(shareWorkers());
+
+for (const pair of inShards('half-failures', selectPairs(process.env['OBS_HALF_PAIRS']))) {
+  const name = nameOf(pair);
+  const expected = expectedFailures[name];
+  test(expected === undefined ? name : `${name} (an expected failure)`, { tags: 'sharded' }, async () => {
+    const run = new HalfWorld(pair, trace).run();
+    if (expected !== undefined) return expect(run).rejects.toThrow(expected);
+    await run.catch((error: Error & { story: string }) => {
+      print(error.story);
+      throw new Error(`OBS_HALF_PAIRS='${name}': ${error.message}`);
+    });
+  });
+}
