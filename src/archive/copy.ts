@@ -7,6 +7,7 @@
  */
 import { ObError } from '../base/errors.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
+import { archiveIdKey } from './identity/id-object.ts';
 import { copiedObjectsAtOnce } from './limits.ts';
 import { listPages } from './store/listing.ts';
 import { archivePlace } from './store/location.ts';
@@ -54,11 +55,15 @@ export async function copyObjects(
   }
   if (copied.objects === 0)
     throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: from.name, wanted: 'any tenant' });
-  return copied;
+  // The id comes last, so that no site takes a partial copy for its archive. A location that a site has set
+  // up keeps the id which that site knows.
+  const id = await from.get(archiveIdKey);
+  if (id === undefined || (await to.putIfAbsent(archiveIdKey, id)) === 'exists') return copied;
+  return { objects: copied.objects + 1, bytes: copied.bytes + id.length };
 }
 
-/** Leaves out test writes, and keys that no archive has, such as the placeholders of folders. */
+/** Leaves out the id, test writes, and keys that no archive has, such as the placeholders of folders. */
 async function* keysOf(store: ObjectStore): AsyncGenerator<string> {
   for await (const page of listPages(store, ''))
-    yield* page.filter(key => isKey(key) && !key.startsWith('probe/'));
+    yield* page.filter(key => isKey(key) && key !== archiveIdKey && !key.startsWith('probe/'));
 }

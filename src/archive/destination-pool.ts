@@ -91,8 +91,10 @@ export class DestinationPool {
 
   #share(key: string, store: ObjectStore, mustBeMounted: () => Promise<void>): Shared {
     const known = this.#shared.get(key);
-    // The key file may have been replaced.
-    if (known?.store.name === store.name && known.store.traits?.keyId === store.traits?.keyId) {
+    // The key file may have been replaced, and the location may have got its id.
+    const isSame = (trait: 'keyId' | 'archiveId'): boolean =>
+      known?.store.traits?.[trait] === store.traits?.[trait];
+    if (known?.store.name === store.name && isSame('keyId') && isSame('archiveId')) {
       store.close().catch(this.#options.onFatal);
       return known;
     }

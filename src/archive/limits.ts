@@ -28,6 +28,8 @@ export const knownHeadMs = 60_000;
 export const justReadMs = 1_000;
 /** How long the checks of opening a store, or of folding a chain, also serve the steps that follow. */
 export const checkKeptMs = 5_000;
+/** How long one read of a bucket's id serves the writes that follow. For reads, `checkKeptMs` applies. */
+export const idKeptForWritesMs = 1_000;
 /** For this long after the flush before a seal, an archiver starts no work that would delay the seal. */
 export const sealAwaitedMs = 1_000;
 /** Manifests at multiples of this are never deleted. It is part of the format, and >= `manifestWalkMax`. */

@@ -16,3 +16,10 @@ export function locationUri(text: string): string | null {
   const uri = given.replace(/^file:(\/\/(localhost)?\/|\/(?!\/))/i, 'file:///').replace(/^s3:/i, 's3:');
   return /^(file:\/\/\/|s3:\/\/)./s.test(uri) ? escape(uri, /\s/g) : null;
 }
+
+/** The same for two locations that differ only in how they are accessed. A valid one gives no credentials. */
+export function placeOf(location: string): string {
+  const [place = '', ...parameters] = (locationUri(location) ?? location.trim()).split(/[?&]/);
+  const endpoint = parameters.find(each => /^(endpoint|host)=/.test(each)) ?? '';
+  return `${place.replace(/^file:\/\/|\/$/g, '')} ${endpoint}`;
+}

@@ -87,7 +87,7 @@ async function backUp(
   }
   // The archiver has tested writes to its own destination.
   const access = isArchiving ? 'read' : isOwnDest ? 'write' : 'begin';
-  return withHostStore(host, { location, access }, async store => {
+  return withHostStore(host, { location, access, isOneOff: !isOwnDest }, async store => {
     const archive = { store, tenant: { name, incarnation, stream: userLogStream }, clock: host.clock };
     const wanted = reuse && (await widened(host, userTenant, reuse));
     // The chain is read once, and after the backups, so that it has their log.

@@ -13,6 +13,8 @@ export interface ObjectStore {
     readonly isBilled?: boolean;
     /** The id of the key that encrypts segments and backups. */
     readonly keyId?: string;
+    /** The id of the archive, which a server has verified. Absent if the location has none yet. */
+    readonly archiveId?: string;
   };
   /** The whole object, or undefined. Throws OBS_ARCHIVE_UNAVAILABLE when the store does not answer. */
   get(key: string): Promise<Uint8Array | undefined>;

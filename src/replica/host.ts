@@ -30,6 +30,7 @@ import type { SysStore } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
 import type { EngineLimits } from '../tenant/engine-limits.ts';
 import type { WorkerPool } from '../tenant/main/worker-pool.ts';
+import type { ArchiveIds } from './sites/archive-ids.ts';
 import type { ArchiveProbes } from './sites/archive-probes.ts';
 import type { ColdStanding } from './cold/report.ts';
 import type { GroupClock } from './group/group-clock.ts';
@@ -170,6 +171,7 @@ export interface TenantHost extends ReplicaHost {
   readonly siteNames: SiteNames;
   readonly catalogue: CatalogueCalls;
   readonly siteMoves: SiteMoves;
+  readonly archiveIds: ArchiveIds;
   readonly archiveProbes: Pick<ArchiveProbes, 'failureOf'>;
   readonly sourceServers: SourceServers;
   readonly sightings: SiteSightings;

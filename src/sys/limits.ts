@@ -8,3 +8,10 @@ export const clearanceMs = 5_000;
 
 /** The texts, parameters and rows of changes that are sent whole. Larger ones go statement by statement. */
 export const wholeChangesBytesMax = 4_194_304;
+
+/** How long one scan of the tenants' archive destinations is reused. */
+export const archiveUsersKeptMs = 60_000;
+/** An archive without an id is recognized by one of this many primaries. */
+export const namedPrimariesMax = 8;
+/** Archive ids in one message to a paired site. */
+export const sharedArchiveIdsMax = 16;

@@ -108,6 +108,8 @@ export const sysAdditions: readonly string[] = [
   `CREATE TRIGGER IF NOT EXISTS __obs_cold_role AFTER UPDATE ON __obs_role BEGIN
     UPDATE __obs_cold SET change = (SELECT max(change) + 1 FROM __obs_cold)
     WHERE tenant_id = new.tenant_id AND record IS NOT NULL; END`,
+  // The archive that the site knows at each location (`archive-id-table.ts`).
+  'CREATE TABLE IF NOT EXISTS __obs_archive_id (place TEXT PRIMARY KEY, id TEXT NOT NULL, origin TEXT NOT NULL)',
   // Background jobs. The scheduler removes dropped tenants' rows, as an earlier release may do the drop.
   `CREATE TABLE IF NOT EXISTS __obs_schedule (
     tenant_id INTEGER NOT NULL, kind TEXT NOT NULL, row TEXT NOT NULL, PRIMARY KEY (tenant_id, kind))`,

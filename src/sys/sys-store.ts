@@ -12,6 +12,7 @@ import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
 import type { SourceEnd } from '../standby/sync-status.ts';
 import type { ArchiveDest } from './archive-dest.ts';
+import type { ArchiveUsers, StoredArchiveId } from './archive-id-table.ts';
 import type { Thaw } from './cold-record.ts';
 import type { HistoryQuery, NewHistoryEvent, StoredHistoryEvent } from './history-table.ts';
 import type { PeerRoute } from './peer-route.ts';
@@ -125,6 +126,11 @@ export interface SysStore {
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void>;
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;
   setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void>;
+  /** `place` is the `placeOf` a location. A leader before 0.6.0 throws OBS_NODE_BAD_REQUEST for these three. */
+  archiveId(place: string): Promise<StoredArchiveId | null>;
+  /** Stores the row unless one of more authority exists, and returns the one in force. */
+  offerArchiveId(offered: StoredArchiveId): Promise<StoredArchiveId>;
+  archiveUsers(place: string): Promise<ArchiveUsers>;
   followers(id: TenantId): Promise<readonly KnownFollower[]>;
   /** Stores the address and credentials of a site that logged in here. Throws OBS_SERVER_FOLLOWERS_FULL. */
   rememberFollower(id: TenantId, follower: StoredFollower): Promise<void>;

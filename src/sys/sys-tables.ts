@@ -14,6 +14,12 @@ import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
 import type { SecretBox } from '../rpc/secret-box.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
+import {
+  ArchiveIdTable,
+  type ArchiveUsers,
+  type StoredArchiveId,
+  type TenantDestination,
+} from './archive-id-table.ts';
 import { ColdTable } from './cold-table.ts';
 import {
   type HistoryQuery,
@@ -56,6 +62,7 @@ const sourceEndsPerWriteMax = 500;
 
 export class SysTables implements SysStore {
   readonly cold: ColdTable;
+  readonly archiveIds: ArchiveIdTable;
   readonly #session: SysSession;
   readonly #polled: PolledQueries;
   /**
@@ -89,7 +96,9 @@ export class SysTables implements SysStore {
     box: SecretBox,
     cold: ColdTable,
     polled: PolledQueries,
+    clock: Clock,
   ) {
+    this.archiveIds = new ArchiveIdTable(session, clock, () => this.#destinations());
     this.#polled = polled;
     this.cold = cold;
     this.#followerReads = new SysSession(engine);
@@ -132,7 +141,9 @@ export class SysTables implements SysStore {
     const polled = new PolledQueries({ session, engine, clock, holdsLease });
     const cold = new ColdTable(session, clock, polled);
     await cold.load(continuesRun);
-    return new SysTables(session, engine, box, cold, polled);
+    const tables = new SysTables(session, engine, box, cold, polled, clock);
+    await tables.archiveIds.load();
+    return tables;
   }
 
   async close(): Promise<void> {
@@ -290,7 +301,19 @@ export class SysTables implements SysStore {
 
   async archiveDest(id: TenantId): Promise<StoredArchiveDest | null> {
     const [row] = await this.#session.rowsOf('__obs_archive_dest', id);
-    return row ? (JSON.parse(this.#box.open(bytesOf(row), `archive ${id}`)) as StoredArchiveDest) : null;
+    return row ? this.#openDest(id, row) : null;
+  }
+
+  archiveId(place: string): Promise<StoredArchiveId | null> {
+    return Promise.resolve(this.archiveIds.get(place));
+  }
+
+  offerArchiveId(offered: StoredArchiveId): Promise<StoredArchiveId> {
+    return this.archiveIds.offer(offered);
+  }
+
+  archiveUsers(place: string): Promise<ArchiveUsers> {
+    return this.archiveIds.users(place);
   }
 
   /** Skips the tenants that have a destination, or no longer exist. */
@@ -410,6 +433,22 @@ export class SysTables implements SysStore {
 
   removeApiToken(hash: string): Promise<void> {
     return deleteToken(this.#session, hash);
+  }
+
+  async #destinations(): Promise<TenantDestination[]> {
+    const rows = await this.#session.query(
+      `SELECT id, incarnation, role, sealed FROM __obs_tenant JOIN __obs_archive_dest ON id = __obs_archive_dest.tenant_id
+       JOIN __obs_role ON id = __obs_role.tenant_id ORDER BY id`,
+    );
+    return rows.map(row => {
+      const { location, enabled } = this.#openDest(tenantId(Number(row['id'])), row);
+      const isArchiving = enabled && row['role'] === 'PRIMARY';
+      return { incarnation: String(row['incarnation']), location, isArchiving };
+    });
+  }
+
+  #openDest(id: TenantId, row: SysRow): StoredArchiveDest {
+    return JSON.parse(this.#box.open(bytesOf(row), `archive ${id}`)) as StoredArchiveDest;
   }
 
   #openSource(id: TenantId, row: SysRow): StoredRestoreSource {

@@ -3,9 +3,11 @@
  */
 import { expect, test, vi } from 'vitest';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { probeKeptMs } from '../../src/archive/limits.ts';
 import { isBeacon } from '../../src/archive/watermark/beacon.ts';
 import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
 import { must } from '../../src/base/assert.ts';
+import { openHostStore } from '../../src/replica/sites/host-store.ts';
 import { runCommand } from './clusters/cli.ts';
 import { type CostKind, totals } from './clusters/costs.ts';
 import { MeasuredSites } from './clusters/measured.ts';
@@ -15,6 +17,8 @@ import type { Server } from './clusters/server.ts';
 const name = 'shop';
 
 const budgets = {
+  // Once for each location, not for each tenant.
+  location: { archive: 12, login: 0, flush: 0, sysCommit: 1 },
   adopt: { archive: 73, login: 0, flush: 36, sysCommit: 12 },
   standby: { archive: 16, login: 4, flush: 24, sysCommit: 11 },
   switchover: { archive: 95, login: 4, flush: 11, sysCommit: 23 },
@@ -34,6 +38,12 @@ test('each operation stays within its budget', async () => {
         expect.soft(spent[kind] > 0, `${kind} of ${operation} is counted`).toBe(budget > 0);
       }
     };
+    const { host } = must(a.serving, 'a server').parts;
+    // The commits of the servers' start belong to no operation.
+    await sites.scheduler.sleep(15_000);
+    await check('location', async () => (await openHostStore(host, sites.archive.location, 'begin')).close());
+    // The tenant must not gain from the probe that this has made.
+    await sites.scheduler.sleep(probeKeptMs);
     await check('adopt', () => sites.adopt(name));
     await check('standby', () => sites.createStandby(name).then(() => sites.startArchive(b, name)));
     await check('switchover', () => sites.call(b, 'switchover', { name }));

@@ -4,8 +4,11 @@ import { scn } from '../../src/base/scalars.ts';
 import { TaskLimiter } from '../../src/base/task-limiter.ts';
 import type { Clock } from '../../src/platform/clock.ts';
 import { LoadShedder } from '../../src/platform/load-shedder.ts';
+import { silentLogger } from '../../src/platform/logger.ts';
+import { nodeRandom } from '../../src/platform/random.ts';
 import { RetryQueue } from '../../src/replica/leader/retry-queue.ts';
 import { returnsAtOnceMax, takeoversAtOnceMax } from '../../src/replica/limits.ts';
+import { ArchiveIds } from '../../src/replica/sites/archive-ids.ts';
 import { SiteLease } from '../../src/replica/sites/site-lease.ts';
 import { SiteSightings } from '../../src/replica/sites/site-sightings.ts';
 import { LoginLimiter } from '../../src/standby/network/login-limiter.ts';
@@ -36,10 +39,19 @@ export const ungrantedLease = (clock: Clock, onFatal: (error: unknown) => void):
       ),
   });
 
+/** As while a release that stores no ids leads the sys tenant. */
+export function withoutArchiveIds(clock: Clock): ArchiveIds {
+  const refuse = () =>
+    Promise.reject(new ObError('OBS_NODE_BAD_REQUEST', { what: 'malformed sys store call' }));
+  const store = { archiveId: refuse, offerArchiveId: refuse, archiveUsers: refuse };
+  return new ArchiveIds({ store, clock, random: nodeRandom, logger: silentLogger });
+}
+
 /** For a server without a root service, groups, cold tenants or a catalogue. */
 export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
   return {
     ...processDefaults(clock),
+    archiveIds: withoutArchiveIds(clock),
     durableEnds: undefined,
     takeovers: new TaskLimiter(takeoversAtOnceMax),
     returns: new TaskLimiter(returnsAtOnceMax),

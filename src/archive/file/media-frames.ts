@@ -16,6 +16,7 @@ export type MediaRequest =
       readonly id: number;
       readonly directory: string;
       readonly mode?: number | undefined;
+      readonly archiveId?: string | undefined;
       readonly call: DirectoryCall;
       readonly parameters: readonly unknown[];
     }

@@ -5,6 +5,7 @@
 import { Socket } from 'node:net';
 import { BufferPool } from '../../base/buffer-pool.ts';
 import { pooledBufferBytes, pooledBytesMin } from '../limits.ts';
+import { checkedCall } from './checked-call.ts';
 import { fileStoreError } from './errno.ts';
 import { FrameReader, type MediaAnswer, type MediaRequest, writeFrame } from './media-frames.ts';
 import { ObjectDirectory } from './object-directory.ts';
@@ -24,13 +25,17 @@ async function perform(
   request: Extract<MediaRequest, { kind: 'call' }>,
   body?: Uint8Array<ArrayBuffer>,
 ): Promise<void> {
-  const { id, call, parameters } = request;
+  const { id, archiveId, call, parameters } = request;
   const key = `${request.mode} ${request.directory}`;
   const directory = directories.get(key) ?? new ObjectDirectory(request.directory, request.mode);
   directories.set(key, directory);
-  const work = directory[call] as (...all: unknown[]) => Promise<unknown>;
   try {
-    const value = await work.apply(directory, body === undefined ? [...parameters] : [...parameters, body]);
+    const value = await checkedCall(
+      directory,
+      archiveId,
+      call,
+      body === undefined ? parameters : [...parameters, body],
+    );
     if (body?.buffer.byteLength === pooledBufferBytes) buffers.give(body);
     if (value instanceof Uint8Array) answer({ kind: 'done', id }, value);
     else answer({ kind: 'done', id, value });

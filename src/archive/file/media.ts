@@ -28,6 +28,7 @@ export interface MediaCall {
   /** An absolute path. */
   readonly directory: string;
   readonly mode?: number | undefined;
+  readonly archiveId?: string | undefined;
   readonly call: DirectoryCall;
   /** The arguments other than the bytes. */
   readonly parameters: readonly unknown[];
@@ -124,8 +125,8 @@ export class Media {
       this.#process.ref();
       this.#waiting.delete(id);
       this.#sent.set(id, bytes);
-      const { directory, mode, call, parameters } = asked;
-      this.#tell({ kind: 'call', id, directory, mode, call, parameters }, asked.bytes);
+      const { directory, mode, archiveId, call, parameters } = asked;
+      this.#tell({ kind: 'call', id, directory, mode, archiveId, call, parameters }, asked.bytes);
     }
   }
 

@@ -16,6 +16,8 @@ export interface FileStoreOptions extends Omit<StoreSurroundings, 'random'> {
   /** Create the directory if it is missing. Otherwise it counts as a missing mount. */
   readonly create: boolean;
   readonly mode?: number | undefined;
+  /** Each call compares the directory's id with this one, if it has a value. */
+  readonly expectedId?: { readonly value: string | undefined } | undefined;
 }
 
 export class FileObjectStore implements ObjectStore {
@@ -91,10 +93,11 @@ export class FileObjectStore implements ObjectStore {
     call: Call,
     parameters: Parameters<ObjectDirectory[Call]>,
   ): Promise<Awaited<ReturnType<ObjectDirectory[Call]>>> {
-    const { directory, mode, clock, timing } = this.#options;
+    const { directory, mode, clock, timing, expectedId } = this.#options;
     const value = await this.#media.call({
       directory,
       mode,
+      archiveId: expectedId?.value,
       call,
       parameters: parameters.filter(one => !(one instanceof Uint8Array)),
       bytes: parameters.find(one => one instanceof Uint8Array),

@@ -5,6 +5,7 @@ import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import { ArchiveKey, encryptedStore } from '../encryption.ts';
 import { FileObjectStore } from '../file/object-store.ts';
+import { checkedStore, type ExpectedId } from '../identity/checked-store.ts';
 import { probeKeptMs } from '../limits.ts';
 import { probeConditionalWrites, probeWrite } from './probe.ts';
 import type { S3ObjectStore } from '../s3/object-store.ts';
@@ -22,6 +23,8 @@ export interface StoreEnvironment {
   readonly access: StoreAccess;
   /** Objects are read and written as they are stored, whatever key the location names. */
   readonly isRaw?: boolean;
+  /** The store refuses every request while the location does not have this id. */
+  readonly expectedId?: ExpectedId;
   /** When each store last passed the concurrent write probe. All opens on a server share this map. */
   readonly probedAt?: Map<string, number>;
 }
@@ -40,7 +43,9 @@ export async function openObjectStore(location: string, environment: StoreEnviro
     parsed.kind === 'file'
       ? await existingFileStore(parsed, environment)
       : await s3Store(parsed, environment);
+  const { expectedId } = environment;
   try {
+    if (parsed.kind === 's3') await expectedId?.check(store, 0);
     await store.preflight(environment.access);
     if (environment.access === 'write' || environment.access === 'begin')
       await probe(store, parsed.kind, environment);
@@ -51,7 +56,8 @@ export async function openObjectStore(location: string, environment: StoreEnviro
       throw new ObError('OBS_ARCHIVE_BUCKET_VERSIONED', { dest: store.name }, error);
     throw error;
   }
-  return key === null ? store : encryptedStore(store, key);
+  const checked = expectedId === undefined ? store : checkedStore(store, expectedId, parsed.kind === 'file');
+  return key === null ? checked : encryptedStore(checked, key);
 }
 
 /** The tenants that open one store within a short time share the test of concurrent writers. */
@@ -120,5 +126,11 @@ async function existingFileStore(
 
 const fileStore = (
   { directory, create, mode }: Extract<StoreLocation, { kind: 'file' }>,
-  { clock, dataDirectory, timing = defaultStoreTiming }: Omit<StoreEnvironment, 'access' | 'random'>,
-): FileObjectStore => new FileObjectStore({ directory, create, mode, clock, dataDirectory, timing });
+  {
+    clock,
+    dataDirectory,
+    expectedId,
+    timing = defaultStoreTiming,
+  }: Omit<StoreEnvironment, 'access' | 'random'>,
+): FileObjectStore =>
+  new FileObjectStore({ directory, create, mode, clock, dataDirectory, expectedId, timing });

@@ -4,10 +4,10 @@
  */
 import type { SiteFinding } from '../../api/site/site-types.ts';
 import { locationToRepeat, publicLocation } from '../../archive/store/location.ts';
+import { placeOf } from '../../base/location.ts';
 import { locationUri } from '../../base/location.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { archiveOptionsText } from '../../sys/archive-dest.ts';
-import { placeOf } from './archive-exchange.ts';
 import { grouped, type SettingsFacts } from './differences.ts';
 import { type Copy, type Entry, remoteSettings, tenantOf } from './entries.ts';
 

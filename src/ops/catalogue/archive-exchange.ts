@@ -7,7 +7,7 @@
  */
 import { readCatalogue, readNewRecords, writeRecords } from '../../archive/catalogue/objects.ts';
 import { Catalogue, keyOf } from '../../archive/catalogue/records.ts';
-import { publicLocation } from '../../archive/store/location.ts';
+import { placeOf } from '../../base/location.ts';
 import { within } from '../../platform/clock.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Attempts } from './attempts.ts';
@@ -175,10 +175,3 @@ export class ArchiveExchange {
 
 const withKeyFile = (location: string): string =>
   `${placeOf(location)} ${/key_file=[^&]*/.exec(location)?.[0]}`;
-
-/** The same for two locations that differ only in how they are accessed. */
-export function placeOf(location: string): string {
-  const [place = '', ...parameters] = publicLocation(location).split(/[?&]/);
-  const endpoint = parameters.find(each => /^(endpoint|host)=/.test(each)) ?? '';
-  return `${place.replace(/^file:\/\/|\/$/g, '')} ${endpoint}`;
-}

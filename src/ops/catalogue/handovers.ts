@@ -2,9 +2,9 @@
  * What the catalogue remembers of role changes between paired sites, also after the tenants that changed
  * roles have been dropped. Pure.
  */
+import { placeOf } from '../../base/location.ts';
 import type { Handovers } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { placeOf } from './archive-exchange.ts';
 import { type Entry, tenantOf, wasPrimaryHere } from './entries.ts';
 
 /** Returns the archive of a paired site if a tenant of this site has used it, and otherwise null. */

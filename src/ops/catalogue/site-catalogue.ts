@@ -15,6 +15,7 @@ import {
 } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { isObError, ObError } from '../../base/errors.ts';
+import { placeOf } from '../../base/location.ts';
 import { within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
@@ -22,7 +23,7 @@ import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant, sourceOf } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { archiveDifferences } from './archive-differences.ts';
-import { ArchiveExchange, placeOf } from './archive-exchange.ts';
+import { ArchiveExchange } from './archive-exchange.ts';
 import { Chores } from './chores.ts';
 import { configDifferences, settingDifferences } from './differences.ts';
 import { archiveSource, droppedAmong, prepareDrop, undrop } from './drops.ts';

@@ -5,24 +5,33 @@ import type { StoreTiming } from '../../archive/store/deadline.ts';
 import type { StoreAccess } from '../../archive/store/location.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { TenantHost } from '../host.ts';
+import type { StoreOpener } from './archive-ids.ts';
 
-export type StoreHost = Pick<TenantHost, 'clock' | 'random' | 'variables' | 'dataDirectory' | 'observer'>;
+export type StoreHost = Pick<
+  TenantHost,
+  'clock' | 'random' | 'variables' | 'dataDirectory' | 'observer' | 'archiveIds'
+>;
 
 const probes = new WeakMap<StoreHost, Map<string, number>>();
 
-/** Throws what `openObjectStore` throws. */
+/** Opens a location without asking which archive the site knows there. Only `ArchiveIds` calls the result. */
+export function storeOpener(host: StoreHost, location: string, timing?: StoreTiming): StoreOpener {
+  const { clock, random, variables, dataDirectory, observer } = host;
+  const probedAt = probes.get(host) ?? new Map<string, number>();
+  probes.set(host, probedAt);
+  const environment = { clock, random, variables, dataDirectory, probedAt, ...(timing && { timing }) };
+  return (access, expectedId) =>
+    observer.store(openObjectStore(location, { ...environment, access, expectedId }));
+}
+
+/** Throws what `openObjectStore` throws, also if the location does not hold the archive that the site knows. */
 export function openHostStore(
   host: StoreHost,
   location: string,
   access: StoreAccess,
   timing?: StoreTiming,
 ): Promise<ObjectStore> {
-  const { clock, random, variables, dataDirectory, observer } = host;
-  const probedAt = probes.get(host) ?? new Map<string, number>();
-  probes.set(host, probedAt);
-  const environment = { clock, random, variables, dataDirectory, access, probedAt };
-  const opening = openObjectStore(location, timing === undefined ? environment : { ...environment, timing });
-  return observer.store(opening);
+  return host.archiveIds.open(location, access, storeOpener(host, location, timing));
 }
 
 export type PoolHost = StoreHost & Pick<TenantHost, 'logger' | 'onFatal'>;
@@ -39,14 +48,24 @@ export function destinationsOf(host: PoolHost, timing?: StoreTiming): Destinatio
   return pool;
 }
 
+interface StoreUse {
+  readonly location: string;
+  readonly access: StoreAccess;
+  readonly timing?: StoreTiming;
+  /** The location does not become an archive of the site, so another disk may be mounted there next time. */
+  readonly isOneOff?: boolean;
+}
+
 /** Runs `use` with the archivers' store if that was just checked, and otherwise with a newly opened one. */
 export async function withHostStore<Result>(
   host: PoolHost,
-  { location, access, timing }: { location: string; access: StoreAccess; timing?: StoreTiming },
+  { location, access, timing, isOneOff }: StoreUse,
   use: (store: ObjectStore) => Promise<Result>,
 ): Promise<Result> {
   const borrowed = destinationsOf(host).borrow(location, 'write');
-  const store = borrowed?.store ?? (await openHostStore(host, location, access, timing));
+  const store =
+    borrowed?.store ??
+    (await host.archiveIds.open(location, access, storeOpener(host, location, timing), isOneOff));
   try {
     return await use(store);
   } finally {

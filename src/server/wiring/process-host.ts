@@ -2,6 +2,7 @@
 import type { TenantHost } from '../../replica/host.ts';
 
 type WiredLater =
+  | 'archiveIds'
   | 'catalogue'
   | 'checkLogins'
   | 'cluster'

@@ -46,6 +46,7 @@ import { PollScheduler } from '../../replica/follower/poll-scheduler.ts';
 import { LocalProvisioner, type TenantDefaults } from '../../replica/creation/local-provisioner.ts';
 import { copyStreamOp, serveCopy } from '../../replica/storage/rebuild.ts';
 import { ReplicaSet } from '../../replica/lifecycle/replica-set.ts';
+import { ArchiveIds } from '../../replica/sites/archive-ids.ts';
 import { SiteLease } from '../../replica/sites/site-lease.ts';
 import { SiteSightings } from '../../replica/sites/site-sightings.ts';
 import { SysTenant, type SysTenantOptions } from '../../replica/sys-tenant.ts';
@@ -148,6 +149,15 @@ export class TenantComponents {
       });
     this.#lease = new SiteLease({ ...options.host, askRoot });
     this.#ceiling = new LeaseCeiling({ ...options.host, directory: config.dataDirectory });
+    const store = sysClient({
+      local: () => this.replicas.sys?.store ?? null,
+      remote: (body, timeoutMs) => this.#askSysStore(body, timeoutMs),
+      box: this.box,
+      clock: options.host.clock,
+      onRoleRow: (before, after) => {
+        for (const event of roleEvents(before, after)) this.events.record(event);
+      },
+    });
     this.host = {
       ...options.host,
       siteLease: this.#lease,
@@ -168,15 +178,8 @@ export class TenantComponents {
       cluster: cluster === null ? null : this.#ports(cluster.links),
       durableEnds: new DurableEnds({ ...options.host, dataDirectory: config.dataDirectory }),
       sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
-      store: sysClient({
-        local: () => this.replicas.sys?.store ?? null,
-        remote: (body, timeoutMs) => this.#askSysStore(body, timeoutMs),
-        box: this.box,
-        clock: options.host.clock,
-        onRoleRow: (before, after) => {
-          for (const event of roleEvents(before, after)) this.events.record(event);
-        },
-      }),
+      store,
+      archiveIds: new ArchiveIds({ ...options.host, store }),
     };
     this.registry = new TenantRegistry(this.host);
     this.transfers = createTransfers(this);

@@ -4,6 +4,7 @@
  * After `useBucket` it is an S3 bucket. Either kind can half fail for some sites: see `fail`.
  */
 import { cpSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { checkedCall } from '../../../src/archive/file/checked-call.ts';
 import { fileStoreError } from '../../../src/archive/file/errno.ts';
 import { Media, type MediaCall } from '../../../src/archive/file/media.ts';
 import { ObjectDirectory } from '../../../src/archive/file/object-directory.ts';
@@ -101,6 +102,7 @@ export class SimArchive {
 
   async #call({
     directory: path,
+    archiveId,
     call,
     parameters,
     bytes,
@@ -126,7 +128,7 @@ export class SimArchive {
     }
     return process.io(() => {
       const all = bytes === undefined ? parameters : [...parameters, bytes];
-      const perform = () => Reflect.apply(directory[call], directory, all);
+      const perform = () => checkedCall(directory, archiveId, call, all);
       const work = Promise.resolve()
         .then(() => (view === undefined ? perform() : onMount(this.#path, view, perform)))
         .catch((error: unknown) => Promise.reject(fileStoreError(directory.name, error)))
