@@ -4,7 +4,8 @@
 name: obstandby
 
 x-image: &image
-  image: obstandby
+  # The tag makes Compose build a new image for a new file. An older image would ignore newer variables.
+  image: obstandby:0.6.0
   pull_policy: never
   init: true
   restart: unless-stopped

@@ -56,12 +56,14 @@ function rankOf(version: string): number {
   return Number(major) * 1_000 + Number(minor);
 }
 
+export const isOlderRelease = (version: string, than: string): boolean => rankOf(version) < rankOf(than);
+
 /** Returns a server whose release lacks the feature. Without a topology, none is known to. */
 export const serverWithout = (
   cluster: { readonly servers: readonly ServerEntry[] } | null,
   feature: Feature,
 ): ServerEntry | undefined =>
-  cluster?.servers.find(({ version }) => rankOf(version) < rankOf(featureReleases[feature]));
+  cluster?.servers.find(({ version }) => isOlderRelease(version, featureReleases[feature]));
 
 /** False without a topology. */
 export const allServersSupport = (topology: Topology | null, feature: Feature): boolean =>

@@ -88,6 +88,7 @@ export interface RouterOptions extends ClusterStatusOptions {
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly conditions: ServerConditions;
+  readonly raiseDefaults: ServerOperations['raiseDefaults'];
 }
 
 const forwardedRoutes = Object.values(operations).flatMap(({ method, route }): [string, ForwardedRoute][] =>
@@ -349,6 +350,10 @@ export class Router extends Forwarder implements ServerOperations {
       advice: [...advice, ...(info.advice ?? [])],
     };
   };
+
+  raiseDefaults(planOnly: boolean): ReturnType<ServerOperations['raiseDefaults']> {
+    return this.#options.raiseDefaults(planOnly);
+  }
 
   acceptClock(address: string | null): Promise<void> {
     return this.#options.conditions.acceptClock(address);

@@ -11,6 +11,7 @@ import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { addressText } from '../base/address.ts';
 import { must } from '../base/assert.ts';
+import type { DefaultsLevel } from '../base/defaults-level.ts';
 import { serverWithout } from '../cluster/topology.ts';
 import { twoPrimariesOf } from '../ops/config-server/proxy-list.ts';
 import { audited } from '../ops/events/audit.ts';
@@ -43,6 +44,7 @@ import { LogServer } from '../standby/network/log-server.ts';
 import { SourceServers } from '../standby/network/source-servers.ts';
 import { WorkerPool } from '../tenant/main/worker-pool.ts';
 import { provePages } from '../tenant/pages/self-test.ts';
+import { effectiveConfig } from './config/level-settings.ts';
 import {
   frontEndLimitsOf,
   reloadableLimits,
@@ -52,7 +54,7 @@ import {
 import type { ServerConfig } from './config/schema.ts';
 import { watchConfig } from './config/watch.ts';
 import { type ClusterIdentity, clusterIdentity } from './directory/cluster-identity.ts';
-import { type DataDirectory, openDataDirectory } from './directory/data-directory.ts';
+import { type DataDirectory, openDataDirectory, recordFirstDefaults } from './directory/data-directory.ts';
 import { Instruments } from './instruments.ts';
 import { joinCluster } from './joining/join-cluster.ts';
 import { advertisedAddresses, reachable, siteAddress } from './network/advertised.ts';
@@ -93,6 +95,8 @@ export interface StartOptions {
   readonly config: ServerConfig;
   /** The server watches this file for changes of reloadable keys. */
   readonly configPath: string | null;
+  /** The level that a data directory without data records. By default, the configured one. */
+  readonly firstDefaults?: DefaultsLevel | null | undefined;
   /** Called as the server starts waiting for a cluster, with only the HTTP API open. `giveUp` aborts that. */
   readonly onWaiting?: (addresses: { readonly httpAddress: string }, giveUp: () => void) => void;
 }
@@ -101,7 +105,8 @@ const viewTimeoutMs = 10_000;
 
 /** Every step of the start shares this. */
 interface Context {
-  readonly config: ServerConfig;
+  /** At the configured level of defaults until the server has joined its cluster, and then at the site's. */
+  config: ServerConfig;
   readonly certificates: Certificates;
   readonly directory: DataDirectory;
   /** Components that store or compare the time of day use this clock, not the system's. */
@@ -176,12 +181,20 @@ async function start(
     );
   const context = await openContext(config, logger, shutdown);
   const { directory } = context;
+  const { firstDefaults = config.defaults } = options;
+  await recordFirstDefaults(directory, firstDefaults);
   const cluster = await openLinks(context);
   const joined = cluster === null ? null : await join(context, cluster, options.onWaiting);
   if (cluster !== null && joined === null) {
     await shutdown.begin();
     return null;
   }
+  context.config = effectiveConfig(config, directory.defaults);
+  if (context.config.defaults !== config.defaults)
+    logger.warn(
+      { configured: config.defaults, inEffect: context.config.defaults },
+      'an existing site keeps its level of defaults; see obstandby cluster raise-defaults --plan',
+    );
   const tenants = createTenants(context, cluster);
   const { parts, configServer } = tenants;
   // This listener is bound first, because tenants send its address to the sites that they contact.
@@ -205,7 +218,7 @@ async function start(
     'configuration watch',
     watchConfig(
       options.configPath,
-      options.config,
+      effectiveConfig(options.config, directory.defaults),
       logger,
       next => {
         context.listeners.sql?.changeLimits(reloadableLimits(next));
@@ -217,6 +230,7 @@ async function start(
       why => {
         parts.settings.unapplied = why;
       },
+      next => parts.settings.reread(next),
     ),
   );
   logger.info(
@@ -567,6 +581,7 @@ async function createHttpBackend(
       ...addresses,
       sysPasswordSet: await sysPassword.isSet(),
       clusterName: config.clusterName,
+      defaults: config.defaults,
       siteId: directory.siteId,
       siteNames: siteNames.all(),
       twoPrimaries: twoPrimariesOf(configServer.proxies.list()),

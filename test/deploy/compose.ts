@@ -1,4 +1,5 @@
 /** The manual's Compose example on a real Docker engine. */
+import manifest from '../../package.json' with { type: 'json' };
 import { buildNextRelease, startDocker } from './docker.ts';
 import { Machine } from './machine.ts';
 import { blocksOf } from './manual.ts';
@@ -25,7 +26,7 @@ await survives('a killed server', () =>
   run('kill -KILL "$(docker inspect --format {{.State.Pid}} obstandby-site-b-1)"'),
 );
 await survives('an upgrade', async () => {
-  await run(buildNextRelease('obstandby', 'obstandby'));
+  await run(buildNextRelease(`obstandby:${manifest.version}`, `obstandby:${manifest.version}`));
   for (const service of ['site-a', 'site-b', 'proxy']) {
     await run(`docker compose up --no-deps --wait ${service}`);
     await run(`docker compose exec ${service} obstandby --version | grep 99.0.0`);

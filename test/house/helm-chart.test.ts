@@ -4,9 +4,13 @@ import { parse } from 'yaml';
 import { nextPod } from '../../deploy/helm/scripts/restart.mjs';
 import { readSource } from './source-tree.ts';
 
-test('the chart has the version of the package', () => {
+test('the chart, the manifests and the Compose file have the version of the package', () => {
   const { version } = JSON.parse(readSource('package.json'));
   expect(parse(readSource('deploy/helm/Chart.yaml'))).toMatchObject({ version, appVersion: version });
+  expect(parse(readSource('deploy/kubernetes/kustomization.yaml')).images).toMatchObject([
+    { newTag: version },
+  ]);
+  expect(parse(readSource('deploy/compose.yaml'))['x-image'].image).toBe(`obstandby:${version}`);
 });
 
 test.each([

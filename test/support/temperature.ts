@@ -1,35 +1,24 @@
 /** Runs a test of real servers with the settings of `init`, once with warm tenants and once with cold ones. */
-import { parse } from 'yaml';
+import { newestDefaults } from '../../src/base/defaults-level.ts';
 import type { LocalCluster } from '../../src/lab/local-cluster.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import { firstConfigText } from '../../src/server/config/first-config.ts';
+import { levelSettings } from '../../src/server/config/level-settings.ts';
 import { until } from './wait.ts';
 
 export type Temperature = 'warm' | 'cold';
 
-/** The sections that `init` writes, without an archive location. Cold tenants cool in seconds, not minutes. */
+/**
+ * The level that `init` writes. Its values are spelled out too, for the simulator, which reads no file. Cold
+ * tenants cool in seconds, not minutes.
+ */
 export function settingsOfInit(temperature: Temperature) {
-  const { defaults, archive, jobs, log, role, tenant } = parse(
-    firstConfigText({
-      clusterName: 'unused',
-      dataDirectory: 'unused',
-      sysPasswordFile: 'unused',
-      archive: null,
-      isFirstSite: true,
-      keep: '14d',
-      libsql: false,
-      host: '127.0.0.1',
-      ports: { sql: 0, libsql: 0, peer: 0, cluster: 0, http: 0 },
-    }),
-  );
-  return {
-    defaults,
-    archive,
-    jobs,
-    log,
-    role,
-    tenant: temperature === 'cold' ? { ...tenant, coolAfterMs: 1_500 } : tenant,
-  };
+  const sections = { archive: {}, jobs: {}, log: {}, role: {}, tenant: {} };
+  for (const { path, value } of levelSettings) {
+    const [section, key] = path.split('.');
+    sections[section][key] = value;
+  }
+  if (temperature === 'cold') sections.tenant = { ...sections.tenant, coolAfterMs: 1_500 };
+  return { defaults: newestDefaults, ...sections };
 }
 
 /** In a cold run, waits until these sites' tenants are cold: all of them, or the named ones. */

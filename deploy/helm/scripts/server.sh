@@ -1,5 +1,10 @@
 # Starts a server. The first pod also forms the cluster, and accepts an invitation.
 set -eu
+# An older image would ignore OBSTANDBY_DEFAULTS, and run without retention and the other settings.
+obstandby server --sample | grep '^defaults:' >/dev/null || {
+  echo 'This chart needs an image of obstandby 0.6.0 or later. Set the value "image".' >&2
+  exit 2
+}
 # A mounted secret is readable for the group, and a server refuses such a cluster secret.
 install -m 600 /etc/obstandby/cluster-secret "$OBSTANDBY_CLUSTER_SECRET_FILE"
 # A new proxy asks any server for its invitation with this token.

@@ -12,6 +12,7 @@ import { connectTarget } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
 import { addArbiterOf } from './cluster-arbiter.ts';
 import { addBalance } from './cluster-balance.ts';
+import { addRaiseDefaults } from './cluster-defaults.ts';
 import { addRecover } from './cluster-recover.ts';
 import { addReplicate } from './cluster-replicate.ts';
 
@@ -89,6 +90,7 @@ export function addCluster(program: CliCommand): void {
   addReplicate(cluster);
   addBalance(cluster);
   addAcceptClock(cluster);
+  addRaiseDefaults(cluster);
 
   for (const [name, description, done] of [
     [

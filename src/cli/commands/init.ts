@@ -77,7 +77,7 @@ export function portsFrom(text: string): FirstSettings['ports'] {
 /** Returns the paths of the configuration, the password and any other secrets, and the archive's location. */
 export function writeFirstFiles(
   directory: string,
-  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'isFirstSite' | 'sharedKeyFile'>,
+  options: InitOptions & Pick<FirstSettings, 'routeTo' | 'isFirstSite' | 'inviterDefaults' | 'sharedKeyFile'>,
 ): { readonly files: readonly [string, string, ...string[]]; readonly location: string | null } {
   const { name, data, archive = null, keep, host, cluster = false, encrypt = false } = options;
   const ports = portsFrom(options.port);
@@ -101,6 +101,7 @@ export function writeFirstFiles(
     host,
     routeTo: cluster ? undefined : options.routeTo,
     isFirstSite: options.isFirstSite,
+    inviterDefaults: options.inviterDefaults,
     ports,
   });
   const parsed = parseConfig(text, resolve(directory));

@@ -1,6 +1,5 @@
 /** `obstandby server`: runs one server in the foreground until a signal or a fatal error. */
-import type { RunningServer } from '../../server/compose.ts';
-import type { ServerConfig } from '../../server/config/schema.ts';
+import type { RunningServer, StartOptions } from '../../server/compose.ts';
 import { checkedArchive, firstSysPassword } from '../../server/config/server-config.ts';
 import { readConfig, sampleConfig, startServer } from '../../server/entry.ts';
 import type { CliCommand } from '../cli-command.ts';
@@ -25,23 +24,21 @@ export function addServer(program: CliCommand): void {
         const config = readConfig(path, environment);
         firstSysPassword(config);
         checkedArchive(config);
-        return { path, config };
+        return { configPath: path, config };
       });
       if (found === undefined) return 0;
-      return (await serve(output, found.path, found.config))?.ended ?? 0;
+      return (await serve(output, found))?.ended ?? 0;
     });
 }
 
 /** Starts a server and reports its progress. Null if it stopped while it waited to join a cluster. */
 export async function serve(
   output: Output,
-  path: string | null,
-  config: ServerConfig,
+  options: Omit<StartOptions, 'onWaiting'>,
   onWaiting?: (giveUp: () => void) => void,
 ): Promise<RunningServer | null> {
   const server = await startServer({
-    config,
-    configPath: path,
+    ...options,
     onWaiting: ({ httpAddress }, giveUp) => {
       output.result(
         { ok: true, waiting: true, httpAddress, pid: process.pid },

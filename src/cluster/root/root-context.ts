@@ -1,4 +1,5 @@
 /** The shared state of the root service: its rows, server liveness, calls to servers, and lifetime. */
+import type { DefaultsLevel } from '../../base/defaults-level.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId, type TenantId } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
@@ -34,6 +35,8 @@ export interface RootServiceOptions extends ServicePorts {
   readonly clusterName: string;
   /** Encrypts the key of the sys tenant's credentials for a joining server. */
   readonly sealJoinKey: () => string;
+  /** The site's level of defaults, which a joining server records. */
+  readonly siteDefaults?: () => DefaultsLevel | null;
   /** Encrypts the secret part of a command. */
   readonly seal: (value: object) => string;
   /** The block size of new logs. */

@@ -135,6 +135,7 @@ export class RootJoins {
     return {
       cluster: { clusterId: options.clusterId, servers, sysNodes },
       sealedKey: options.sealJoinKey(),
+      defaults: options.siteDefaults?.() ?? null,
     };
   }
 }

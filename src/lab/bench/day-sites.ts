@@ -32,13 +32,13 @@ interface DayOptions {
   readonly proxy?: object;
 }
 
-function settingsOfInit(location: string, isFirstSite: boolean): Record<string, object> {
+function settingsOfInit(location: string, isFirstSite: boolean): Record<string, object | string> {
   const ports = { sql: 0, libsql: 0, peer: 0, cluster: 0, http: 0 };
   const unused = { clusterName: '', dataDirectory: '', sysPasswordFile: '', host: '', libsql: false, ports };
-  const { archive, jobs, log, role, tenant } = parse(
+  const { defaults, archive } = parse(
     firstConfigText({ ...unused, archive: location, isFirstSite, keep: '14d' }),
-  ) as Record<'archive' | 'jobs' | 'log' | 'role' | 'tenant', object>;
-  return { archive, jobs, log, role, tenant };
+  ) as { defaults: string; archive: object };
+  return { defaults, archive };
 }
 
 export class DaySites implements DaySystem, AsyncDisposable {

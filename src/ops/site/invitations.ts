@@ -15,6 +15,7 @@ import type {
 import type { ServerOperations } from '../../api/operations.ts';
 import { prunesManifests } from '../../archive/conversions.ts';
 import { isLocalHost, parseAddress } from '../../base/address.ts';
+import type { DefaultsLevel } from '../../base/defaults-level.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { deriveScramKeys, scramIterationsMin, scramVerifierOf } from '../../codec/scram.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -40,6 +41,8 @@ export interface InvitationPorts extends ProxyAdmissionPorts {
   readonly advertise: () => string | null;
   /** `jobs.retentionMs`, which a new site copies. */
   readonly retentionMs: number;
+  /** The level of defaults in effect, which a new site copies. */
+  readonly defaults: DefaultsLevel | null;
   /** Whether `archive.pruneManifests` lets this site convert locations. */
   readonly prunesManifests: boolean;
   readonly openArchive: OpenArchive;
@@ -161,8 +164,9 @@ export class Invitations implements InvitationOperations {
       this.#audited('invitation-use', words, { name: `invite:${id}`, from }, run);
     if (request.kind !== 'check') return audited(() => this.#grant(user, request));
     const refusal = this.#refusal(this.#get(user), null);
+    const { retentionMs, defaults, sharedKey } = this.#options.ports;
     return refusal === null
-      ? { retentionMs: this.#options.ports.retentionMs, keyFile: this.#options.ports.sharedKey?.file }
+      ? { retentionMs, defaults, keyFile: sharedKey?.file }
       : audited(() => Promise.reject(refusal));
   }
 

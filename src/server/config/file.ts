@@ -127,24 +127,30 @@ export function invalidConfig(problems: readonly string[], cause?: unknown): ObE
   return new ObError('OBS_CONFIG_INVALID', { count: problems.length, problems: problems.join('; ') }, cause);
 }
 
-/** Every key with its description, range and default. */
-export function sampleText(what: string, keys: readonly ConfigKey[]): string {
+/** Every key with its description, range and default. A key is commented out if it would override a level. */
+export function sampleText(
+  what: string,
+  keys: readonly ConfigKey[],
+  isLevelKey: (path: string) => boolean = () => false,
+): string {
   const lines = [
     `# ${what} configuration. Generated from the schema; lists every key with its default.`,
     '# Durations and sizes may have a unit, such as 2s, 1h30m or 8GiB.',
     '',
-    ...keys.flatMap(sampleLines),
+    ...keys.flatMap(key => sampleLines(key, isLevelKey(key.path))),
   ];
   return `${lines.join('\n')}\n`;
 }
 
-function sampleLines(key: ConfigKey): string[] {
+function sampleLines(key: ConfigKey, isLevelKey: boolean): string[] {
   const depth = key.path.split('.').length - 1;
   const indent = '  '.repeat(depth);
   const name = key.path.slice(key.path.lastIndexOf('.') + 1);
   if (key.isSection) return ['', `${indent}# ${key.description}`, `${indent}${name}:`];
-  const notes = [key.type, key.reloadable ? 'reloadable' : ''].filter(note => note !== 'text' && note !== '');
+  const notes = [key.type, key.reloadable ? 'reloadable' : '', isLevelKey ? 'set by defaults' : ''].filter(
+    note => note !== 'text' && note !== '',
+  );
   const comment = `${indent}# ${key.description}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
   const value = key.sample ?? (key.byDefault === undefined ? './data' : JSON.stringify(key.byDefault));
-  return [comment, `${indent}${name}: ${value}`];
+  return [comment, `${indent}${isLevelKey ? '# ' : ''}${name}: ${value}`];
 }

@@ -1,6 +1,8 @@
 /** The text of the configuration that `obstandby init` writes: production settings for one server. */
 import { stringify } from 'yaml';
-import { newestDefaults } from '../../base/defaults-level.ts';
+import { type DefaultsLevel, newestDefaults } from '../../base/defaults-level.ts';
+import { parseDuration } from '../../base/duration.ts';
+import { levelSettings } from './level-settings.ts';
 
 export interface FirstSettings {
   readonly clusterName: string;
@@ -11,6 +13,8 @@ export interface FirstSettings {
   readonly clusterSecretFile?: string | undefined;
   /** No server of an earlier release can be using the archive. */
   readonly isFirstSite?: boolean | undefined;
+  /** For an invited site: the level of the inviting one, or null if that has none. */
+  readonly inviterDefaults?: DefaultsLevel | null | undefined;
   readonly keep: string;
   readonly libsql: boolean;
   /** The address at which other machines reach this one. */
@@ -19,6 +23,9 @@ export interface FirstSettings {
   readonly routeTo?: string | undefined;
   readonly ports: Readonly<Record<'sql' | 'libsql' | 'peer' | 'cluster' | 'http', number>>;
 }
+
+/** What an invited site gets if the inviting one has no level: the settings that `join` of 0.5.0 wrote. */
+export const defaultsBeforeLevels: DefaultsLevel = '0.5';
 
 const scalar = (text: string): string => stringify(text, { lineWidth: 0, blockQuote: false }).trimEnd();
 
@@ -42,11 +49,25 @@ export function firstConfigText(settings: FirstSettings): string {
     settings.sharedKeyFile,
     'Invited servers and sites receive this key. Keep a copy elsewhere: a restore needs it.',
   );
+  const { inviterDefaults = newestDefaults } = settings;
+  const conversions =
+    settings.isFirstSite === true || settings.inviterDefaults
+      ? ''
+      : `
+  # The inviting site may run an earlier release, so only that site converts a location to a newer format.
+  inlineLog: inherit
+  pruneManifests: inherit`;
+  const isLevelWindow = levelSettings.some(
+    ({ path, value }) => path === 'jobs.retentionMs' && value === parseDuration(keep),
+  );
   return `# obstandby server configuration. obstandby server --sample lists every key.
 # Paths are relative to this file. A variable such as OBSTANDBY_SQL_PORT overrides its key.
 
-# The settings that this release recommends. docs/operate/deployment.md lists them. Explicit keys win.
-defaults: '${newestDefaults}'
+# The recommended settings, which docs/operate/deployment.md lists. Explicit keys win. Among them:
+# - While a standby at another site has the log, the archive may lag by a minute (archive.standbyLagTargetMs).
+#   If both sites are destroyed together, the commits of that time are lost.
+# - A tenant without connections for five minutes closes until its next use (tenant.coolAfterMs).
+defaults: '${inviterDefaults ?? defaultsBeforeLevels}'
 # The name of this site.
 clusterName: ${scalar(clusterName)}
 # Put it on a local SSD.
@@ -77,32 +98,9 @@ cluster:
 
 archive:
   # Every tenant archives its log here and gets a base backup every day. Without it there are no backups.
-  ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}${key}
-  # While a standby at another site has the log, the archive may lag by this much, which saves requests.
-  # If both sites are destroyed together, the commits of that time are lost.
-  standbyLagTargetMs: 60s
-  # Store small batches of log with one request in a new location (new), or where another server does (inherit).
-  inlineLog: ${settings.isFirstSite === true ? 'new' : 'inherit'}
-  # These two settings apply to a directory as they do to S3.
-  batchInDirectories: true
-  # Delete manifests with their log (new or inherit, as above). Release 0.4.0 cannot read such an archive.
-  pruneManifests: ${settings.isFirstSite === true ? 'new' : 'inherit'}
+  ${archive === null ? '# location: s3://bucket/prefix' : `location: ${scalar(archive)}`}${key}${conversions}
 jobs:
   # Any moment within this window can be restored. Older backups and log are deleted.
-  retentionMs: ${scalar(keep)}
-  # Once a week, restore each tenant into a scratch copy and check it.
-  restoreTests: true
-role:
-  # When this site takes over from a paired one, it also takes its job schedules and accepts its API tokens.
-  inheritSettings: true
-
-log:
-  # No keep-alive entry follows a commit. Remove this while a server at any of your sites runs 0.4.0 or older.
-  quiesceAfterMs: 1
-tenant:
-  # Tenants that are created empty compare text as MySQL does. Adopted SQLite files keep their own rules.
-  collation: utf8mb4_0900_ai_ci
-  # A tenant without connections for this long closes until its next use, also across restarts and failovers.
-  coolAfterMs: 5m
+  ${isLevelWindow ? '# ' : ''}retentionMs: ${scalar(keep)}
 `;
 }

@@ -1,6 +1,11 @@
-/** The values that a level of defaults gives to the keys that a configuration leaves out. */
-import { type DefaultsLevel, hasDefaults } from '../../base/defaults-level.ts';
-import type { ServerConfig } from './schema.ts';
+/**
+ * The values that a level of defaults gives to the keys that a configuration leaves out. A server runs at the
+ * lower of two levels: the configured one, and the one that its data directory records. So a newer
+ * configuration does not change an existing site, and one without the key has no level.
+ */
+import { type DefaultsLevel, hasDefaults, lowerDefaults } from '../../base/defaults-level.ts';
+import { configSchema, type ServerConfig } from './schema.ts';
+import { valueAt } from './values.ts';
 
 type Section = 'archive' | 'jobs' | 'log' | 'role' | 'tenant';
 
@@ -15,25 +20,64 @@ type LevelSetting = {
 }[Section];
 
 export const levelSettings: readonly LevelSetting[] = [
-  { path: 'archive.standbyLagTargetMs', value: 60_000, since: '0.5' },
-  { path: 'archive.inlineLog', value: 'new', since: '0.5' },
+  { path: 'archive.standbyLagTargetMs', value: 60_000, since: '0.4' },
+  { path: 'archive.inlineLog', value: 'new', since: '0.4' },
+  { path: 'jobs.retentionMs', value: 14 * 86_400_000, since: '0.4' },
+  { path: 'jobs.restoreTests', value: true, since: '0.4' },
+  { path: 'role.inheritSettings', value: true, since: '0.4' },
+  { path: 'tenant.collation', value: 'utf8mb4_0900_ai_ci', since: '0.4' },
+  { path: 'tenant.coolAfterMs', value: 300_000, since: '0.4' },
   { path: 'archive.batchInDirectories', value: true, since: '0.5' },
   { path: 'archive.pruneManifests', value: 'new', since: '0.5' },
-  { path: 'jobs.retentionMs', value: 14 * 86_400_000, since: '0.5' },
-  { path: 'jobs.restoreTests', value: true, since: '0.5' },
-  { path: 'role.inheritSettings', value: true, since: '0.5' },
   { path: 'log.quiesceAfterMs', value: 1, since: '0.5' },
-  { path: 'tenant.collation', value: 'utf8mb4_0900_ai_ci', since: '0.5' },
-  { path: 'tenant.coolAfterMs', value: 300_000, since: '0.5' },
 ];
 
-/** Fills the keys that are not in `explicit`. */
-export function withLevelSettings(config: ServerConfig, explicit: ReadonlySet<string>): ServerConfig {
-  const filled = structuredClone(config);
-  for (const { path, value, since } of levelSettings) {
+export const isLevelKey = (path: string): boolean => levelSettings.some(each => each.path === path);
+
+const withoutLevel = configSchema.parse({ dataDirectory: '.' });
+
+/** The configuration as it is for a new site. `explicit` has the paths that the file or a variable sets. */
+export function withConfiguredLevel(config: ServerConfig, explicit: ReadonlySet<string>): ServerConfig {
+  const written = { defaults: config.defaults, levelKeys: [...explicit].filter(isLevelKey) };
+  return atLevel({ ...config, written }, config.defaults);
+}
+
+/** The site's level, for a data directory that records `recorded`. */
+export const siteLevel = (config: ServerConfig, recorded: DefaultsLevel | null): DefaultsLevel | null =>
+  recorded ?? config.fallbackDefaults;
+
+export const configuredLevel = (config: ServerConfig): DefaultsLevel | null =>
+  config.written?.defaults ?? null;
+
+/** The configuration that is in effect with a data directory that records `recorded`. */
+export const effectiveConfig = (config: ServerConfig, recorded: DefaultsLevel | null): ServerConfig =>
+  atLevel(config, lowerDefaults(configuredLevel(config), siteLevel(config, recorded)));
+
+export function atLevel(config: ServerConfig, level: DefaultsLevel | null): ServerConfig {
+  const filled = { ...structuredClone(config), defaults: level };
+  for (const { path, value, since } of implied(config)) {
     const [section, key] = path.split('.') as [Section, string];
-    if (hasDefaults(config.defaults, since) && !explicit.has(path))
-      Object.assign(filled[section], { [key]: value });
+    Object.assign(filled[section], {
+      [key]: hasDefaults(level, since) ? value : valueAt(withoutLevel, path),
+    });
   }
   return filled;
 }
+
+/** Leaves out the keys that the level decides, so that a copy of the sections follows a later raise too. */
+export function withoutImplied(
+  config: ServerConfig,
+  sections: Record<string, object>,
+): Record<string, object> {
+  const paths = new Set<string>(implied(config).map(({ path }) => path));
+  return Object.fromEntries(
+    Object.entries(sections).map(([name, section]) => [
+      name,
+      Object.fromEntries(Object.entries(section).filter(([key]) => !paths.has(`${name}.${key}`))),
+    ]),
+  );
+}
+
+/** A configuration that was not read from a file or from variables has only explicit values. */
+const implied = ({ written }: ServerConfig): readonly LevelSetting[] =>
+  written === undefined ? [] : levelSettings.filter(({ path }) => !written.levelKeys.includes(path));

@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 import { tenantCollations } from '../../base/collations.ts';
-import { defaultsLevels } from '../../base/defaults-level.ts';
+import { type DefaultsLevel, defaultsLevels } from '../../base/defaults-level.ts';
 import { leaseMsMax } from '../../base/limits.ts';
 import {
   address,
@@ -31,10 +31,24 @@ const isRedisUrl = (text: string): boolean =>
   URL.canParse(text) && /^rediss?:\/\/([^\s/?#%]|%[0-7][0-9a-fA-F])+(\/\d*)?$/.test(text);
 
 export const configSchema = z.strictObject({
-  defaults: z.enum(defaultsLevels).nullable().default(null).register(notes, {
-    description:
-      'Level of defaults: the settings and the opt-in behaviour that this release recommends. Explicit keys win.',
-  }),
+  defaults: z
+    .enum(defaultsLevels, `must be a level that this release knows: ${defaultsLevels.join(', ')}`)
+    .nullable()
+    .default(null)
+    .register(notes, {
+      description:
+        'Level of defaults: the settings and the opt-in behaviour that a release recommends. Explicit keys win. ' +
+        'An existing site keeps its level until obstandby cluster raise-defaults.',
+    }),
+  fallbackDefaults: z
+    .enum(['0.4', '0.5'])
+    .nullable()
+    .default(null)
+    .register(notes, {
+      description:
+        'With defaults: the level of a site that was created without one. The Compose file, the manifests and ' +
+        'the chart set it in place of the keys that they set before release 0.6.0.',
+    }),
   clusterName: z
     .string()
     .regex(/^[A-Za-z0-9_.-]{1,64}$/, 'must be 1 to 64 letters, digits, "_", "." or "-"')
@@ -396,7 +410,10 @@ export const configSchema = z.strictObject({
   logLevel: logLevel(true),
 });
 
-export type ServerConfig = z.output<typeof configSchema>;
+export type ServerConfig = z.output<typeof configSchema> & {
+  /** What the file and the variables say about the level. `defaults` is the level that the values are for. */
+  readonly written?: { readonly defaults: DefaultsLevel | null; readonly levelKeys: readonly string[] };
+};
 
 /** Every key of the schema, sections before their keys, in the order of the file. */
 export const configKeys = (): ConfigKey[] => keysOf(configSchema.shape);

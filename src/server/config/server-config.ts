@@ -16,7 +16,7 @@ import {
   readSource,
   sampleText,
 } from './file.ts';
-import { withLevelSettings } from './level-settings.ts';
+import { isLevelKey, withConfiguredLevel } from './level-settings.ts';
 import { libsqlProblems } from './libsql-section.ts';
 import { configKeys, configSchema, type ServerConfig } from './schema.ts';
 import { configPath, optionalPath, tlsProblems, withTlsPaths } from './values.ts';
@@ -30,7 +30,7 @@ export function parseConfig(
 ): ServerConfig {
   const config = parseSettings(
     source,
-    { program: 'server', schema: configSchema, complete: withLevelSettings, relations },
+    { program: 'server', schema: configSchema, complete: withConfiguredLevel, relations },
     environment,
   );
   return {
@@ -161,5 +161,5 @@ function palfProblems(palf: ServerConfig['palf']): string[] {
   return problems;
 }
 
-/** The sample file: every key with its description, range and default, commented out unless required. */
-export const sampleConfig = (): string => sampleText('obstandby server', configKeys());
+/** The sample file: every key with its description, range and default. */
+export const sampleConfig = (): string => sampleText('obstandby server', configKeys(), isLevelKey);

@@ -1,7 +1,15 @@
 /** What a running server reports of its configuration, so that `status` can compare servers and sites. */
+import type { SettingChange } from '../../api/site/defaults-operations.ts';
 import type { SharedSettings } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
+import { type DefaultsLevel, hasDefaults } from '../../base/defaults-level.ts';
+import type { ServerLevels } from '../../ops/site/defaults-core.ts';
+import type { DataDirectory } from '../directory/data-directory.ts';
+import { atLevel, configuredLevel, effectiveConfig, levelSettings, siteLevel } from './level-settings.ts';
 import { configKeys, type ServerConfig } from './schema.ts';
+import { valueAt } from './values.ts';
+
+type RecordedLevel = Pick<DataDirectory, 'defaults' | 'recordDefaults'>;
 
 export class ServerSettings {
   /** The values in force. A reload replaces the object. */
@@ -9,8 +17,15 @@ export class ServerSettings {
   /** Why the configuration file is not wholly in force. */
   unapplied: string | null = null;
   readonly #archive: string;
+  readonly #started: ServerConfig;
+  readonly #directory: RecordedLevel;
+  /** The configuration as it was last read. */
+  #latest: ServerConfig;
 
-  constructor(config: ServerConfig) {
+  constructor(config: ServerConfig, directory: RecordedLevel) {
+    this.#started = config;
+    this.#latest = config;
+    this.#directory = directory;
     this.shared = sharedSettings(config);
     this.#archive =
       config.archive.location === null ? presence(null) : publicLocation(config.archive.location);
@@ -19,6 +34,31 @@ export class ServerSettings {
   /** The servers of one site also share its archive. */
   get compared(): SharedSettings {
     return { ...this.shared, 'archive.location': this.#archive };
+  }
+
+  get levels(): ServerLevels {
+    return {
+      configured: configuredLevel(this.#latest),
+      site: siteLevel(this.#latest, this.#directory.defaults),
+      inEffect: this.#started.defaults,
+    };
+  }
+
+  /** Notes a configuration that was read again, and returns the values that a restart would run with. */
+  reread(config: ServerConfig): ServerConfig {
+    this.#latest = config;
+    return effectiveConfig(config, this.#directory.defaults);
+  }
+
+  changesAt(level: DefaultsLevel): SettingChange[] {
+    const raised = atLevel(this.#latest, level);
+    return levelSettings
+      .map(({ path }) => ({ key: path, from: valueAt(this.#started, path), to: valueAt(raised, path) }))
+      .filter(({ from, to }) => from !== to) as SettingChange[];
+  }
+
+  async raise(level: DefaultsLevel): Promise<void> {
+    if (!hasDefaults(this.#directory.defaults, level)) await this.#directory.recordDefaults(level);
   }
 
   reload(config: ServerConfig): void {
@@ -30,6 +70,7 @@ export class ServerSettings {
 
 /** The keys that should be the same wherever a tenant may be primary. None is secret. */
 const sharedSettings = ({
+  defaults,
   sql,
   libsql,
   http,
@@ -39,6 +80,7 @@ const sharedSettings = ({
   jobs,
   role,
 }: ServerConfig): SharedSettings => ({
+  defaults: defaults ?? presence(null),
   'sql.connectionsPerTenantMax': sql.connectionsPerTenantMax,
   'sql.resultRowsMax': sql.resultRowsMax,
   'sql.statementBytesMax': sql.statementBytesMax,

@@ -14,7 +14,8 @@ const settleMs = 200;
 
 /**
  * Returns the function that stops watching. `onChange` gets the new values of reloadable keys, and
- * `onUnapplied` the reason why the file is not wholly in force, or null once it is.
+ * `onUnapplied` the reason why the file is not wholly in force, or null once it is. `effective` gives the
+ * values that a restart would run with.
  */
 export function watchConfig(
   path: string | null,
@@ -22,6 +23,7 @@ export function watchConfig(
   logger: Logger,
   onChange: (config: ServerConfig) => void = () => {},
   onUnapplied: (why: string | null) => void = () => {},
+  effective: (config: ServerConfig) => ServerConfig = config => config,
 ): () => Promise<void> {
   let current = initial;
   const watcher = watch(path ?? [], {
@@ -31,7 +33,7 @@ export function watchConfig(
   const reload = (): void => {
     let next: ServerConfig;
     try {
-      next = readConfig(path);
+      next = effective(readConfig(path));
     } catch (error) {
       if (!isObError(error)) throw error;
       logger.error({ code: error.code, path }, `the changed configuration was not applied: ${error.message}`);

@@ -6,10 +6,12 @@ import { hash } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { type SiteAccess, siteAccessSchema } from '../../api/proxy/proxy-access.ts';
 import { isLocalHost, isWildcardHost, parseAddress } from '../../base/address.ts';
+import { type DefaultsLevel, defaultsLevels, newestDefaults } from '../../base/defaults-level.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { pinnedUrl } from '../../client/pinned-url.ts';
 import { describeSite } from '../../client/site-description.ts';
@@ -37,6 +39,9 @@ const clusterAccess = z.object({
   archiveKey: z.object({ file: z.string(), key: z.string() }).optional(),
   /** The settings that should be the same on all servers. */
   settings: z.object({
+    /** Absent if the inviting server's configuration lacks them. */
+    defaults: z.string().optional(),
+    fallbackDefaults: z.string().optional(),
     palf: section,
     role: section,
     archive: section,
@@ -77,9 +82,17 @@ export class InvitedMachine {
   }
 
   /** Throws unless the invitation is open. `retentionMs` is 0 if the inviting site reports no window. */
-  async check(): Promise<{ readonly retentionMs: number }> {
-    const response = z.object({ retentionMs: z.int().min(0).default(0), keyFile: z.string().optional() });
-    const site = await callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net });
+  async check(
+    config?: ServerConfig,
+  ): Promise<{ readonly retentionMs: number; readonly defaults: DefaultsLevel | null }> {
+    const response = z.object({
+      retentionMs: z.int().min(0).default(0),
+      keyFile: z.string().optional(),
+      // A level of a later release includes the newest one of this release.
+      defaults: z.enum(defaultsLevels).nullable().default(null).catch(newestDefaults),
+    });
+    const tls = config && readCertificates(config).peer?.client;
+    const site = await callInviter(this.#invitation, { kind: 'check' }, response, { net: this.#net, tls });
     this.inviterKeyFile = site.keyFile;
     return site;
   }
@@ -102,10 +115,17 @@ export class InvitedMachine {
     });
   }
 
-  /** False if the directory is empty. Throws if it holds a site of its own, or belongs to another cluster. */
-  async isMember({ dataDirectory: path, clusterName, cluster }: ServerConfig): Promise<boolean> {
+  /** Whether no site has used the data directory yet. */
+  async isUnused({ dataDirectory: path }: ServerConfig): Promise<boolean> {
     const hasCluster = (await readText(join(path, 'cluster.json'))) !== undefined;
-    if (!hasCluster && (await nodeDisk.list(join(path, 'tenants'))).length === 0) return false;
+    return !hasCluster && (await nodeDisk.list(join(path, 'tenants'))).length === 0;
+  }
+
+  /** False if the directory is empty. Throws if it holds a site of its own, or belongs to another cluster. */
+  async isMember(config: ServerConfig): Promise<boolean> {
+    if (await this.isUnused(config)) return false;
+    const { dataDirectory: path, clusterName, cluster } = config;
+    const hasCluster = (await readText(join(path, 'cluster.json'))) !== undefined;
     const secretKey = Buffer.from((await readText(join(path, 'secret.key'))) ?? '', 'hex');
     if (hasCluster && secretKey.length === 32) {
       const keys = new SiteKeys({
@@ -203,10 +223,11 @@ export function memberConfigText(
     peer: { host, port: ports.peer },
     cluster: { host, port: ports.cluster, secretFile },
   };
+  const copied = Object.entries(settings).filter(([, value]) => !isDeepStrictEqual(value, {}));
   return `# obstandby server configuration. obstandby server --sample lists every key.
 ${stringify(local)}
 # Copied from the inviting server. Keep these the same on all servers.
-${stringify(settings)}`;
+${stringify(Object.fromEntries(copied))}`;
 }
 
 export const observerConfigText = (settings: object): string =>

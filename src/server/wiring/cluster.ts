@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import { wakeStages } from '../../api/operation-row.ts';
+import type { ServerOperations } from '../../api/operations.ts';
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
 import { ObError } from '../../base/errors.ts';
@@ -48,6 +49,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly jobs: JobSettings;
   readonly configuration: ServerConditionsOptions['configuration'];
   readonly site: () => SiteControl;
+  readonly raiseDefaults: ServerOperations['raiseDefaults'];
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
   readonly tokens: ApiTokens;
@@ -97,6 +99,7 @@ export class ClusterComponents {
     this.#conditions = new ServerConditions({ ...options, servers: () => this.node.topology?.servers ?? [] });
     this.operations = new Router({
       conditions: this.#conditions,
+      raiseDefaults: options.raiseDefaults,
       limits: () => this.limits?.() ?? [],
       node: this.node,
       self,
@@ -185,6 +188,7 @@ export class ClusterComponents {
         if (joinKey === null) throw new ObError('OBS_CLUSTER_OF_ONE');
         return sealedJoinKey(joinKey.secret, clusterId, joinKey.key, random);
       },
+      siteDefaults: () => this.#options.configuration.levels?.site ?? null,
       seal: value => this.#seal(value),
       blockBytes: this.#options.blockBytes,
       reached: this.#options.reached,

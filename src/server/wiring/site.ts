@@ -31,6 +31,7 @@ import { demandPoll, PromotionDemand } from '../../ops/site/promotion-demand.ts'
 import { PromotionQueue } from '../../ops/site/promotion-queue.ts';
 import type { RemoteTenant } from '../../ops/site/reconcile-core.ts';
 import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
+import { SiteDefaults } from '../../ops/site/site-defaults.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { TenantHost } from '../../replica/host.ts';
@@ -47,6 +48,7 @@ import { SysSession } from '../../sys/sys-session.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { certifies } from '../network/advertised.ts';
 import type { Certificates } from '../security/certificates.ts';
+import { memberSettings } from '../config/member-settings.ts';
 import type { ServerConfig } from '../config/schema.ts';
 import type { ServerSettings } from '../config/shared-settings.ts';
 import { sealForFleet } from '../security/fleet-keys.ts';
@@ -96,6 +98,7 @@ export class SiteComponents {
   /** The TLS keys that invitations pin. */
   readonly keys: KeyExchange;
   readonly demand: PromotionDemand;
+  readonly defaults: SiteDefaults;
   /** The composition root sets these before the peer port opens. */
   certificates: Pick<Certificates, 'sql' | 'http'> = { sql: null, http: null };
   readonly #options: SiteComponentsOptions;
@@ -111,6 +114,12 @@ export class SiteComponents {
     this.#moves = new Periodic(host.clock, movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
     this.demand = new PromotionDemand(host.clock);
+    this.defaults = new SiteDefaults({
+      ...options,
+      pairings: () => this.control().pairings,
+      requestReleases: route =>
+        this.client().ask(route, { op: siteOps.releases, body: {}, timeoutMs: siteCallMs }),
+    });
     calls.onRequest('site.demand', async body => ({
       names: this.demand.answer(parseBody(demandPoll, body)),
     }));
@@ -344,6 +353,7 @@ export class SiteComponents {
       control: (op, request, peer) => {
         const { user, site } = peer;
         if (op === siteOps.list) return this.#toRoot(listingCallMs)('site.listing', { user, site, request });
+        if (op === siteOps.releases && isSiteUser(user)) return this.defaults.releases();
         if (op === siteOps.cold) return this.#options.serveCold(request, peer);
         if (op === siteOps.catalogue) return this.#toRoot()(op, { user, request });
         if (op === siteOps.failover && isSiteUser(user))
@@ -380,18 +390,12 @@ export class SiteComponents {
       if (this.#control !== null) this.keys.use(this.#control.keyState);
       return this.keys.pin;
     };
-    const { palf, role, jobs, log, tenant } = config;
-    const { sharedKeyFile, batchInDirectories, pruneManifests, ...olderKeys } = config.archive;
-    // An invited server of release 0.4.0 rejects keys that it does not know.
-    const archive = {
-      ...olderKeys,
-      ...(batchInDirectories && { batchInDirectories }),
-      ...(pruneManifests !== 'inherit' && { pruneManifests }),
-    };
+    const { sharedKeyFile, pruneManifests } = config.archive;
     return {
       name: host.clusterName,
       advertise: () => host.advertise(),
-      retentionMs: jobs.retentionMs,
+      retentionMs: config.jobs.retentionMs,
+      defaults: config.defaults,
       prunesManifests: pruneManifests !== 'inherit',
       ...(sharedKeyFile !== null && {
         sharedKey: { file: sharedKeyFile, read: () => readSharedKey(sharedKeyFile) },
@@ -413,14 +417,7 @@ export class SiteComponents {
           ? null
           : {
               secret: clusterSecret,
-              settings: {
-                palf,
-                role,
-                archive,
-                jobs,
-                log: { quiesceAfterMs: log.quiesceAfterMs },
-                tenant: { collation: tenant.collation, coolAfterMs: tenant.coolAfterMs },
-              },
+              settings: memberSettings(config),
               isEncrypted: clusterSecret.startsWith(tlsSecretPrefix) || config.cluster.tlsCertFile !== null,
             },
       mustBeUpgraded: kind => {

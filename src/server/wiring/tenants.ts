@@ -136,7 +136,7 @@ export class TenantComponents {
     const { config, directory, settings, cluster } = options;
     const { nodeId: self, siteId } = directory;
     this.#options = options;
-    this.settings = new ServerSettings(config);
+    this.settings = new ServerSettings(config, directory);
     const sysPassword = firstSysPassword(config);
     this.box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
@@ -425,6 +425,7 @@ export class TenantComponents {
       jobs: config.jobs,
       configuration: this.settings,
       site: () => this.site.control(),
+      raiseDefaults: planOnly => this.site.defaults.raise(planOnly),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),
       tokens: this.tokens,
