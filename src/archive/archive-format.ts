@@ -13,6 +13,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { Random } from '../platform/random.ts';
 import { readCatalogue } from './catalogue/objects.ts';
+import { ManifestChain } from './chain/manifest-chain.ts';
 import {
   directoriesPrefix,
   keyPart,
@@ -21,6 +22,8 @@ import {
   tenantPointerKey,
   tenantsPrefix,
 } from './layout.ts';
+import { SegmentShelf } from './segment-shelf.ts';
+import { objectExists, orCold, unlessCold } from './store/cold-storage.ts';
 import { listAll, listFolders } from './store/listing.ts';
 
 /** Version 2 is an encrypted archive. Plain archives stay at version 1, which every release reads. */
@@ -71,26 +74,39 @@ export async function ensureFormat(store: ObjectStore, tenant: ArchivedTenant): 
   const version = keyId === undefined ? plainVersion : encryptedVersion;
   const content = { magic: 'obstandby archive', version, ...tenant, keyId };
   const bytes = new TextEncoder().encode(`${JSON.stringify(content)}\n`);
-  if ((await store.putIfAbsent(layout.format, bytes)) === 'exists')
-    await readFormat(store, tenant.incarnation, tenant.stream);
+  const outcome = await orCold(store.putIfAbsent(layout.format, bytes));
+  if (isObError(outcome)) await mustReadNewestLog(store, tenant, outcome);
+  else if (outcome === 'exists') await readFormat(store, tenant.incarnation, tenant.stream);
   await store.put(tenantPointerKey(tenant.name, tenant.incarnation), bytes);
 }
 
 /** As `ensureFormat`, for a directory that is expected to exist: it writes only if something is missing. */
 export async function checkFormat(store: ObjectStore, tenant: ArchivedTenant): Promise<void> {
   const { name, incarnation, stream } = tenant;
-  const found = await Promise.all([
-    readFormat(store, incarnation, stream),
-    store.getRange(tenantPointerKey(name, incarnation), 0, 1),
+  const [format, hasPointer] = await Promise.all([
+    orCold(readFormat(store, incarnation, stream)),
+    objectExists(store, tenantPointerKey(name, incarnation)),
   ]);
-  if (found.includes(undefined)) await ensureFormat(store, tenant);
+  if (format === undefined || !hasPointer) await ensureFormat(store, tenant);
+  else if (isObError(format)) await mustReadNewestLog(store, tenant, format);
+}
+
+/**
+ * Stands in for a format object in cold storage. Data under a second key would make the archive unreadable,
+ * and only the right key reads the log that is there.
+ */
+async function mustReadNewestLog(store: ObjectStore, tenant: ArchivedTenant, cold: ObError): Promise<void> {
+  const layout = new TenantLayout(tenant.incarnation);
+  const newest = (await new ManifestChain(store, layout, tenant).load()).state.segments.at(-1);
+  if (newest === undefined) throw cold;
+  await new SegmentShelf(store, layout, tenant).fetch(newest);
 }
 
 /** Rewrites the format object and tenant pointer if either is missing. A restore finds the tenant by both. */
 export async function repairFormat(store: ObjectStore, tenant: ArchivedTenant): Promise<void> {
   const { name, incarnation } = tenant;
   for (const key of [new TenantLayout(incarnation).format, tenantPointerKey(name, incarnation)])
-    if ((await store.getRange(key, 0, 1)) === undefined) return ensureFormat(store, tenant);
+    if (!(await objectExists(store, key))) return ensureFormat(store, tenant);
 }
 
 /** Checks only the key. Throws OBS_ARCHIVE_KEY_MISMATCH if the tenant's archive has another key or no key. */
@@ -151,7 +167,7 @@ export async function findTenant(store: ObjectStore, wanted: WantedTenant): Prom
   // The restore of a whole site must not list all tenants for each of them.
   const exact = wanted.incarnation ?? /^[\da-f-]{36}$/.exec(wanted.name ?? '')?.[0];
   if (exact !== undefined) {
-    const found = await readFormat(store, exact);
+    const found = await unlessCold(readFormat(store, exact), undefined);
     if (found !== undefined) return found;
   }
   const isWanted = ({ name, incarnation }: TenantPointer): boolean =>
@@ -170,12 +186,37 @@ export async function findTenant(store: ObjectStore, wanted: WantedTenant): Prom
   const isUnique = matching.every(({ incarnation }) => incarnation === first.incarnation);
   const chosen = isUnique ? first.incarnation : wanted.name && (await livingOwner(store, wanted.name));
   if (!chosen) throw new ObError('OBS_ARCHIVE_TENANT_AMBIGUOUS', { dest, found: all });
+  const format = await unlessCold(readFormat(store, chosen), null);
+  const pointerKey = tenantPointerKey(first.name, chosen);
   const found =
-    (await readFormat(store, chosen)) ??
-    (await readFormat(store, chosen, undefined, tenantPointerKey(first.name, chosen))) ??
-    (await cataloguedTenant(store, chosen));
+    format ??
+    (await unlessCold(readFormat(store, chosen, undefined, pointerKey), null)) ??
+    (await (format === null ? listedTenant(store, first.name, chosen) : cataloguedTenant(store, chosen)));
   if (found === undefined) throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest, wanted: label });
   return found;
+}
+
+/**
+ * For a format object in cold storage. The pointer's key has the name, and the newest manifest the stream. A
+ * wrong key then shows only when data is read.
+ */
+async function listedTenant(
+  store: ObjectStore,
+  name: string,
+  incarnation: string,
+): Promise<ArchivedTenant | undefined> {
+  const key = (await listAll(store, new TenantLayout(incarnation).manifests)).at(-1);
+  const stream = await streamOf(store, key);
+  return stream && { name, incarnation, stream };
+}
+
+async function streamOf(
+  store: ObjectStore,
+  manifestKey: string | undefined,
+): Promise<LogStreamId | undefined> {
+  const bytes = manifestKey === undefined ? undefined : await store.get(manifestKey);
+  const decoded = bytes && decodeManifest(bytes);
+  return decoded !== undefined && 'manifest' in decoded ? decoded.manifest.stream : undefined;
 }
 
 /** A deletion begins with the pointer and the format object, so only a living tenant may lack both. */
@@ -184,13 +225,10 @@ async function cataloguedTenant(
   incarnation: string,
 ): Promise<ArchivedTenant | undefined> {
   const [key] = await store.list(new TenantLayout(incarnation).manifests, { max: 1 });
-  const bytes = key === undefined ? undefined : await store.get(key);
-  const decoded = bytes && decodeManifest(bytes);
-  if (decoded === undefined || !('manifest' in decoded)) return undefined;
+  const stream = await streamOf(store, key);
+  if (stream === undefined) return undefined;
   const record = (await readCatalogue(store))?.tenant(incarnation);
-  return record?.drop === null
-    ? { name: record.name, incarnation, stream: decoded.manifest.stream }
-    : undefined;
+  return record?.drop === null ? { name: record.name, incarnation, stream } : undefined;
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 import type { ObjectStore } from '../platform/object-store.ts';
 import { inlineLogKey, pruneManifestsKey, tenantsPrefix } from './layout.ts';
+import { unlessCold } from './store/cold-storage.ts';
 
 /** Which locations this server converts: none, those that hold no tenant yet, or all that it writes to. */
 export type ConversionScope = 'inherit' | 'new' | 'all';
@@ -15,7 +16,7 @@ type Conversion = (store: ObjectStore, scope: ConversionScope | null) => Promise
 function conversion(key: string, text: string): Conversion {
   const decisions = new WeakMap<ObjectStore, Promise<boolean>>();
   const decide: Conversion = async (store, scope) => {
-    if ((await store.get(key)) !== undefined) return true;
+    if ((await unlessCold(store.get(key), null)) !== undefined) return true;
     if (scope === 'inherit') return false;
     if (scope === 'new' && (await store.list(tenantsPrefix, { max: 1 })).length > 0) return false;
     await store.put(key, Buffer.from(text));

@@ -13,6 +13,7 @@ import {
   tenantsPrefix,
 } from './layout.ts';
 import { ArchiveReader } from './restore-reader.ts';
+import { objectExists, unlessCold } from './store/cold-storage.ts';
 import { listAll, listPages } from './store/listing.ts';
 
 const deletionsAtOnce = 16;
@@ -29,7 +30,7 @@ export async function claimOf(
   incarnation: string,
   clock: Clock,
 ): Promise<ArchiveHead['owner']> {
-  if ((await store.get(new TenantLayout(incarnation).format)) === undefined) return null;
+  if (!(await objectExists(store, new TenantLayout(incarnation).format))) return null;
   try {
     return (await new ArchiveReader({ store, clock, identity: { incarnation } }).head()).owner;
   } catch (error) {
@@ -52,7 +53,7 @@ export async function eraseObjects(
     for (let at = 0; !planOnly && at < keys.length; at += deletionsAtOnce)
       await Promise.all(keys.slice(at, at + deletionsAtOnce).map(key => store.delete(key)));
   };
-  const format = await store.get(layout.format);
+  const format = await unlessCold(store.get(layout.format), null);
   const known = [...new Set([names, (format && decodeFormat(format)?.name) ?? []].flat())];
   await remove(known.map(name => tenantPointerKey(name, incarnation)));
   await remove([layout.format]);

@@ -21,6 +21,7 @@ import {
 } from './archiver/integrity-core.ts';
 import { TenantLayout } from './layout.ts';
 import { listedKeysMaxDefault } from './limits.ts';
+import { isCold, objectExists, orCold, unlessCold } from './store/cold-storage.ts';
 import { listPages } from './store/listing.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
 import { ArchiveReader } from './restore-reader.ts';
@@ -48,8 +49,11 @@ export async function inspectArchive(
   const absent = await missingKeys(store, scope === 'full' ? manifests.slice(0, -1) : manifests);
   if (absent.has(layout.manifest(state.number))) return 'stale';
   if (scope === 'full' && !(await new ManifestChain(store, layout, tenant).holds(head))) return 'stale';
+  // Only S3 has storage classes. The new full state that mends a hole also makes cold manifests needless.
+  const mayBeCold = scope === 'full' && store.traits?.isBilled === true && head.fullAt > 0;
+  const isBaseCold = mayBeCold && isCold(await orCold(store.getRange(layout.manifest(head.fullAt), 0, 1)));
   return {
-    hasManifestHole: absent.size > 0,
+    hasManifestHole: absent.size > 0 || isBaseCold,
     missing: await missingSegments(archive, head, from, absent.size === 0 ? head.fullAt : undefined),
     base: scope === 'full' ? await restoreBase(archive, head) : null,
   };
@@ -113,11 +117,15 @@ async function restoreBase(
 ): Promise<RestoreBase> {
   const archived = headOf(tenant, head.state);
   if (archived.begin === null) return { from: lsn(0) };
+  const cold: ObError[] = [];
   try {
     const reader = new ArchiveReader({ store, clock, identity: tenant, known: head });
-    const listed = await listBaseBackups(store, tenant.incarnation);
+    const listed = await listBaseBackups(store, tenant.incarnation, undefined, error => cold.push(error));
     const backup = await chooseBackup(store, reader, archived, null, listed);
-    const objects = { records: listed.length, keys: backup?.pieces.map(({ key }) => key) ?? [] };
+    const objects = {
+      records: listed.length + cold.length,
+      keys: backup?.pieces.map(({ key }) => key) ?? [],
+    };
     if (backup === null) return { from: lsn(0), objects };
     // Backups of an idle tenant start at the same checkpoint, and are then listed in random order.
     const times = listed.filter(({ start }) => start.scn === backup.start.scn).map(({ wall }) => wall);
@@ -138,9 +146,11 @@ async function restoreBase(
   } catch (error) {
     if (isObError(error, 'OBS_ARCHIVE_NO_BACKUP'))
       return {
-        why: `the archive lacks log before LSN ${archived.begin.lsn} and has no base backup after it`,
+        why:
+          cold.at(-1)?.message ??
+          `the archive lacks log before LSN ${archived.begin.lsn} and has no base backup after it`,
       };
-    if (isObError(error) && error.kind === 'corrupt') return { why: error.message };
+    if (isCold(error) || (isObError(error) && error.kind === 'corrupt')) return { why: error.message };
     throw error;
   }
 }
@@ -166,7 +176,7 @@ async function earliestRestorable(
     if (minimum.scn >= newest.minimum.scn) break;
     if (begin === null || start.lsn < begin.lsn) continue;
     const mayBeCut = epochs.some(({ cut }) => cut !== null && cut.lsn < minimum.lsn);
-    if (!mayBeCut || (await isArchived(reader, minimum))) return minimum.scn;
+    if (!mayBeCut || (await unlessCold(isArchived(reader, minimum), false))) return minimum.scn;
   }
   return newest.minimum.scn;
 }
@@ -210,6 +220,6 @@ async function missingKeys(store: ObjectStore, keys: readonly string[]): Promise
     if (page.length < listedKeysMaxDefault) break;
     after = page.at(-1) ?? last;
   }
-  for (const key of missing) if ((await store.getRange(key, 0, 1)) !== undefined) missing.delete(key);
+  for (const key of missing) if (await objectExists(store, key)) missing.delete(key);
   return missing;
 }

@@ -6,15 +6,18 @@
  * time to finish, no referenced object is ever missing, and a crash leaks nothing. The purge writes under the
  * epoch that owns the archive, concurrently with its archiver; the writer that loses a manifest number
  * rereads the chain and retries.
+ *
+ * A full store has no room for that manifest, so there the purge deletes first, and does not wait.
  */
 import { isObError, ObError, unlessFailed } from '../base/errors.ts';
 import { type Lsn, type Scn, scn } from '../base/scalars.ts';
 import type { BackupRecord } from '../codec/backup.ts';
-import type { ArchiveState } from '../codec/manifest.ts';
+import type { ArchiveState, EpochRecord } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import type { ArchiveAccess } from './archive-format.ts';
 import { backupIds, chooseBackup, listBaseBackups, readBackupFile } from './backup/base-backup.ts';
 import { type ChainHead, inlineRange, ownerOf, removableBelow } from './chain/chain-core.ts';
+import { deleteRetired, orFull } from './deletion.ts';
 import { TenantLayout } from './layout.ts';
 import { listAll } from './store/listing.ts';
 import { manifestRaceMax } from './limits.ts';
@@ -28,6 +31,8 @@ export interface PurgeOptions extends ArchiveAccess {
   /** The oldest log that a known reader still needs, if any. */
   readonly neededFrom: Lsn | null;
   readonly planOnly: boolean;
+  /** The store has just refused a test write for lack of space, so no archiver may be running. */
+  readonly isFull?: boolean;
 }
 
 export interface PurgeOutcome {
@@ -43,6 +48,8 @@ export interface PurgeOutcome {
   readonly abandonedPieces?: number;
   /** The bucket keeps deleted objects as old versions, so the purge alone frees no space. */
   readonly keepsVersions?: true;
+  /** The archive was full, so the objects were deleted at once. */
+  readonly wasFull?: true;
 }
 
 const nothing: PurgeOutcome = {
@@ -56,13 +63,21 @@ const nothing: PurgeOutcome = {
 
 /**
  * Throws OBS_ARCHIVE_FENCED, OBS_ARCHIVE_SEALED where the archive is not this site's to write,
- * OBS_ARCHIVE_PURGE_REFUSED, and what the store throws.
+ * OBS_ARCHIVE_PURGE_REFUSED, OBS_ARCHIVE_PURGE_UNRECORDED, and what the store throws.
  */
 export async function purgeArchive(options: PurgeOptions): Promise<PurgeOutcome> {
   const { store, tenant, neededFrom } = options;
-  // A backup with a damaged record counts as abandoned.
-  const all = await listBaseBackups(store, tenant.incarnation, () => {});
+  // A backup whose record is damaged or in cold storage counts as abandoned.
+  let cold: ObError | undefined;
+  const all = await listBaseBackups(
+    store,
+    tenant.incarnation,
+    () => {},
+    error => void (cold = error),
+  );
   const base = await firstBackup(options, all);
+  // The backup that starts the window is probably the one that cannot be read.
+  if (base === null && cold !== undefined) throw cold;
   if (base === null) return nothing;
   const layout = new TenantLayout(tenant.incarnation);
   const head = await new ManifestChain(store, layout, tenant).load();
@@ -84,17 +99,66 @@ export async function purgeArchive(options: PurgeOptions): Promise<PurgeOutcome>
   const below = neededFrom !== null && neededFrom < base.start.lsn ? neededFrom : base.start.lsn;
   const deletes = keys.length > 0 || state.segments.some(({ end }) => end.lsn <= below);
   if (deletes && !options.planOnly) await mustBeIntact(store, base);
-  const gone = await retire(options, head, below, keys);
+  const gone = options.isFull === true ? 'full' : await orFull(retire(options, head, below, keys));
+  const segments = gone === 'full' ? await purgeFullStore(options, below, keys) : gone;
   return {
     keptBackup: base.backupId,
     restorableFrom: base.minimum.scn,
     backups: old.map(({ backupId }) => backupId),
     backupBytes: sumOf(old.flatMap(({ pieces }) => pieces)),
-    segments: gone.length,
-    segmentBytes: sumOf(gone),
+    segments: segments.length,
+    segmentBytes: sumOf(segments),
     abandonedPieces: abandoned.length,
     ...(store.traits?.keepsVersions === true ? { keepsVersions: true } : {}),
+    ...(gone === 'full' ? { wasFull: true } : {}),
   };
+}
+
+/**
+ * Deletes until the manifest fits, and then the rest. The chain names no backup, so those go first. Log goes
+ * before its manifest only if that is not enough, oldest first, and none of it is needed for the window.
+ */
+async function purgeFullStore(
+  options: PurgeOptions,
+  below: Lsn,
+  backupKeys: readonly string[],
+): Promise<ArchiveState['segments']> {
+  const { store, tenant } = options;
+  const layout = new TenantLayout(tenant.incarnation);
+  const chain = new ManifestChain(store, layout, tenant);
+  const head = await chain.load();
+  mustOwn(options, head.state);
+  const retiredKeys = ({ state }: ChainHead): string[] => state.retired.map(({ key }) => key);
+  const inline = inlineCopies(head, below).map(number => layout.manifest(number));
+  for (const keys of [[...retiredKeys(head), ...backupKeys], ...logSteps(head.state, below), inline]) {
+    await orFull(deleteRetired(options, head, keys));
+    const gone = await orFull(retire(options, head, below, backupKeys));
+    if (gone === 'full') continue;
+    const newest = await chain.load(head);
+    // The archiver repeats this and records it, also for what needs a write and does not fit yet.
+    await orFull(deleteRetired(options, newest, retiredKeys(newest)));
+    return gone;
+  }
+  throw new ObError('OBS_ARCHIVE_PURGE_UNRECORDED', { dest: store.name, below });
+}
+
+/** The objects of the log up to `below`, oldest first, in batches that double in size. */
+function logSteps({ segments, forked }: ArchiveState, below: Lsn): string[][] {
+  const all = [...segments, ...forked];
+  // A claim may have cut a segment, whose object then has two records.
+  const kept = new Set(all.filter(({ end }) => end.lsn > below).map(({ key }) => key));
+  const keys = all.map(({ key }) => key).filter(key => !kept.has(key));
+  const steps: string[][] = [];
+  while (keys.length > 0) steps.push(keys.splice(0, 2 ** steps.length));
+  return steps;
+}
+
+function mustOwn({ store: { name: dest }, siteId }: PurgeOptions, state: ArchiveState): EpochRecord {
+  const owner = ownerOf(state);
+  if (owner?.siteId !== siteId) throw new ObError('OBS_ARCHIVE_FENCED', { dest, epoch: owner?.epoch ?? 0 });
+  const { sealed } = owner;
+  if (sealed === null) return owner;
+  throw new ObError('OBS_ARCHIVE_SEALED', { dest, lsn: sealed.lsn, switchoverId: sealed.switchoverId });
 }
 
 /** Pieces of unrecorded backups started before `base`. The window needs none, even if one is running. */
@@ -144,11 +208,12 @@ async function mustBeIntact(store: ObjectStore, backup: BackupRecord): Promise<v
 
 /** Retires `keys` and all log that ends at or before `below`. Returns the retired segments. */
 async function retire(
-  { store, tenant, siteId, planOnly, clock, random }: PurgeOptions,
+  options: PurgeOptions,
   known: ChainHead,
   below: Lsn,
   keys: readonly string[],
 ): Promise<ArchiveState['segments']> {
+  const { store, tenant, siteId, planOnly, clock, random } = options;
   const dest = store.name;
   const layout = new TenantLayout(tenant.incarnation);
   const chain = new ManifestChain(store, layout, tenant);
@@ -160,11 +225,7 @@ async function retire(
     // An attempt can seem lost although it is in the chain, if the archiver wrote a guard right after it.
     if (gone.length > 0) attempted = gone;
     if (planOnly || (gone.length === 0 && keys.length === 0)) return attempted;
-    const owner = ownerOf(state);
-    if (owner?.siteId !== siteId) throw new ObError('OBS_ARCHIVE_FENCED', { dest, epoch: owner?.epoch ?? 0 });
-    const { epoch, sealed } = owner;
-    if (sealed !== null)
-      throw new ObError('OBS_ARCHIVE_SEALED', { dest, lsn: sealed.lsn, switchoverId: sealed.switchoverId });
+    const { epoch } = mustOwn(options, state);
     // A head without a full state gets one next.
     const from =
       head.keptFrom === undefined ? head : { ...head, fullAt: 0, keptFrom: keptAfterPurge(head, below) };

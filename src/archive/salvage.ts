@@ -10,14 +10,16 @@ import type { LogPosition } from '../base/log-access.ts';
 import { momentText } from '../base/moment.ts';
 import { type Lsn, lsn, type Scn } from '../base/scalars.ts';
 import type { ArchiveState, Manifest, SegmentRecord } from '../codec/manifest.ts';
-import { listBaseBackups } from './backup/base-backup.ts';
+import { chooseBackup, listBaseBackups } from './backup/base-backup.ts';
 import { type ArchiveHead, stretchesOf } from './chain/archive-head.ts';
 import { type ChainHead, cutOff, headEpochOf, milestoneOf } from './chain/chain-core.ts';
 import { ManifestChain } from './chain/manifest-chain.ts';
+import { readableEnd } from './chain/readable-end.ts';
 import { missingPieces, missingSegments, type TenantObjects } from './inspection.ts';
 import { TenantLayout } from './layout.ts';
 import { manifestMilestone } from './limits.ts';
 import { ArchiveReader, type ArchiveReaderOptions } from './restore-reader.ts';
+import { isCold, orCold } from './store/cold-storage.ts';
 import { QuietMarkers } from './watermark/quiet-markers.ts';
 
 export interface Salvage {
@@ -26,7 +28,8 @@ export interface Salvage {
   /**
    * `none`: only the hint shows later manifests, as in any copy that was made while the archive was in use.
    * `past`: only earlier times are lost. `merged`: the end can be restored, but only through `head`, which
-   * has the parts of a missing merged segment. `end`: the end cannot be restored.
+   * has the parts of a missing merged segment, or does without manifests in cold storage. `end`: the end
+   * cannot be restored.
    */
   readonly loss: 'none' | 'past' | 'merged' | 'end';
   /** Names the object that is to blame. */
@@ -51,7 +54,7 @@ export async function openSalvaged(
   const tenant = await live.open();
   const current = await live.currentHead(until).catch((error: unknown) => {
     // `findSalvage` meets the same damage, and reports it.
-    if (isObError(error) && error.kind === 'corrupt') return null;
+    if (isCold(error) || (isObError(error) && error.kind === 'corrupt')) return null;
     throw error;
   });
   const salvage = await findSalvage({ store: options.store, tenant }, known);
@@ -69,7 +72,13 @@ export async function openForRestore(
   until: Scn | null,
 ): Promise<RestorableArchive> {
   const opened = await openSalvaged(options, until);
-  const { head, salvage } = opened;
+  const { reader, head, salvage } = opened;
+  if (salvage !== null && isCold(salvage.cause) && until !== null && until <= head.checkpointScn) {
+    // The archive probably covers that time, in the part that cannot be read.
+    await chooseBackup(options.store, reader, head, until).catch((error: unknown) => {
+      throw isObError(error, 'OBS_ARCHIVE_NOT_ENOUGH_LOG') ? salvage.cause : error;
+    });
+  }
   if (salvage?.loss !== 'end' || (until !== null && until <= head.checkpointScn)) return opened;
   const { cause } = salvage;
   if (head.end === null) throw cause;
@@ -87,7 +96,9 @@ export async function findSalvage(
   const chain = new ManifestChain(store, new TenantLayout(tenant.incarnation), tenant);
   // Hints and markers are written after their manifests, so they are read before them.
   const hint = await chain.readHint();
-  const { head, broken, beyond } = await wholeChain(archive, chain, known);
+  const whole = await orCold(wholeChain(archive, chain, known));
+  if (isObError(whole)) return withoutColdManifests(archive, chain, whole);
+  const { head, broken, beyond } = whole;
   const missing = await missingSegments(archive, head, lsn(0));
   const missingError = (segment: SegmentRecord | undefined): ObError | undefined =>
     segment && new ObError('OBS_ARCHIVE_OBJECT_MISSING', { dest: store.name, key: segment.key });
@@ -112,6 +123,19 @@ export async function findSalvage(
   const cause = missingError(missing.find(segment => segment.end.lsn > (end?.lsn ?? 0))) ?? lastCause;
   const text = `${cause.message}; ${describeReach(end, [head.state.end, ...beyond])}`;
   return { head: salvaged, loss: 'end', cause, text };
+}
+
+/** Throws `cause` unless the readable manifests name all log after a base backup. */
+async function withoutColdManifests(
+  archive: TenantObjects,
+  chain: ManifestChain,
+  cause: ObError,
+): Promise<Salvage> {
+  const head = await readableEnd(chain);
+  const range = await newestRange(archive, head.state);
+  if (range === null || range.end.lsn !== head.state.end?.lsn) throw cause;
+  const text = `${cause.message}; the end of the archive can be restored without it`;
+  return { head, loss: 'merged', cause, text };
 }
 
 function describeReach(end: LogPosition | null, later: readonly (LogPosition | null)[]): string {

@@ -13,9 +13,10 @@ import {
 } from '../codec/manifest.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { type LogRun, runBuffers } from './archiver/log-run.ts';
-import { isManifestKey, type TenantLayout } from './layout.ts';
+import type { TenantLayout } from './layout.ts';
 import { inlineBytesMax } from './limits.ts';
 import { type ArchivedLog, packSegment, type SegmentRun, sha256, unpackSegment } from './segment-file.ts';
+import { unlessCold } from './store/cold-storage.ts';
 
 const parallelReads = 8;
 
@@ -81,10 +82,11 @@ export class SegmentShelf {
     }
   }
 
-  /** Deletes a retired object. A manifest stays in the chain, and loses only its log. */
-  async delete(key: string): Promise<void> {
-    if (!isManifestKey(key)) return this.#store.delete(key);
-    const { manifest, inline } = splitManifest((await this.#store.get(key)) ?? new Uint8Array(0));
+  /** A retired manifest stays in the chain, and loses only its log, unless it is in cold storage. */
+  async removeInline(key: string): Promise<void> {
+    const { manifest, inline } = splitManifest(
+      (await unlessCold(this.#store.get(key), null)) ?? new Uint8Array(0),
+    );
     if (inline.length > 0) await this.#store.put(key, manifest);
   }
 

@@ -19,8 +19,10 @@ import { applyManifest, type ChainHead } from './chain/chain-core.ts';
 import { TenantLayout } from './layout.ts';
 import { manifestWalkMin } from './limits.ts';
 import { emptyChain, ManifestChain } from './chain/manifest-chain.ts';
+import { readableEnd } from './chain/readable-end.ts';
 import { findSalvage, type Salvage } from './salvage.ts';
 import { SegmentShelf } from './segment-shelf.ts';
+import { isCold, objectExists, unlessCold } from './store/cold-storage.ts';
 
 /** A gap between rounds: log that was recycled before it was archived, or written with archiving off. */
 interface ArchiveHole {
@@ -37,7 +39,9 @@ export interface ArchiveAudit {
   readonly holes: readonly ArchiveHole[];
   /** The number of intact base backups. Absent in audits by earlier releases, which did not read them. */
   readonly backups?: number;
-  /** Empty when the archive is sound. */
+  /** How many manifests, segments and backups are in cold storage, if any are. */
+  readonly unread?: number;
+  /** Empty when the archive is sound. Cold storage is a problem only if the end needs such an object. */
   readonly problems: readonly string[];
 }
 
@@ -49,13 +53,23 @@ export async function verifyArchive(
 ): Promise<ArchiveAudit> {
   const layout = new TenantLayout(tenant.incarnation);
   const chain = new ManifestChain(store, layout, tenant);
-  const { head, manifests, problems } = await auditChain(chain);
+  const { head, manifests, coldManifests, problems } = await auditChain(chain);
   onProgress(`${manifests} manifests`);
   const shelf = new SegmentShelf(store, layout, tenant);
-  const { state, problems: damaged } = await auditSegments(chain, shelf, head, onProgress);
-  const { backups, problems: broken } = await auditBackups(store, tenant, onProgress);
+  const { state, cold: coldLog, problems: damaged } = await auditSegments(chain, shelf, head, onProgress);
+  const {
+    backups,
+    newestStart,
+    cold: coldBackups,
+    problems: broken,
+  } = await auditBackups(store, tenant, onProgress);
   const found = [...problems, ...damaged, ...broken];
-  if (state.number > 0 && (await store.get(layout.format)) === undefined)
+  const coldNeeded = coldLog.find(({ end }) => end > (newestStart ?? 0))?.error;
+  const lacksBase = newestStart === null && (state.segments[0]?.start.lsn ?? 0) > 0;
+  const needed = coldNeeded ?? (lacksBase ? coldBackups.at(-1) : undefined);
+  if (needed !== undefined) found.push(`${needed.message}; a restore of the end needs it`);
+  const unread = coldManifests + coldLog.length + coldBackups.length;
+  if (state.number > 0 && !(await objectExists(store, layout.format)))
     found.push(`${layout.format} is missing`);
   const flag = await chain.lostFlag(head);
   if (flag !== undefined)
@@ -68,6 +82,7 @@ export async function verifyArchive(
     logBytes: state.segments.reduce((sum, { start, end }) => sum + end.lsn - start.lsn, 0),
     holes: holesIn(state.segments),
     backups,
+    ...(unread > 0 && { unread }),
     problems: withSalvage(found, salvage),
   };
 }
@@ -82,6 +97,7 @@ function withSalvage(problems: readonly string[], salvage: Salvage | ObError | n
 interface ChainAudit {
   readonly head: ChainHead;
   readonly manifests: number;
+  readonly coldManifests: number;
   readonly problems: readonly string[];
 }
 
@@ -114,8 +130,15 @@ async function foldFrom(chain: ManifestChain, oldest: number, newest: number): P
   let head: ChainHead | null = oldest === 1 ? emptyChain : null;
   let hash: string | null = head?.hash ?? null;
   let manifests = 0;
+  const cold: ObError[] = [];
   for (let number = oldest; number <= newest; number += 1) {
     const link = await orDamage(() => chain.required(number));
+    if (isCold(link)) {
+      // The fold begins again at the next full state.
+      [head, hash] = [null, null];
+      cold.push(link);
+      continue;
+    }
     if (link instanceof ObError) {
       problems.push(link.message);
       break;
@@ -137,8 +160,16 @@ async function foldFrom(chain: ManifestChain, oldest: number, newest: number): P
     const state: ArchiveState | null = step?.state ?? told;
     if (state !== null) head = { state, hash, fullAt: manifest.fullAt, keptFrom: manifest.keptFrom };
   }
-  if (head === null) problems.push(`no manifest from ${oldest} onwards has a full state`);
-  return { head: head ?? emptyChain, manifests, problems };
+  if (head === null)
+    problems.push(cold.at(-1)?.message ?? `no manifest from ${oldest} onwards has a full state`);
+  if (cold.length > 0) head ??= await unlessCold(readableEnd(chain), null);
+  return { head: head ?? emptyChain, manifests, coldManifests: cold.length, problems };
+}
+
+interface SegmentAudit {
+  readonly state: ArchiveState;
+  readonly cold: { readonly end: number; readonly error: ObError }[];
+  readonly problems: readonly string[];
 }
 
 /** Merged and removed segments are looked for under the names that a newer manifest has for their log. */
@@ -147,8 +178,9 @@ async function auditSegments(
   shelf: SegmentShelf,
   from: ChainHead,
   onProgress: (line: string) => void,
-): Promise<{ readonly state: ArchiveState; readonly problems: readonly string[] }> {
+): Promise<SegmentAudit> {
   const problems: string[] = [];
+  const cold: SegmentAudit['cold'] = [];
   const audited = new Set<string>();
   let head: ChainHead | null = from;
   for (;;) {
@@ -159,11 +191,12 @@ async function auditSegments(
       const found = await orDamage(() => shelf.fetch(segment));
       if (isObError(found, 'OBS_ARCHIVE_OBJECT_MISSING')) head = await withoutSegment(chain, segment);
       if (head !== null) break;
-      if (found instanceof ObError) problems.push(found.message);
+      if (isCold(found)) cold.push({ end: segment.end.lsn, error: found });
+      else if (found instanceof ObError) problems.push(found.message);
       audited.add(segment.key);
       if (audited.size % 100 === 0) onProgress(`${audited.size} of ${state.segments.length} segments`);
     }
-    if (head === null) return { state, problems };
+    if (head === null) return { state, cold, problems };
   }
 }
 

@@ -2,6 +2,7 @@
 import type { ArchiveListing } from '../api/cluster/job-types.ts';
 import type { Progress } from '../api/tenant-types.ts';
 import { readCatalog } from '../archive/backup/catalog.ts';
+import { orFull } from '../archive/deletion.ts';
 import { type PurgeOutcome, purgeArchive } from '../archive/purge.ts';
 import type { StoreAccess } from '../archive/store/location.ts';
 import { type ArchiveAudit, verifyArchive } from '../archive/verify.ts';
@@ -96,7 +97,8 @@ export async function purgeTenantArchive(
     .followers(userTenant.record.incarnation)
     .filter(({ connected, ackedTime }) => connected || (ackedTime ?? 0) >= heardSince)
     .map(({ ackedLsn }) => ackedLsn);
-  const outcome = await withStore(host, location, planOnly ? 'read' : 'write', store =>
+  const isFull = !planOnly && (await orFull(withStore(host, location, 'write', async () => {}))) === 'full';
+  const outcome = await withStore(host, location, planOnly ? 'read' : 'existing', store =>
     purgeArchive({
       store,
       tenant: archivedTenant(userTenant),
@@ -104,6 +106,7 @@ export async function purgeTenantArchive(
       windowStart: scn(Math.max(0, earliestWall(clock) - keepMs * 1_000)),
       neededFrom: behind.length === 0 ? null : lsn(Math.min(...behind)),
       planOnly,
+      isFull,
       clock,
       random,
     }),

@@ -25,6 +25,8 @@ export type FakeFault =
   /** The listing is empty. */
   | 'staleList'
   | 'full'
+  /** The object is in a cold storage class. */
+  | 'cold'
   | 'denied';
 
 export interface FakeBehaviour {
@@ -108,6 +110,7 @@ export class FakeS3 {
     if (fault === 'conflict') return fail(response, 409, 'ConditionalRequestConflict');
     if (fault === 'denied' || request.headers.authorization?.includes(`=${this.#accessKeyId}/`) !== true)
       return fail(response, 403, 'AccessDenied');
+    if (fault === 'cold') return fail(response, 403, 'InvalidObjectState');
     if (fault === 'full') return fail(response, 507, 'XMinioStorageFull');
     const refusal = this.#checkSignature(request);
     if (refusal !== undefined) return reply(response, refusal);

@@ -16,13 +16,12 @@ export interface Merge {
 const sizeLimits = [compactedBytesMax / 256, compactedBytesMax / 16, compactedBytesMax];
 
 export class Compaction {
-  /** The error message for each key of a run that has a damaged or missing segment. */
+  /** The error message for each key of a run that has an unreadable segment. Empty for cold storage. */
   #damaged: ReadonlyMap<string, string> = new Map();
 
   /** The reason why some segments are left unmerged; empty if none are. */
   get damage(): string {
-    const [message = ''] = this.#damaged.values();
-    return message;
+    return [...this.#damaged.values()].find(message => message !== '') ?? '';
   }
 
   /**

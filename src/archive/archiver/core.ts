@@ -44,12 +44,14 @@ import {
 import { type ChainHead, headEpochOf, openRoundOf, ownerOf } from '../chain/chain-core.ts';
 import { Compaction, type Merge } from './compaction-core.ts';
 import { Flight } from './flight-core.ts';
+import { heldFrom } from './hold-core.ts';
 import { type Damage, type InspectionScope, Integrity } from './integrity-core.ts';
 import {
   archiverRetryMsMax,
   archiverRetryMsMin,
   archiverStalledMs,
   archiverStopMs,
+  deletionsMax,
   inspectionMsMax,
   longLagInspections,
   manifestMilestone,
@@ -314,9 +316,14 @@ export class ArchiveCore {
     this.#abandon();
     this.#headIsStale = true;
     if (activity.kind === 'quiet') this.#endQuiet(now);
+    if (activity.kind !== 'delete') this.#oldObjects.noteFailure(failure);
     if (activity.kind === 'merge' && failure.kind === 'corrupt') {
       this.#compaction.failed(activity.merge, failure.message);
       this.#integrity.unreadable(activity.merge.segments, failure.message);
+      return;
+    }
+    if (activity.kind === 'merge' && failure.code === 'OBS_ARCHIVE_COLD_STORAGE') {
+      this.#compaction.failed(activity.merge, '');
       return;
     }
     if (activity.kind === 'batch' || activity.kind === 'merge') this.#flight.failed();
@@ -441,7 +448,7 @@ export class ArchiveCore {
       this.#endRound();
       return;
     }
-    if (this.#repairs(this.#head)) return;
+    if (this.#deletes(this.#oldObjects.takeForRoom(this.#head)) || this.#repairs(this.#head)) return;
     this.#answer(this.#waiters.flushedTo(this.#archivedEnd()));
     const { end } = this.#head.state;
     this.#answer(this.#waiters.refuseSeals(end, this.#settings.epoch));
@@ -651,13 +658,18 @@ export class ArchiveCore {
       return;
     }
     const removal = this.#oldObjects.plan(head, now);
-    if (removal.kind === 'objects') {
-      this.#activity = { kind: 'delete', keys: removal.keys };
-      this.#effects.push({ kind: 'deleteObjects', generation: this.#next(), keys: removal.keys });
-    } else if (removal.kind === 'manifests') {
+    if (removal.kind === 'objects') this.#deletes(removal.keys);
+    else if (removal.kind === 'manifests') {
       this.#activity = { kind: 'sweep' };
       this.#effects.push({ kind: 'deleteManifests', generation: this.#next(), range: removal.range, head });
     } else this.#housekeepAt = removal.at;
+  }
+
+  #deletes(keys: readonly string[]): boolean {
+    if (keys.length === 0) return false;
+    this.#activity = { kind: 'delete', keys: keys.slice(0, deletionsMax) };
+    this.#effects.push({ kind: 'deleteObjects', generation: this.#next(), keys });
+    return true;
   }
 
   #onMerged(by: SegmentRecord): void {
@@ -716,16 +728,6 @@ export class ArchiveCore {
     return this.#head?.state.end?.lsn ?? 0;
   }
 
-  /** Until claims truncate it, the archive may hold another history's log above the start of an epoch. */
-  #ownArchivedEnd(): number {
-    const { epoch, openedAt, openings } = this.#settings;
-    const archived = this.#archivedEnd();
-    const known = this.#head === null ? 0 : headEpochOf(this.#head.state);
-    if (known === epoch) return archived;
-    const unknown = openings.filter(opening => opening.epoch > known).map(({ cut }) => cut.lsn);
-    return Math.min(archived, openedAt?.lsn ?? archived, ...unknown);
-  }
-
   #answer(answers: readonly Answer[]): void {
     for (const { token, outcome } of answers) this.#reply(token, outcome);
   }
@@ -734,15 +736,9 @@ export class ArchiveCore {
     this.#effects.push({ kind: 'reply', token, outcome });
   }
 
-  /** H5: only what a manifest names of this history may go. */
   #holdLog(): void {
-    const { binding, optionalHoldBytes } = this.#settings;
-    // What the archive has is not known before its chain is read; an Optional one holds no more for that.
-    if (this.#committed === null || (this.#head === null && binding === 'Mandatory')) return;
-    const archived = this.#ownArchivedEnd();
-    const from =
-      binding === 'Mandatory' ? archived : Math.max(archived, this.#committed.lsn - optionalHoldBytes);
-    if (this.#held !== null && from <= this.#held) return;
+    const from = this.#committed && heldFrom(this.#settings, this.#head, this.#committed.lsn);
+    if (from === null || (this.#held !== null && from <= this.#held)) return;
     this.#held = lsn(from);
     this.#effects.push({ kind: 'holdFrom', lsn: this.#held });
   }

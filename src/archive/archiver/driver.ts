@@ -20,6 +20,7 @@ import { headOf } from '../chain/archive-head.ts';
 import type { ChainHead } from '../chain/chain-core.ts';
 import { EpochFence } from '../chain/epoch-fence.ts';
 import { inlinesLog, prunesManifests } from '../conversions.ts';
+import { deleteRetired } from '../deletion.ts';
 import { auditArchive, inspectArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
 import {
@@ -350,7 +351,7 @@ export class Archiver {
       case 'deleteObjects':
         return this.#work(effect.generation, async () => {
           const head = must(this.#core.view().head, 'a chain');
-          for (const key of await this.#chain.prune(head, effect.keys)) await this.#shelf.delete(key);
+          await deleteRetired(this.#options, head, effect.keys);
           return { kind: 'objectsDeleted' };
         });
       case 'deleteManifests':
@@ -586,7 +587,7 @@ export class Archiver {
       },
       (error: unknown) => {
         if (isSurvivable(error)) {
-          const failure = { kind: error.kind, message: error.message };
+          const failure = { kind: error.kind, code: error.code, message: error.message };
           this.#step({ kind: 'done', generation, result: { kind: 'failed', failure } });
           return;
         }

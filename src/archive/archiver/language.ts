@@ -2,6 +2,7 @@
  * The types shared by the archiver's core and its driver: inputs (`ArchiverInput`), effects
  * (`ArchiverEffect`) and the externally visible status.
  */
+import type { ErrorCode } from '../../base/catalogue.ts';
 import type { ErrorKind } from '../../base/error-kind.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import type { Lsn, MonoMs, RoleEpoch, Scn, WallMicros } from '../../base/scalars.ts';
@@ -79,6 +80,7 @@ export interface ReadRun {
 
 export interface ActivityFailure {
   readonly kind: ErrorKind;
+  readonly code?: ErrorCode;
   readonly message: string;
 }
 

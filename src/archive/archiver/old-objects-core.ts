@@ -7,7 +7,7 @@
  * time.
  */
 import { type MonoMs, monoMs } from '../../base/scalars.ts';
-import type { ArchiverTime, ManifestRange } from './language.ts';
+import type { ActivityFailure, ArchiverTime, ManifestRange } from './language.ts';
 import { type ChainHead, removableBelow } from '../chain/chain-core.ts';
 import { deletionsMax, oldManifestKeepMs, retiredKeepMs } from '../limits.ts';
 
@@ -21,6 +21,22 @@ export class OldObjects {
   /** Manifests below this number have been deleted. */
   #next: number | null = null;
   #waiting: { readonly below: number; readonly dueAt: MonoMs } | null = null;
+
+  #needsRoom = false;
+
+  noteFailure({ code }: ActivityFailure): void {
+    this.#needsRoom = code === 'OBS_ARCHIVE_FULL';
+  }
+
+  /**
+   * Returns all retired objects, once after each write that found the store full. They would otherwise wait
+   * behind log that does not fit, and a stopped archive costs more than a reader that must begin again.
+   */
+  takeForRoom({ state }: ChainHead): readonly string[] {
+    const keys = this.#needsRoom ? state.retired.map(({ key }) => key) : [];
+    this.#needsRoom = false;
+    return keys;
+  }
 
   /** The wait counts from when the head was written, because a tenant may never be awake for all of it. */
   note(head: ChainHead, now: ArchiverTime): void {

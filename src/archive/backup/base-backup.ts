@@ -19,6 +19,7 @@ import type { ArchiveHead } from '../chain/archive-head.ts';
 import { compress, decompress } from '../compression.ts';
 import { TenantLayout } from '../layout.ts';
 import { listedBackupKeysMax, piecesInFlightMax } from '../limits.ts';
+import { orCold } from '../store/cold-storage.ts';
 import { joinBytes } from '../store/object-key.ts';
 import { pipelined } from '../store/pipeline.ts';
 import type { ArchiveReader } from '../restore-reader.ts';
@@ -110,17 +111,22 @@ async function storePieces(
   };
 }
 
-/** Lists the complete backups that LIST shows, oldest first. Skips corrupt records if given `onDamaged`. */
+/**
+ * Lists the complete backups that LIST shows, oldest first. Skips records in cold storage, and corrupt ones if
+ * given `onDamaged`.
+ */
 export async function listBaseBackups(
   store: ObjectStore,
   incarnation: string,
   onDamaged?: (backupId: string, error: ObError) => void,
+  onCold?: (error: ObError) => void,
 ): Promise<readonly BackupRecord[]> {
   const records: BackupRecord[] = [];
   for await (const id of backupIds(store, incarnation)) {
     try {
-      const record = await readRecord(store, incarnation, id);
-      if (record !== undefined) records.push(record);
+      const record = await orCold(readRecord(store, incarnation, id));
+      if (isObError(record)) onCold?.(record);
+      else if (record !== undefined) records.push(record);
     } catch (error) {
       if (onDamaged === undefined || !isObError(error, 'OBS_ARCHIVE_CORRUPT')) throw error;
       onDamaged(id, error);

@@ -1,6 +1,6 @@
 /** Lists and audits the base backups of an archive. */
-import { isObError } from '../../base/errors.ts';
-import { lsn, type Scn } from '../../base/scalars.ts';
+import { isObError, type ObError } from '../../base/errors.ts';
+import { type Lsn, lsn, type Scn } from '../../base/scalars.ts';
 import type { BackupRecord } from '../../codec/backup.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { ArchivedTenant } from '../archive-format.ts';
@@ -10,6 +10,7 @@ import type { ChainHead } from '../chain/chain-core.ts';
 import type { InspectedArchive } from '../inspection.ts';
 import { TenantLayout } from '../layout.ts';
 import { ManifestChain } from '../chain/manifest-chain.ts';
+import { isCold, objectExists, unlessCold } from '../store/cold-storage.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
 import { ArchiveReader } from '../restore-reader.ts';
 
@@ -23,6 +24,10 @@ export interface BackupCatalog {
 
 export interface BackupAudit {
   readonly backups: number;
+  /** Where the log of the newest intact backup begins; null if there is none. */
+  readonly newestStart: Lsn | null;
+  /** One error for each backup that is in cold storage. */
+  readonly cold: readonly ObError[];
   readonly problems: readonly string[];
 }
 
@@ -64,7 +69,8 @@ export async function readCatalog(
     const stretch = stretches.find(each => each.begin.lsn <= start.lsn && minimum.lsn <= each.end.lsn);
     // Only the checksum tells on which side of a failover a backup was taken.
     const mayBeCut = epochs.some(({ cut }) => cut !== null && cut.lsn < minimum.lsn);
-    const restorable = stretch !== undefined && (!mayBeCut || (await isArchived(reader, minimum)));
+    const restorable =
+      stretch !== undefined && (!mayBeCut || (await unlessCold(isArchived(reader, minimum), false)));
     backups.push({ record, restorable, stretch });
   }
   const ranges = [];
@@ -73,8 +79,8 @@ export async function readCatalog(
       each.restorable && each.stretch === stretch ? [each.record.minimum.scn] : [],
     );
     // Log that is complete from its first byte needs no backup.
-    const [fromScn] =
-      stretch.begin.lsn === 0 ? [await firstScn(reader)] : starts.sort((one, other) => one - other);
+    const first = stretch.begin.lsn === 0 ? await unlessCold(firstScn(reader), undefined) : undefined;
+    const fromScn = first ?? starts.sort((one, other) => one - other)[0];
     if (fromScn !== undefined) ranges.push({ fromScn, toScn: stretch.end.scn });
   }
   backups.sort((one, other) => one.record.wall - other.record.wall);
@@ -95,7 +101,7 @@ export async function recentBackups(
     if (id < lowestId) break;
     const record = await readRecord(store, tenant.incarnation, id).catch((error: unknown) => {
       // `auditBackups` reports a damaged record.
-      if (isObError(error, 'OBS_ARCHIVE_CORRUPT')) return undefined;
+      if (isCold(error) || isObError(error, 'OBS_ARCHIVE_CORRUPT')) return undefined;
       throw error;
     });
     if (record === undefined) continue;
@@ -115,7 +121,9 @@ export async function auditBackups(
   onProgress: (line: string) => void,
 ): Promise<BackupAudit> {
   const problems: string[] = [];
+  const cold: ObError[] = [];
   let backups = 0;
+  let newestStart: Lsn | null = null;
   for await (const id of backupIds(store, tenant.incarnation)) {
     try {
       const record = await readRecord(store, tenant.incarnation, id);
@@ -123,12 +131,17 @@ export async function auditBackups(
       for await (const { position } of readBackupFile(store, record))
         onProgress(`base backup ${id}: ${position} of ${record.fileBytes} bytes`);
       backups += 1;
+      newestStart = record.start.lsn;
     } catch (error) {
+      if (isCold(error)) {
+        cold.push(error);
+        continue;
+      }
       if (!isObError(error) || (error.kind !== 'corrupt' && error.kind !== 'invalid')) throw error;
       // The archiver deletes the record of a purged backup first.
       const key = new TenantLayout(tenant.incarnation).backupRecord(id);
-      if ((await store.get(key)) !== undefined) problems.push(`base backup ${id}: ${error.message}`);
+      if (await objectExists(store, key)) problems.push(`base backup ${id}: ${error.message}`);
     }
   }
-  return { backups, problems };
+  return { backups, newestStart, cold, problems };
 }

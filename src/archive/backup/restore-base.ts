@@ -10,6 +10,7 @@ import type { ArchiveHead } from '../chain/archive-head.ts';
 import { chooseBackup, listBaseBackups, outsideRange } from './base-backup.ts';
 import { adoptionScanBytes } from '../limits.ts';
 import type { ArchiveReader } from '../restore-reader.ts';
+import { isCold } from '../store/cold-storage.ts';
 
 /** The earliest complete database that a base leads to. */
 export interface FirstState {
@@ -36,13 +37,17 @@ export async function restoreBase(options: RestoreBaseOptions): Promise<BackupRe
     options.onDamaged(backupId, error);
     damage.push(error);
   };
-  let backups = await listBaseBackups(store, head.tenant.incarnation, skip);
+  let cold: ObError | undefined;
+  let backups = await listBaseBackups(store, head.tenant.incarnation, skip, error => void (cold = error));
   for (;;) {
     const backup = await chooseBackup(store, reader, head, until, backups).catch(async (error: unknown) => {
       // The range in that error must not begin inside an adoption.
       if (isObError(error, 'OBS_ARCHIVE_NOT_ENOUGH_LOG') && head.begin?.lsn === 0)
         await firstStateOfLog(options);
-      throw isObError(error, 'OBS_ARCHIVE_NO_BACKUP') ? (damage[0] ?? error) : error;
+      if (isObError(error, 'OBS_ARCHIVE_NO_BACKUP')) throw damage[0] ?? cold ?? error;
+      // A backup in cold storage may cover an earlier time.
+      const isEarly = isObError(error, 'OBS_ARCHIVE_NOT_ENOUGH_LOG') && (until ?? 0) <= head.checkpointScn;
+      throw isEarly ? (cold ?? error) : error;
     });
     try {
       await options.restore(
@@ -53,7 +58,7 @@ export async function restoreBase(options: RestoreBaseOptions): Promise<BackupRe
       );
       return backup;
     } catch (error) {
-      if (backup === null || !isObError(error) || error.kind !== 'corrupt') throw error;
+      if (backup === null || !isObError(error) || (error.kind !== 'corrupt' && !isCold(error))) throw error;
       skip(backup.backupId, error);
       backups = backups.filter(other => other !== backup);
     }

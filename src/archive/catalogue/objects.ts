@@ -1,8 +1,9 @@
 /**
  * The catalogue in an archive: an unordered set of immutable objects, whose records a reader merges. A change
  * adds one small object. Any writer may replace objects with their merge, so sites that share a location need
- * no lock. The objects are encrypted like data, and each archive key has its own set. A damaged object is
- * passed over and left in place, and the site whose records it held stores them again.
+ * no lock. The objects are encrypted like data, and each archive key has its own set. An object that is
+ * damaged or in cold storage is passed over and left in place, and the site whose records it held stores them
+ * again.
  *
  * Must never delete an object before its records are stored in another one.
  */
@@ -18,6 +19,7 @@ import {
   catalogueSmallObjectsMax,
   smallCatalogueObjectsMax,
 } from '../limits.ts';
+import { isCold } from '../store/cold-storage.ts';
 import { listAll } from '../store/listing.ts';
 import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from './records.ts';
 
@@ -105,7 +107,7 @@ export async function writeRecords(
 export const decodeCatalogueObject = (bytes: Uint8Array): z.output<typeof envelope> | undefined =>
   envelope.safeParse(parseJson(new TextDecoder().decode(bytes))).data;
 
-/** Leaves out the objects that are damaged or no longer exist. */
+/** Leaves out the objects that cannot be read or no longer exist. */
 async function readObjects(
   store: ObjectStore,
   keys: readonly string[],
@@ -117,7 +119,7 @@ async function readObjects(
       const records = await readObject(store, key);
       if (records !== undefined) objects.set(key, records);
     } catch (error) {
-      if (!isObError(error, 'OBS_ARCHIVE_CORRUPT')) throw error;
+      if (!isCold(error) && !isObError(error, 'OBS_ARCHIVE_CORRUPT')) throw error;
       onDamaged?.(key, error);
     }
   }

@@ -16,6 +16,7 @@ import { prunesManifests } from '../conversions.ts';
 import { TenantLayout } from '../layout.ts';
 import { justReadMs, knownHeadMs, manifestRaceMax } from '../limits.ts';
 import { ManifestChain } from './manifest-chain.ts';
+import { readableEnd } from './readable-end.ts';
 import { RecentHead } from './recent-head.ts';
 import { missedEpochs, type OwnHistory, sharedCut } from '../archiver/missed-epochs.ts';
 import { QuietMarkers } from '../watermark/quiet-markers.ts';
@@ -58,6 +59,11 @@ export class EpochFence {
   async head(ageMsMax = 0): Promise<ArchiveHead> {
     const { store, tenant } = this.#options;
     return headOf(tenant, (this.#recent.within(store, ageMsMax) ?? (await this.#read())).state);
+  }
+
+  /** For a chain that `head` cannot fold. The result has only the newest epoch and log (`readable-end.ts`). */
+  async readableEnd(): Promise<ArchiveHead> {
+    return headOf(this.#options.tenant, (await readableEnd(this.#chain)).state);
   }
 
   /** Reads the head after a seal, with writes stopped. A busy primary writes about one manifest a second. */

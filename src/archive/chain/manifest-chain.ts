@@ -36,6 +36,7 @@ import { guardsOf, isFullStateDue, mayPrune } from './pruning-core.ts';
 import type { TenantLayout } from '../layout.ts';
 import { manifestMilestone, manifestWalkMax } from '../limits.ts';
 import { type ArchivedLog, sha256 } from '../segment-file.ts';
+import { objectExists, unlessCold } from '../store/cold-storage.ts';
 import { listAll } from '../store/listing.ts';
 import { pipelined } from '../store/pipeline.ts';
 
@@ -55,6 +56,7 @@ export interface ManifestLink {
 }
 
 const parallelReads = 16;
+const unlinkedText = 'its hash link does not match the previous manifest';
 
 const hashOf = (stored: Uint8Array): string => sha256(splitManifest(stored).manifest);
 
@@ -151,8 +153,9 @@ export class ManifestChain {
   /** Whether the store still has this very manifest. A store that was put back to an older copy does not. */
   async holds({ state, hash }: ChainHead): Promise<boolean> {
     if (state.number === 0) return true;
-    const bytes = await this.#store.get(this.#layout.manifest(state.number));
-    return bytes !== undefined && hashOf(bytes) === hash;
+    const bytes = await unlessCold(this.#store.get(this.#layout.manifest(state.number)), null);
+    // A copy that was put back has new objects, so one that has aged into cold storage is the known one.
+    return bytes === null || (bytes !== undefined && hashOf(bytes) === hash);
   }
 
   /** One manifest, checked by itself; undefined if there is none of that number. */
@@ -342,6 +345,10 @@ export class ManifestChain {
     throw this.missing(number);
   }
 
+  unlinked(number: number): ObError {
+    return this.#corrupt(number, unlinkedText);
+  }
+
   missing(number: number): ObError {
     return new ObError('OBS_ARCHIVE_OBJECT_MISSING', {
       dest: this.#store.name,
@@ -432,8 +439,8 @@ export class ManifestChain {
     return undefined;
   }
 
-  async #isFlagged(milestone: number): Promise<boolean> {
-    return (await this.#store.getRange(this.#layout.pruned(milestone), 0, 1)) !== undefined;
+  #isFlagged(milestone: number): Promise<boolean> {
+    return objectExists(this.#store, this.#layout.pruned(milestone));
   }
 
   /** The manifest may be in the chain: no failure of the question may say that it is not. */
@@ -453,13 +460,13 @@ export class ManifestChain {
 
   /** The number of a manifest that has existed, or 0. */
   async readHint(): Promise<number> {
-    const bytes = await this.#store.get(this.#layout.head);
+    const bytes = await unlessCold(this.#store.get(this.#layout.head), undefined);
     const text = bytes === undefined ? '' : new TextDecoder().decode(bytes.subarray(0, 32)).trim();
     return /^[1-9][0-9]{0,14}$/.test(text) ? Number(text) : 0;
   }
 
-  async #exists(number: number): Promise<boolean> {
-    return (await this.#store.getRange(this.#layout.manifest(number), 0, 1)) !== undefined;
+  #exists(number: number): Promise<boolean> {
+    return objectExists(this.#store, this.#layout.manifest(number));
   }
 
   #corrupt(number: number, why: string): ObError {
@@ -477,8 +484,7 @@ const fullStateOf = ({ manifest: { state, number, keptFrom }, hash }: ManifestLi
   state?.number === number ? { state, hash, fullAt: number, keptFrom } : { why: 'it has no full state' };
 
 function linked(head: ChainHead, { manifest, hash }: ManifestLink): Linked {
-  if (manifest.previousHash !== head.hash)
-    return { why: 'its hash link does not match the previous manifest' };
+  if (manifest.previousHash !== head.hash) return { why: unlinkedText };
   const step = applyManifest(head.state, manifest);
   return step.kind === 'broken'
     ? step

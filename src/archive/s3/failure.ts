@@ -8,7 +8,7 @@ export interface S3Failure {
    * somebody's help (credentials, bucket, a method the store does not have).
    */
   readonly kind: 'doubt' | 'refused';
-  readonly cause: 'full' | 'region' | 'clock' | 'credentials' | 'permission' | 'other';
+  readonly cause: 'full' | 'cold' | 'region' | 'clock' | 'credentials' | 'permission' | 'other';
   /** HTTP status; 0 if there was no answer. */
   readonly status: number;
   readonly name: string;
@@ -48,6 +48,8 @@ export function s3Failure(error: unknown): S3Failure {
 
 function causeOf(name: string, status: number, message: string): S3Failure['cause'] {
   if (status === 507 || fullNames.test(name)) return 'full';
+  // It comes with status 403, although no permission is missing.
+  if (name === 'InvalidObjectState') return 'cold';
   const isOtherRegion = name === 'AuthorizationHeaderMalformed' && /region/i.test(message);
   if (status === 301 || status === 307 || regionNames.test(name) || isOtherRegion) return 'region';
   if (name === 'RequestTimeTooSkewed') return 'clock';

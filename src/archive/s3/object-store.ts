@@ -223,6 +223,7 @@ export class S3ObjectStore implements ObjectStore {
     transfer: Transfer,
     range?: string,
     version?: string,
+    wasListed = false,
   ): Promise<Uint8Array | undefined> {
     const command = new GetObjectCommand({
       Bucket: this.#bucket,
@@ -244,16 +245,20 @@ export class S3ObjectStore implements ObjectStore {
         if (failure.name === 'NoSuchBucket') throw this.#noBucket();
         return undefined;
       }
-      // AWS hides that an object is missing from credentials that may not list the whole bucket.
-      if (failure.cause === 'permission' && (await this.#isUnlisted(key))) return undefined;
-      throw error;
+      if (failure.cause === 'cold') throw new ObError('OBS_ARCHIVE_COLD_STORAGE', { dest: this.name, key });
+      if (failure.cause !== 'permission') throw error;
+      // AWS and Ceph hide that an object is missing from credentials that may not list the whole bucket.
+      if (await this.#isUnlisted(key)) return undefined;
+      if (wasListed) throw error;
+      // The object may have been created between the refusal and the listing.
+      return this.#get(key, transfer, range, version, true);
     }
   }
 
   #isUnlisted(key: string): Promise<boolean> {
     return this.list(key, { max: 1 }).then(
       ([first]) => first !== key,
-      () => false,
+      (error: unknown) => (isObError(error, 'OBS_ARCHIVE_DENIED') ? false : Promise.reject(error)),
     );
   }
 
@@ -313,7 +318,7 @@ export class S3ObjectStore implements ObjectStore {
       try {
         return await this.#once(transfer => this.#get(key, transfer));
       } catch (error) {
-        if (error instanceof ObError) throw error;
+        if (error instanceof ObError && error.kind !== 'unavailable') throw error;
         const failure = s3Failure(error);
         if (failure.kind === 'refused') throw this.#error(`GET ${key}`, failure);
         if (clock.now() >= giveUpAt) return 'silent';

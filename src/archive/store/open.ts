@@ -11,6 +11,7 @@ import { probeConditionalWrites, probeWrite } from './probe.ts';
 import type { S3ObjectStore } from '../s3/object-store.ts';
 import { defaultStoreTiming, type StoreTiming } from './deadline.ts';
 import { parseStoreLocation, type StoreAccess, type StoreLocation } from './location.ts';
+import { guardVersioning, isVersioned } from './versioning-guard.ts';
 
 export interface StoreEnvironment {
   readonly clock: Clock;
@@ -51,29 +52,54 @@ export async function openObjectStore(location: string, environment: StoreEnviro
       await probe(store, parsed.kind, environment);
   } catch (error) {
     await store.close();
-    const isVersioned = 'traits' in store && store.traits.keepsVersions;
-    if (isVersioned && isObError(error, 'OBS_ARCHIVE_NO_CONDITIONAL_WRITES'))
-      throw new ObError('OBS_ARCHIVE_BUCKET_VERSIONED', { dest: store.name }, error);
     throw error;
   }
-  const checked = expectedId === undefined ? store : checkedStore(store, expectedId, parsed.kind === 'file');
+  const guarded = parsed.kind === 's3' ? guardedBucket(store, environment) : store;
+  const checked =
+    expectedId === undefined ? guarded : checkedStore(guarded, expectedId, parsed.kind === 'file');
   return key === null ? checked : encryptedStore(checked, key);
+}
+
+function guardedBucket(store: ObjectStore, environment: StoreEnvironment): ObjectStore {
+  const { clock, access } = environment;
+  // The catalogue writes through this access, and needs no conditional writes.
+  if (access === 'read') return store;
+  const isProven = access !== 'existing' && isVersioned(store);
+  return guardVersioning(store, { clock, isProven, prove: () => proveConditions(store, environment) });
 }
 
 /** The tenants that open one store within a short time share the test of concurrent writers. */
 async function probe(
   store: ObjectStore,
   kind: StoreLocation['kind'],
-  { clock, random, access, probedAt = new Map() }: StoreEnvironment,
+  environment: StoreEnvironment,
 ): Promise<void> {
+  if (kind === 's3' && environment.access === 'begin') environment.probedAt?.delete(proofKey(store));
+  // The preflight check of a directory has just written a file.
+  if (kind === 's3' && hasProof(store, environment)) await probeWrite(store, environment.random);
+  await proveConditions(store, environment);
+}
+
+/** A test from before a bucket became versioned says nothing about it now. */
+const proofKey = (store: ObjectStore): string =>
+  isVersioned(store) ? `versioned ${store.name}` : store.name;
+
+function hasProof(store: ObjectStore, { clock, probedAt = new Map() }: StoreEnvironment): boolean {
   for (const [name, at] of probedAt) if (clock.now() - at >= probeKeptMs) probedAt.delete(name);
-  if (probedAt.has(store.name)) {
-    // The preflight check of a directory has just written a file.
-    if (kind === 'file') return;
-    if (access !== 'begin') return probeWrite(store, random);
+  return probedAt.has(proofKey(store));
+}
+
+async function proveConditions(store: ObjectStore, environment: StoreEnvironment): Promise<void> {
+  const { clock, random, probedAt } = environment;
+  if (hasProof(store, environment)) return;
+  try {
+    await probeConditionalWrites(store, random);
+  } catch (error) {
+    if (!isVersioned(store) || !isObError(error, 'OBS_ARCHIVE_NO_CONDITIONAL_WRITES')) throw error;
+    throw new ObError('OBS_ARCHIVE_BUCKET_VERSIONED', { dest: store.name }, error);
   }
-  await probeConditionalWrites(store, random);
-  probedAt.set(store.name, clock.now());
+  // A newly opened store does not know yet that its bucket is versioned.
+  for (const key of [store.name, proofKey(store)]) probedAt?.set(key, clock.now());
 }
 
 /** Loaded on demand: the SDK would be a large part of a process that archives to a directory. */

@@ -6,6 +6,7 @@ import { coalesced } from '../../base/coalesced.ts';
 import type { RoleEpoch } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { parseMarkerKey, TenantLayout, WriterLayout } from '../layout.ts';
+import { unlessCold } from '../store/cold-storage.ts';
 import { listAll } from '../store/listing.ts';
 import { markersReadMax } from '../limits.ts';
 import type { QuietEvidence } from './core.ts';
@@ -24,9 +25,9 @@ export const coldWriterPrefix = 'cold-';
 /** The name of the object that `markAwake` stores. It sorts before every marker. */
 export const awakeName = '0-awake';
 
-/** Null if it is missing or damaged. */
+/** Null if it is missing, damaged or in cold storage. */
 export async function readWatermark(store: ObjectStore, writer: string): Promise<Watermark | null> {
-  const bytes = await store.get(new WriterLayout(writer).watermark);
+  const bytes = await unlessCold(store.get(new WriterLayout(writer).watermark), undefined);
   return (bytes === undefined ? undefined : decodeWatermark(bytes)) ?? null;
 }
 

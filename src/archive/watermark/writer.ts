@@ -34,6 +34,7 @@ import {
   watermarkRoundMs,
   watermarkSweepMs,
 } from '../limits.ts';
+import { objectExists } from '../store/cold-storage.ts';
 import { listAll } from '../store/listing.ts';
 import { pipelined } from '../store/pipeline.ts';
 import { followsClock, TicketBook } from './core.ts';
@@ -237,7 +238,7 @@ export class WatermarkWriter {
     const keys = await listAll(store, this.#layout.prefix);
     for (const key of keys) this.#expel(this.#layout.ticketOfNotice(key) ?? -1, false);
     const anchor = this.#layout.anchor(this.#anchor);
-    if (this.#anchor > 0 && !keys.includes(anchor) && (await store.getRange(anchor, 0, 1)) === undefined) {
+    if (this.#anchor > 0 && !keys.includes(anchor) && !(await objectExists(store, anchor))) {
       this.#anchor = 0;
       for (const ticket of this.#members.keys()) this.#expel(ticket, true);
     }

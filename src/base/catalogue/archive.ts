@@ -25,7 +25,17 @@ export const archiveErrors = {
   OBS_ARCHIVE_FULL: {
     kind: 'unavailable',
     message: 'archive {dest} has no space left: {why}',
-    hint: 'Free up space on the archive storage; archiving resumes automatically.',
+    hint: 'Add space or quota, or delete old backups and log: obstandby archive purge TENANT --keep DURATION. Archiving resumes automatically.',
+  },
+  OBS_ARCHIVE_PURGE_UNRECORDED: {
+    kind: 'unavailable',
+    message:
+      'the purge has deleted what it could, but archive {dest} is still too full to record that, so its manifests may list deleted log before LSN {below}',
+    hint: 'Purge other tenants or add space, then run this purge again. Every time within its window can still be restored.',
+  },
+  OBS_ARCHIVE_COLD_STORAGE: {
+    message: '{key} in archive {dest} is in a cold storage class, and cannot be read',
+    hint: "Restore the tenant's objects to a readable class (aws s3api restore-object), and remove the lifecycle rule that moves them.",
   },
   OBS_ARCHIVE_DENIED: {
     message: 'access to archive {dest} was denied: {why}',
@@ -82,7 +92,7 @@ export const archiveErrors = {
   },
   OBS_ARCHIVE_BUCKET_VERSIONED: {
     message: 'the bucket of {dest} is versioned, and the store does not honour conditional writes in it',
-    hint: 'Use a bucket that never had versioning; the archive needs conditional writes to fence an old primary.',
+    hint: 'Move the archive to a bucket that never had versioning (obstandby archive dest); it needs conditional writes to fence an old primary.',
   },
   OBS_ARCHIVE_FOREIGN: {
     message: 'archive {dest} holds {found}, not {wanted}',

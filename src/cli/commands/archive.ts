@@ -205,7 +205,7 @@ const verifyOnServer = onEachTenant(async ({ api, output }, name) =>
 
 /** Prints an audit. Damage is reported as OBS_ARCHIVE_UNSOUND, on the same line in JSON. */
 function printAudit(output: Output, audit: OperationResult<'archive-verify'>): number {
-  const { head, manifests, segments, logBytes, holes, backups, problems } = audit;
+  const { head, manifests, segments, logBytes, holes, backups, unread, problems } = audit;
   const [first] = problems;
   const tenant = head.tenant.name;
   const error =
@@ -213,10 +213,13 @@ function printAudit(output: Output, audit: OperationResult<'archive-verify'>): n
       ? null
       : new ObError('OBS_ARCHIVE_UNSOUND', { tenant, count: problems.length, first });
   const { begin, end } = head;
-  const summary = { tenant, begin, end, manifests, segments, logBytes, holes, backups, problems };
+  const summary = { tenant, begin, end, manifests, segments, logBytes, holes, backups, unread, problems };
   const lines = [
     `${tenant}: ${manifests} manifests, ${segments} segments, ${bytesText(logBytes)} of log from LSN ${begin?.lsn ?? 0} to ${end?.lsn ?? 0}${backups === undefined ? '' : `, ${backups} intact base backups`}`,
     ...holes.map(({ from, to }) => `  no log from LSN ${from.lsn} to ${to.lsn}`),
+    ...(unread === undefined
+      ? []
+      : [`  not read, because they are in cold storage: ${unread} manifests, segments and backups`]),
     ...problems.map(problem => `  damaged: ${problem}`),
   ];
   output.result(
@@ -255,9 +258,12 @@ function purgeText(tenant: string, purge: OperationResult<'archive-purge'>, plan
     return `${tenant}: nothing to delete, because no base backup predates the retention window. To take one: obstandby backup ${tenant}`;
   const { backups, backupBytes, segments, segmentBytes } = purge;
   const what = `${backups.length} base backups (${bytesText(backupBytes)}) and ${segments} log segments (${bytesText(segmentBytes)})`;
-  const { abandonedPieces = 0, keepsVersions = false } = purge;
+  const { abandonedPieces = 0, keepsVersions = false, wasFull = false } = purge;
+  const fate = wasFull
+    ? 'were deleted at once, because the archive was full'
+    : 'will be deleted within minutes';
   return [
-    `${tenant}: ${what} ${planOnly ? 'would be deleted' : 'will be deleted within minutes'}; the oldest retained backup is ${purge.keptBackup}`,
+    `${tenant}: ${what} ${planOnly ? 'would be deleted' : fate}; the oldest retained backup is ${purge.keptBackup}`,
     ...(abandonedPieces === 0 ? [] : [`The same goes for ${abandonedPieces} pieces of abandoned backups.`]),
     ...(keepsVersions
       ? [

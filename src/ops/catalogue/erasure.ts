@@ -8,6 +8,7 @@
 import type { ErasedPlace, ErasedTenant, EraseRequest } from '../../api/site/catalogue-types.ts';
 import { writeRecords } from '../../archive/catalogue/objects.ts';
 import { keyOf, supersedes } from '../../archive/catalogue/records.ts';
+import { orFull } from '../../archive/deletion.ts';
 import { claimOf, eraseObjects, incarnationsOf } from '../../archive/erase.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
@@ -271,8 +272,11 @@ export class Erasure {
             detail: `site ${claim.siteId} has opened the tenant since; erase it there`,
           };
         // A write also detects a missing mount, which would look like an archive with nothing to delete.
-        if (!planOnly) await writeRecords(archive, [record], () => random.uuid());
+        const write = (): Promise<boolean> => writeRecords(archive, [record], () => random.uuid());
+        const isFull = !planOnly && (await orFull(write())) === 'full';
         const detail = `${await eraseObjects(archive, { incarnation, names: cleanup?.names ?? [] }, { planOnly })} objects`;
+        // The deletion has made room. If it was too little, the place stays pending.
+        if (isFull) await write();
         if (archive.traits?.keepsVersions !== true) return { state: planOnly ? 'planned' : 'done', detail };
         return {
           state: 'manual',

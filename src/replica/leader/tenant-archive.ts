@@ -14,6 +14,7 @@ import type { Destination } from '../../archive/destination-pool.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import { RecentHead } from '../../archive/chain/recent-head.ts';
 import { archiverRetryMsMax, archiverStopMs, checkKeptMs } from '../../archive/limits.ts';
+import { isCold } from '../../archive/store/cold-storage.ts';
 import { probeWrite } from '../../archive/store/probe.ts';
 import { RunBudget } from '../../archive/archiver/run-budget.ts';
 import { publicLocation } from '../../archive/store/location.ts';
@@ -252,7 +253,15 @@ export class TenantArchive implements ArchiveFence {
   async head(precedesClaim = false, isOptional = false): Promise<ChainHead> {
     if (isOptional) return this.optional.ask(await this.configured(), () => this.head(precedesClaim));
     const fence = await this.#openFence(precedesClaim ? 'write' : 'existing');
-    return chainHeadOf(await fence.head(precedesClaim ? checkKeptMs : 0));
+    try {
+      return chainHeadOf(await fence.head(precedesClaim ? checkKeptMs : 0));
+    } catch (error) {
+      if (precedesClaim || !isCold(error)) throw error;
+      const head = await fence.readableEnd();
+      // Without the end of its own log, a site could not tell that its data is an older copy.
+      if (head.end === null && head.owner?.siteId === this.#options.host.siteId) throw error;
+      return chainHeadOf(head);
+    }
   }
 
   async claim(

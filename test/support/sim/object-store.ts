@@ -38,15 +38,35 @@ export class SimulatedMedium {
   readonly objects = new Map<string, Uint8Array>();
   /** The keys, in order of first write. */
   readonly history: string[] = [];
+  /** The keys of objects in a cold storage class. A write of the key ends that. */
+  readonly cold = new Set<string>();
+  /** The quota. A write needs room beside the object that it replaces. */
+  limit = { bytes: Number.POSITIVE_INFINITY, objects: Number.POSITIVE_INFINITY };
+
+  get usedBytes(): number {
+    return [...this.objects.values()].reduce((sum, { length }) => sum + length, 0);
+  }
+
+  get(key: string): Uint8Array | undefined {
+    const bytes = this.objects.get(key);
+    if (bytes && this.cold.has(key))
+      throw new ObError('OBS_ARCHIVE_COLD_STORAGE', { dest: 'simulated', key });
+    return bytes;
+  }
 
   putIfAbsent(key: string, bytes: Uint8Array): 'created' | 'exists' {
-    const there = this.objects.get(key);
+    const there = this.get(key);
     if (there !== undefined) return sameBytes(there, bytes) ? 'created' : 'exists';
     this.put(key, bytes);
     return 'created';
   }
 
   put(key: string, bytes: Uint8Array): void {
+    const { limit } = this;
+    const lacksBytes = Number.isFinite(limit.bytes) && this.usedBytes + bytes.length > limit.bytes;
+    if (lacksBytes || this.objects.size >= limit.objects)
+      throw new ObError('OBS_ARCHIVE_FULL', { dest: 'simulated', why: 'its quota is used up' });
+    this.cold.delete(key);
     if (!this.objects.has(key)) this.history.push(key);
     this.objects.set(key, bytes.slice());
   }
@@ -87,11 +107,11 @@ export class SimulatedStore implements ObjectStore {
   }
 
   get(key: string): Promise<Uint8Array | undefined> {
-    return this.#request(() => this.#medium.objects.get(key)?.slice());
+    return this.#request(() => this.#medium.get(key)?.slice());
   }
 
   getRange(key: string, start: number, length: number): Promise<Uint8Array | undefined> {
-    return this.#request(() => this.#medium.objects.get(key)?.slice(start, start + length));
+    return this.#request(() => this.#medium.get(key)?.slice(start, start + length));
   }
 
   putIfAbsent(key: string, bytes: Uint8Array): Promise<'created' | 'exists'> {

@@ -205,6 +205,81 @@ test('a denied read means a missing object only if the listing lacks it', async 
   await store.close();
 });
 
+test('an object that appears between a refusal and the listing is read', async () => {
+  const { endpoint, server } = await start();
+  const store = await open(endpoint, '&create=true');
+  server.faultFor = ({ key }) => {
+    if (key === '') server.objects.set('bucket/prefix/key', Uint8Array.of(7));
+    return server.objects.has('bucket/prefix/key') ? undefined : 'denied';
+  };
+  expect(await store.get('key')).toEqual(Uint8Array.of(7));
+  await store.close();
+});
+
+test('a refusal that no listing can explain is an outage, not a denial', async () => {
+  const { endpoint, server } = await start();
+  const store = await open(endpoint, '&create=true', { requestMs: 2_000, operationMs: 1 });
+  server.faultFor = ({ key }) => (key === '' ? 'errorBefore' : 'denied');
+  await expect(store.get('key')).rejects.toMatchObject({ code: 'OBS_ARCHIVE_UNAVAILABLE' });
+  await store.close();
+});
+
+test('an object in cold storage has its own error', async () => {
+  const { endpoint, server } = await start();
+  const store = await open(endpoint, '&create=true');
+  await store.put('key', Uint8Array.of(1));
+  server.faultFor = ({ method }) => (method === 'GET' ? 'cold' : undefined);
+  const cold = { code: 'OBS_ARCHIVE_COLD_STORAGE', details: { key: 'key' } };
+  await expect(store.get('key')).rejects.toMatchObject(cold);
+  await expect(store.putIfAbsent('key', Uint8Array.of(2))).rejects.toMatchObject(cold);
+  await store.close();
+});
+
+test.each(['begin', 'existing'])(
+  'a bucket that loses its conditions while open (%s) takes no more writes',
+  async access => {
+    const behaviour = { versioned: false, ignoresConditions: false };
+    const { endpoint, server } = await start(behaviour);
+    server.buckets.add('bucket');
+    const store = await open(endpoint, '', undefined, access);
+    Object.assign(behaviour, { versioned: true, ignoresConditions: true });
+    await expect(store.putIfAbsent('a', Uint8Array.of(1))).rejects.toMatchObject({
+      code: 'OBS_ARCHIVE_OUTCOME_UNKNOWN',
+      message: expect.stringContaining('is versioned'),
+    });
+    const requests = server.requests.length;
+    for (const write of [store.putIfAbsent('a', Uint8Array.of(2)), store.put('b', Uint8Array.of(2))])
+      await expect(write).rejects.toMatchObject({ code: 'OBS_ARCHIVE_BUCKET_VERSIONED' });
+    expect(server.requests).toHaveLength(requests);
+    expect(await store.get('a')).toEqual(Uint8Array.of(1));
+    await store.delete('a');
+    await store.close();
+  },
+);
+
+test('a bucket that keeps its conditions when it becomes versioned is tested once more', async () => {
+  const behaviour = { versioned: false };
+  const { endpoint, server } = await start(behaviour);
+  const store = await open(endpoint, '&create=true');
+  behaviour.versioned = true;
+  for (const key of ['a', 'b', 'c']) expect(await store.putIfAbsent(key, Uint8Array.of(1))).toBe('created');
+  const probes = server.requests.filter(({ method, key }) => method === 'DELETE' && key.includes('probe/'));
+  expect(probes).toHaveLength(2);
+  await store.close();
+});
+
+test.each(['full', 'denied'] as const)('a bucket whose writes are %s is opened as existing', async fault => {
+  const { endpoint, server } = await start();
+  server.buckets.add('bucket');
+  server.faultFor = ({ method }) => (method === 'PUT' ? fault : undefined);
+  await expect(open(endpoint, '', undefined, 'write')).rejects.toMatchObject({
+    code: `OBS_ARCHIVE_${fault.toUpperCase()}`,
+  });
+  const store = await open(endpoint, '', undefined, 'existing');
+  expect(await store.get('key')).toBeUndefined();
+  await store.close();
+});
+
 test('a missing bucket is refused unless it may be created', async () => {
   const { endpoint } = await start();
   await expect(open(endpoint)).rejects.toMatchObject({ code: 'OBS_ARCHIVE_NO_DESTINATION' });
