@@ -48,6 +48,7 @@ const featureReleases = {
   coldDebts: '0.5',
   /** A small adopted tenant is created with all its replicas. */
   smallUploads: '0.5',
+  archivePromise: '0.6',
 } as const;
 type Feature = keyof typeof featureReleases;
 

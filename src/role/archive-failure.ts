@@ -21,6 +21,14 @@ export const blocksFailover = (error: ObError, tenant: string): ObError =>
       `again. To promote this site without it: obstandby failover ${tenant} --skip-archive`,
   );
 
+/** For a failover that cannot use the archive which its site has promised to use. */
+export const breaksPromise = (error: ObError, tenant: string): ObError =>
+  withNextStep(
+    new ObError(error.code, { ...error.details, isPromised: true }, error),
+    'The primary can restart without this site unless the archive records the failover. Make the archive usable ' +
+      `and run the command again. Or keep the old primary down, and run: obstandby failover ${tenant} --skip-archive`,
+  );
+
 /** For a switchover, or its rollback, at the sealed site. */
 export const blocksSwitchover = (error: ObError, tenant: string): ObError =>
   withNextStep(

@@ -12,6 +12,7 @@ import { type CommandResult, runCommand } from './commands.ts';
 import { type FailoverOrder, type Handover, hasGiven, taken } from './deferred.ts';
 import { heedEpoch } from './fencing/fence.ts';
 import { clearedWhileCold } from './fencing/restart-check.ts';
+import { sitesThatPromised } from './fencing/two-of-three.ts';
 import { enterAppend, refuseShorterLog } from './opening.ts';
 import { runOperation } from './operation.ts';
 import type { ChainHead } from './ports.ts';
@@ -72,7 +73,10 @@ function* claimArchive(context: RoleContext, primary: RoleRow): Procedure<void> 
   yield* refuseShorterLog(context, cut);
   // A cold tenant is handed over only to a site that has its archive as the destination.
   const archive = yield* call('archive', 'configured');
-  const isOptional = clearedWhileCold(context).archive || context.settings.excused?.archive === true;
+  const isOptional =
+    clearedWhileCold(context).archive ||
+    context.settings.excused?.archive === true ||
+    (yield* sitesThatPromised(context)).length > 0;
   try {
     if (archive === null || (yield* isClaimed(context, primary, archive, isOptional))) return;
     const answer = yield* call(

@@ -137,6 +137,8 @@ export interface EpochClaim {
   readonly operationId: string | null;
 }
 
+export type ClaimAnswer = { readonly kind: 'claimed' } | { readonly kind: 'lost'; readonly to: EpochClaim };
+
 /** The current state of an archive's manifest chain. */
 export interface ChainHead extends EpochClaim {
   /** The start of each epoch, as far as the chain records it. */
@@ -170,11 +172,7 @@ export interface ArchiveFence {
    * `mayStartChain`, an empty location is rejected with OBS_ARCHIVE_NO_TENANT: a claim in an empty mount
    * point would fence nothing.
    */
-  claim(
-    claim: EpochClaim,
-    mayStartChain?: boolean,
-    isOptional?: boolean,
-  ): Promise<{ readonly kind: 'claimed' } | { readonly kind: 'lost'; readonly to: EpochClaim }>;
+  claim(claim: EpochClaim, mayStartChain?: boolean, isOptional?: boolean): Promise<ClaimAnswer>;
   /**
    * Rejects if the chain could not accept a seal from this site now: it refuses writes, or the current log.
    * Also archives the backlog, so that little is left for `seal`. Takes a few seconds at most.
@@ -198,15 +196,23 @@ export interface KnownArchive {
   readonly isExpected: boolean;
   /** A paired site has reported it, so a failover fences it if it can. */
   readonly isPaired?: boolean;
+  /** This site has promised the tenant's primary that a failover claims its epoch there. */
+  readonly isPromised?: boolean;
 }
 
 /** Every archive that may hold this tenant's log, addressed by name. */
 export interface KnownArchives {
   /**
-   * Lists the restore source's LOCATION, this site's destination, and those that its primaries reported. Does
-   * no I/O.
+   * Lists the restore source's LOCATION, this site's destination, those that its primaries reported, and the
+   * one that it has promised. Does not access the storage.
    */
   list(): Promise<readonly KnownArchive[]>;
+  /** The sites that have promised to claim their failovers in this tenant's destination. */
+  promisedBy(): Promise<readonly string[]>;
+  /** Whether the destination has a notice that a failover has taken this cold tenant past `epoch`. */
+  hasFailoverNotice(epoch: RoleEpoch): Promise<boolean>;
+  /** Rejects if the storage does not accept writes now. */
+  mustAcceptClaim(name: string): Promise<void>;
   /**
    * Needs only read access. Rejects with OBS_ARCHIVE_NO_TENANT or OBS_ARCHIVE_FOREIGN if the archive has no
    * chain for the tenant.
@@ -216,9 +222,10 @@ export interface KnownArchives {
   copyLog(name: string, until: Scn): Promise<void>;
   /**
    * Claims an epoch that began at `cut`, unless the archive has that epoch or a later one. Either way, it
-   * fails unless the notices to idle primaries of earlier epochs are stored.
+   * fails unless the notices to idle primaries of earlier epochs are stored. With `precedesWrites`, the epoch
+   * has written no log yet.
    */
-  claim(name: string, claim: EpochClaim, cut: LogPosition): Promise<void>;
+  claim(name: string, claim: EpochClaim, cut: LogPosition, precedesWrites?: boolean): Promise<ClaimAnswer>;
 }
 
 /** How far a primary has written its archive. Times are monotonic. */

@@ -81,6 +81,8 @@ export interface RoleSettings {
   readonly isUnclaimed?: boolean;
   /** The witnesses that the site's operator has decided to do without (`tenant open --all`). */
   readonly excused?: Excused | undefined;
+  /** The site's level of defaults includes the archive promise (`fencing/archive-promise.ts`). */
+  readonly usesArchivePromise?: boolean;
   /** The site's current run (`ColdSite`), if the tenant has ever been cold. */
   readonly coldRun?: number | undefined;
   /** The source may be dormant, and background requests should not wake it. `source-awake` ends this. */

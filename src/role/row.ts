@@ -249,6 +249,8 @@ export interface RoleOperation {
   readonly beganWithoutSource?: true;
   /** The paired primary's archive, which the checks could read although it is not configured here. */
   readonly pairedArchive?: string;
+  /** The archive in which this site has promised its primary to claim a failover, unless that is its own. */
+  readonly promisedArchive?: string;
   /** The lowest epoch that is above every handover of the cold tenant between two other sites. */
   readonly leastEpoch?: RoleEpoch;
   /** The fence that a forced failover overrode. A rollback restores it. */

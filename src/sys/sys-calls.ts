@@ -66,6 +66,7 @@ const calls = {
   followers: repeatable((store, ...of: Of<'followers'>) => store.followers(...of)),
   rememberFollower: repeatable((store, ...of: Of<'rememberFollower'>) => store.rememberFollower(...of)),
   forgetFollower: repeatable((store, ...of: Of<'forgetFollower'>) => store.forgetFollower(...of)),
+  archivePromises: repeatable((store: SysStore) => store.archivePromises()),
   addEvent: { run: (store: SysStore, ...of: Of<'addEvent'>) => store.addEvent(...of), repeatable: false },
   events: repeatable((store, ...of: Of<'events'>) => store.events(...of)),
   apiTokens: repeatable((store: SysStore) => store.apiTokens()),

@@ -95,6 +95,8 @@ export const sysAdditions: readonly string[] = [
   // The tenants of that role change.
   `CREATE TABLE IF NOT EXISTS __obs_role_batch (
     name TEXT NOT NULL, incarnation TEXT NOT NULL, epoch INTEGER NOT NULL, was_dormant INTEGER)`,
+  // The archive promises between this site and others (`archive-promise-table.ts`).
+  'CREATE TABLE IF NOT EXISTS __obs_archive_promise (site TEXT PRIMARY KEY, row TEXT NOT NULL) WITHOUT ROWID',
   // Automatic failover: the site's state in one encrypted row, and the other site's waivers.
   'CREATE TABLE IF NOT EXISTS __obs_auto_failover (id INTEGER PRIMARY KEY, sealed TEXT NOT NULL)',
   `CREATE TABLE IF NOT EXISTS __obs_waiver (

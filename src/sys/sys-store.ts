@@ -7,6 +7,7 @@
  * other nodes. Must never be called on a path that serves client statements.
  */
 import type { RoleEpoch, Scn, TenantId, WallMicros } from '../base/scalars.ts';
+import type { ArchivePromises } from '../role/fencing/archive-promise.ts';
 import type { RoleStore } from '../role/ports.ts';
 import type { RoleRow } from '../role/row.ts';
 import type { JournalEntry, StepId } from '../role/steps.ts';
@@ -136,6 +137,8 @@ export interface SysStore {
   rememberFollower(id: TenantId, follower: StoredFollower): Promise<void>;
   /** True if the site was known. */
   forgetFollower(id: TenantId, site: string): Promise<boolean>;
+  /** A leader of a release before 0.6.0 throws OBS_NODE_BAD_REQUEST. */
+  archivePromises(): Promise<readonly ArchivePromises[]>;
 
   /** Keeps the newest of all tenants' events, a bounded number. */
   addEvent(id: TenantId, event: StoredEvent): Promise<void>;

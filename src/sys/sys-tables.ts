@@ -20,6 +20,8 @@ import {
   type StoredArchiveId,
   type TenantDestination,
 } from './archive-id-table.ts';
+import type { ArchivePromises } from '../role/fencing/archive-promise.ts';
+import { ArchivePromiseTable } from './archive-promise-table.ts';
 import { ColdTable } from './cold-table.ts';
 import {
   type HistoryQuery,
@@ -63,6 +65,7 @@ const sourceEndsPerWriteMax = 500;
 export class SysTables implements SysStore {
   readonly cold: ColdTable;
   readonly archiveIds: ArchiveIdTable;
+  readonly promises: ArchivePromiseTable;
   readonly #session: SysSession;
   readonly #polled: PolledQueries;
   /**
@@ -101,6 +104,7 @@ export class SysTables implements SysStore {
     this.archiveIds = new ArchiveIdTable(session, clock, () => this.#destinations());
     this.#polled = polled;
     this.cold = cold;
+    this.promises = new ArchivePromiseTable(session);
     this.#followerReads = new SysSession(engine);
     this.#sourceEnds = new SysSession(engine);
     this.#session = session;
@@ -143,6 +147,7 @@ export class SysTables implements SysStore {
     await cold.load(continuesRun);
     const tables = new SysTables(session, engine, box, cold, polled, clock);
     await tables.archiveIds.load();
+    await tables.promises.load();
     return tables;
   }
 
@@ -287,6 +292,10 @@ export class SysTables implements SysStore {
   }
 
   // --- sources, destinations, followers ---
+
+  archivePromises(): Promise<readonly ArchivePromises[]> {
+    return Promise.resolve(this.promises.all);
+  }
 
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void> {
     const json =

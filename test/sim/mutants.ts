@@ -2,6 +2,7 @@
 import { coldMutants } from './clusters/cold-mutants.ts';
 import { clusterMutants, plannedMutants, survivorMutants } from './clusters/mutants.ts';
 import { siteRoleMutants } from './clusters/site-role-mutants.ts';
+import { twoOfThreeMutants } from './clusters/two-of-three-mutants.ts';
 import { protectedMutants } from './clusters/protected-mutants.ts';
 import { arbitrationMutants } from './group/mutants/arbitration.ts';
 import { electionMutants } from './group/mutants/election.ts';
@@ -50,6 +51,7 @@ export const allMutants = [
   ...inSwarm('protected', protectedMutants),
   ...inSwarm('planned', plannedMutants),
   ...inSwarm('site-roles', siteRoleMutants),
+  ...inSwarm('two-of-three', twoOfThreeMutants),
 ];
 
 /**

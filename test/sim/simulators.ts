@@ -78,6 +78,9 @@ export const simulators = {
   /** Needs a process of its own, like `clusters`. */
   protected: async (seed, { trace } = {}) =>
     (await import('./clusters/protected-runs.ts')).runProtected(seed, trace),
+  /** Needs a process of its own, like `clusters`. */
+  'two-of-three': async (seed, { trace } = {}) =>
+    (await import('./clusters/two-of-three.ts')).runTwoOfThree(seed, trace),
   'site-roles': async (seed, { trace } = {}) =>
     (await import('./clusters/site-role-runs.ts')).runSiteRoles(seed, trace),
 } satisfies Record<string, Simulator>;

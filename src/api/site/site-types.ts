@@ -87,7 +87,15 @@ export const reportingTo =
   ({ tenant: step, state, detail, ms }: TenantOutcome, ended: number, total: number): void =>
     progress({ step, site: '', state: state === 'failed' ? state : 'done', detail, ms, ended, total });
 
-interface PairingInfo {
+/** Where two of three decide. Both fields are absent before release 0.6.0. */
+export interface ArchivePromiseInfo {
+  /** A primary here restarts with an answer from either the paired site or this archive. */
+  readonly restartArchive?: string;
+  /** A failover here needs this archive, unless it skips it. */
+  readonly failoverArchive?: string;
+}
+
+interface PairingInfo extends ArchivePromiseInfo {
   /** The other site's name, or the archive. */
   readonly site: string;
   /** The other site's peer addresses. Null for an archive-only pairing, and until a credential is used. */

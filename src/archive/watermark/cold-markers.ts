@@ -5,9 +5,12 @@
  * marker before it archives any log (`QuietMarkers.markAwake`). One listing therefore shows whose archive has
  * not grown since it cooled (Z9).
  */
+import { createHash } from 'node:crypto';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { keyPartText, markersPrefix, parseMarkerKey, WriterLayout } from '../layout.ts';
 import { listAll } from '../store/listing.ts';
+import { publicLocation } from '../store/location.ts';
+import { decodeFailoverNotice, type FailoverNotice } from './format.ts';
 import { awakeName, coldWriterPrefix } from './quiet-markers.ts';
 
 export interface ColdMarker {
@@ -16,8 +19,31 @@ export interface ColdMarker {
   readonly writer: string;
 }
 
+/** The name under which a site's root service writes a watermark. Two locations may name one store. */
+export const coldWriterOf = (siteId: string, archiveKey: string): string =>
+  `${coldWriterPrefix}${siteId}-${archiveKey}`;
+
+/** A location may hold keys, which must not reach the record. */
+export const archiveKeyOf = (location: string): string =>
+  createHash('sha256').update(location).digest('hex').slice(0, 16);
+
+/** The first is the key of a tenant that has cooled here as a primary, the second of one taken over cold. */
+export const archiveKeysOf = (location: string): string[] =>
+  [location, publicLocation(location)].map(archiveKeyOf);
+
 /** Where a failover leaves its notices for the site that has this writer. */
 export const failoverNoticePrefix = (writer: string): string => `${new WriterLayout(writer).prefix}failover-`;
+
+/** The failover notices that a site's root service has not yet acted on and deleted. */
+export async function readFailoverNotices(store: ObjectStore, writer: string): Promise<FailoverNotice[]> {
+  const notices: FailoverNotice[] = [];
+  for (const key of await listAll(store, new WriterLayout(writer).prefix)) {
+    const bytes = key.startsWith(failoverNoticePrefix(writer)) ? await store.get(key) : undefined;
+    const notice = bytes && decodeFailoverNotice(bytes);
+    if (notice !== undefined) notices.push(notice);
+  }
+  return notices;
+}
 
 /** The tenants that have archived nothing since they cooled, by incarnation. */
 export async function listColdMarkers(store: ObjectStore): Promise<ReadonlyMap<string, ColdMarker>> {

@@ -182,6 +182,9 @@ const siteLines = (output: Output, site: SiteInfo | null, unprotected: readonly 
       ? `Archive of the tenants that this site takes over from ${name}: ${inheritedArchive}`
       : [],
   ),
+  ...(site?.pairings ?? []).flatMap(({ site: name, restartArchive }) =>
+    restartArchive ? `After a restart, tenants open once either ${name} or the archive responds` : [],
+  ),
   ...(site?.pending.length ? [`Being set up: ${abridgeNames(output, site.pending).join(', ')}`] : []),
   ...(site?.copies ?? []).map(({ tenant, step, detail }) => `Copying ${tenant} (${step}): ${detail}`),
   ...(unprotected.length === 0 ? [] : [unprotectedText(unprotected)]),

@@ -4,9 +4,8 @@
  * Must never stop reading a location's notices as soon as its last cold tenant wakes. The paired site takes
  * that tenant for cold until the archive shows otherwise, and may announce a failover meanwhile (Z10).
  */
-import { publicLocation } from '../../archive/store/location.ts';
+import { archiveKeysOf, coldWriterOf } from '../../archive/watermark/cold-markers.ts';
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
-import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { destinationsOf } from '../../replica/sites/host-store.ts';
@@ -17,9 +16,6 @@ export interface ColdWatermarksOptions extends Pick<ColdWatermarkOptions, 'table
   readonly host: TenantHost;
   readonly isPaired: () => boolean;
 }
-
-/** The first is the key of a tenant that has cooled here as a primary, the second of one taken over cold. */
-const keysOf = (location: string): string[] => [location, publicLocation(location)].map(archiveKeyOf);
 
 export class ColdWatermarks {
   readonly #options: ColdWatermarksOptions;
@@ -70,7 +66,7 @@ export class ColdWatermarks {
         if (view.entries.has(id) || (role === 'STANDBY' && switchoverStatus === 'NORMAL')) continue;
         const { archiveDest } = await host.store.startState(id);
         if (archiveDest?.enabled === true)
-          for (const key of keysOf(archiveDest.location)) this.#watch(key, id);
+          for (const key of archiveKeysOf(archiveDest.location)) this.#watch(key, id);
       }
       after = page.at(-1)?.id;
     }
@@ -87,7 +83,7 @@ export class ColdWatermarks {
     const { host } = this.#options;
     const open: ColdWatermarkOptions['open'] = async (id, access) => {
       const location = (await host.store.startState(id)).archiveDest?.location;
-      const isSame = location !== undefined && keysOf(location).includes(key);
+      const isSame = location !== undefined && archiveKeysOf(location).includes(key);
       return isSame ? destinationsOf(host).acquire(location, access) : null;
     };
     const writer = coldWriterOf(host.siteId, key);

@@ -9,7 +9,9 @@ import { keyPartText, tenantsPrefix, WriterLayout } from '../../archive/layout.t
 import { listAll } from '../../archive/store/listing.ts';
 import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import {
+  archiveKeyOf,
   type ColdMarker,
+  coldWriterOf,
   failoverNoticePrefix,
   listColdMarkers,
 } from '../../archive/watermark/cold-markers.ts';
@@ -19,7 +21,7 @@ import type { TenantId } from '../../base/scalars.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
-import { archiveKeyOf, coldWriterOf } from '../../replica/cold/cooler.ts';
+import { locationPromisedTo } from '../../role/fencing/archive-promise.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { ColdRecord } from '../../sys/cold-record.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
@@ -28,7 +30,7 @@ import { type ColdStandby, pagesOf } from './cold-standby.ts';
 
 export interface ColdArchivesOptions {
   readonly siteId: string;
-  readonly store: Pick<SysTables, 'cold' | 'archiveDest' | 'addArchiveDests'>;
+  readonly store: Pick<SysTables, 'cold' | 'promises' | 'archiveDest' | 'addArchiveDests'>;
   /** Where this site archives the tenants that it takes over from `peer`. */
   readonly defaultArchive: (peer: string | null) => string | null;
   readonly openStore: (location: string, access: StoreAccess) => Promise<ObjectStore>;
@@ -142,11 +144,13 @@ export class ColdArchives {
     });
   }
 
-  /** A promotion requires only the tenant's own destination, unless its order skips that. */
+  /** A promotion requires the tenant's own destination and a promised archive, unless its order skips them. */
   async #withoutRequiredArchive(standbys: readonly ColdStandby[]): Promise<ColdStandby[]> {
     const { store } = this.#options;
     const isFree = async ({ record, row }: ColdStandby): Promise<boolean> =>
-      row.order?.overrides.includes('archive') === true || (await store.archiveDest(record.id)) === null;
+      row.order?.overrides.includes('archive') === true ||
+      (locationPromisedTo(store.promises.all, record.peer) === null &&
+        (await store.archiveDest(record.id)) === null);
     const verdicts: boolean[] = [];
     for (const page of pagesOf(standbys)) verdicts.push(...(await Promise.all(page.map(isFree))));
     return standbys.filter((_, index) => verdicts[index]);

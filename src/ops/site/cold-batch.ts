@@ -8,6 +8,7 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
+import { breaksPromise } from '../../role/archive-failure.ts';
 import { coldLagMs } from '../../role/failover/failover-loss.ts';
 import { skips } from '../../role/failover/overrides.ts';
 import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
@@ -34,6 +35,11 @@ const siteRefusals: ReadonlySet<string> = new Set([
   'OBS_FAILOVER_LEASE_HELD',
   'OBS_FAILOVER_NO_LEASE',
 ]);
+
+/** So does a promised archive that cannot be used at all. A damaged chain concerns only its own tenant. */
+const isPromisedArchiveAway = ({ details, kind, code }: ObError): boolean =>
+  details['isPromised'] === true &&
+  (kind === 'unavailable' || /^OBS_ARCHIVE_(DENIED|NO_DESTINATION|PREFLIGHT_FAILED|READ_ONLY)$/.test(code));
 
 export class ColdBatch {
   readonly #options: ColdBatchOptions;
@@ -96,10 +102,13 @@ export class ColdBatch {
       ? { rows: others.map(each => cold.withOrder(each, terms)), verdict: await check() }
       : await cold.failOver(others, () => terms, check);
     if (verdict instanceof ObError)
-      return others.map(({ row: { tenant } }) => [
-        tenant,
-        failedResult(new ObError(verdict.code, { ...verdict.details, tenant, nextStep: undefined })),
-      ]);
+      return others.map(({ row: { tenant } }) => {
+        const refusal = new ObError(verdict.code, { ...verdict.details, tenant, nextStep: undefined });
+        return [
+          tenant,
+          failedResult(isPromisedArchiveAway(verdict) ? breaksPromise(refusal, tenant) : refusal),
+        ];
+      });
     if (!verdict || rows.length === 0) return [];
     if (order.planOnly)
       return rows.map(row => [row.tenant, { state: 'planned', detail: this.#lossText(row) }]);
@@ -123,7 +132,7 @@ export class ColdBatch {
       return (await silence) && (isPromoted || state === 'planned');
     } catch (error) {
       if (!isObError(error)) throw error;
-      return siteRefusals.has(error.code) && error;
+      return (siteRefusals.has(error.code) || isPromisedArchiveAway(error)) && error;
     }
   }
 

@@ -64,3 +64,5 @@ export const leaseReturnMs = 5_000;
 export const handoverRetryMs = 2_000;
 /** A policy moves a protected tenant only to a standby that lacks at most this much log. */
 export const policyMoveLagBytesMax = 1_048_576;
+/** How often an archive promise is reviewed while neither site's message changes. */
+export const promiseReviewMs = 10_000;

@@ -26,12 +26,14 @@ import { sleep } from '../../platform/clock.ts';
 import { currentPin } from '../../platform/pinned-tls.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
+import { promiseMessage } from '../../role/fencing/archive-promise.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
 import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
+import type { PromiseKeeper } from './promise-keeper.ts';
 import { PolicyKeeper, sharedPolicy } from './protection-policy.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler, type SiteListing } from './reconciler.ts';
@@ -78,6 +80,7 @@ export interface SiteControlOptions extends ServicePorts {
   readonly siteId: string;
   readonly store: SiteStore;
   readonly catalogue: SiteCatalogue;
+  readonly promises: PromiseKeeper;
   readonly ports: SitePorts;
   readonly operations: ServerOperations;
   readonly random: Random;
@@ -117,6 +120,8 @@ const listing = z.object({
   /** Absent before release 0.5.0. */
   revision: z.string().max(128).optional(),
   protection: sharedPolicy.optional(),
+  /** Absent before release 0.6.0, and until that site knows the id of this one. */
+  promise: promiseMessage.optional(),
   tenants: z.array(
     z.object({
       name: tenantName,
@@ -220,18 +225,21 @@ export class SiteControl extends Invitations implements SiteOperations {
     const { pairings, defaultArchive } = this.#options.store.state;
     return {
       pin: this.#options.ports.pin,
-      pairings: pairings.map(({ site, from, pattern, archive, reportedArchive, pin, secret, protection }) => {
-        const inheritedArchive = defaultArchive === null ? withoutKeys(archive ?? reportedArchive) : null;
-        return {
-          site,
-          ...(protection && { protection }),
-          ...(pin !== undefined && isPinned(secret) && { pin }),
-          from,
-          pattern,
-          archive: withoutKeys(archive),
-          ...(inheritedArchive !== null && { inheritedArchive }),
-        };
-      }),
+      pairings: pairings.map(
+        ({ id, site, from, pattern, archive, reportedArchive, pin, secret, protection }) => {
+          const inheritedArchive = defaultArchive === null ? withoutKeys(archive ?? reportedArchive) : null;
+          return {
+            site,
+            ...(protection && { protection }),
+            ...(pin !== undefined && isPinned(secret) && { pin }),
+            from,
+            pattern,
+            archive: withoutKeys(archive),
+            ...(inheritedArchive !== null && { inheritedArchive }),
+            ...(id !== undefined && this.#options.promises.infoOn(id)),
+          };
+        },
+      ),
       defaultArchive: withoutKeys(defaultArchive),
       pending: this.#reconciler.pending,
       findings: [...this.#reconciler.findings, ...this.#policies.findings, ...this.catalogue.findings],
@@ -420,6 +428,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       site: ports.name,
       pin: ports.pin,
       protection: pairing.protection,
+      promise: pairing.id === undefined ? undefined : this.#options.promises.messageFor(pairing.id),
       archive: withoutKeys(store.state.defaultArchive),
       revision,
       tenants,
@@ -452,7 +461,7 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   /** An announced address replaces the operator's only if the old address fails and the new one works. */
   async #observe(pairing: Pairing, omitsTenants: boolean): Promise<SiteListing> {
-    const { ports, logger } = this.#options;
+    const { ports, promises, logger } = this.#options;
     const announced = this.#announced.get(pairing.site);
     const listAt = async (place: Pick<Pairing, 'from' | 'advertised'>): Promise<SiteListing> => {
       const {
@@ -462,10 +471,12 @@ export class SiteControl extends Invitations implements SiteOperations {
         archive,
         pin = pairing.pin,
         protection,
+        promise,
         revision,
       } = await this.#list({ ...pairing, ...place }, ports.advertise(), omitsTenants);
       await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
       await this.#policies.adopt(pairing.site, protection);
+      if (id !== '') promises.heard(id, promise, this.archiveAfter(id));
       const placed = tenants.map(each => (each.obstacle ? { ...each, at: { id, site } } : each));
       return { tenants: omitsTenants ? [] : this.catalogue.withHistory(placed), revision };
     };

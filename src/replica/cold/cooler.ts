@@ -8,12 +8,12 @@
  * does nothing. Must never confirm unless the lease was held after the record was stored, and the log closed
  * at its end (Z1).
  */
-import { createHash } from 'node:crypto';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { ArchiveReader } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import type { Ticket } from '../../archive/watermark/format.ts';
-import { coldWriterPrefix, QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
+import { archiveKeyOf, coldWriterOf } from '../../archive/watermark/cold-markers.ts';
+import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type NodeId, type Scn, scn, type TenantId } from '../../base/scalars.ts';
@@ -81,14 +81,6 @@ interface Attempt {
   readonly owes: ColdDebts | undefined;
   readonly changeScn: Scn;
 }
-
-/** The name under which a site's root service writes a watermark. Two locations may name one store. */
-export const coldWriterOf = (siteId: string, archiveKey: string): string =>
-  `${coldWriterPrefix}${siteId}-${archiveKey}`;
-
-/** A location may hold keys, which must not reach the record. */
-export const archiveKeyOf = (location: string): string =>
-  createHash('sha256').update(location).digest('hex').slice(0, 16);
 
 function backupOf({ archive }: TenantLeader): ColdBackup | undefined {
   if (archive.dest?.enabled !== true) return undefined;

@@ -8,14 +8,22 @@ import { EpochFence } from '../../archive/chain/epoch-fence.ts';
 import { checkKeptMs } from '../../archive/limits.ts';
 import { ArchiveReader, type ArchiveReaderOptions, type CompleteHead } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
+import { archiveKeysOf, coldWriterOf, readFailoverNotices } from '../../archive/watermark/cold-markers.ts';
 import { QuietMarkers } from '../../archive/watermark/quiet-markers.ts';
+import { must } from '../../base/assert.ts';
 import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs } from '../../base/limits.ts';
 import type { LogPosition, LogRawWriter, LogReader } from '../../base/log-access.ts';
-import type { Scn } from '../../base/scalars.ts';
+import type { RoleEpoch, Scn } from '../../base/scalars.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { isEmptyArchive } from '../../role/archive-failure.ts';
-import type { ChainHead, EpochClaim, KnownArchive, KnownArchives } from '../../role/ports.ts';
+import { primarySiteOf } from '../../role/failover/primary-watch.ts';
+import {
+  type ArchivePromises,
+  locationPromisedTo,
+  sitesBoundTo,
+} from '../../role/fencing/archive-promise.ts';
+import type { ChainHead, ClaimAnswer, EpochClaim, KnownArchive, KnownArchives } from '../../role/ports.ts';
 import type { RoleRow } from '../../role/row.ts';
 import { cutChunk } from '../../standby/chunk-cut.ts';
 import type { FollowerApply } from '../../standby/follower-apply.ts';
@@ -47,8 +55,9 @@ export class SiteArchives implements KnownArchives {
     this.#options = options;
   }
 
-  list(): Promise<readonly KnownArchive[]> {
+  async list(): Promise<readonly KnownArchive[]> {
     const { pull, row } = this.#options;
+    const promised = await this.#promised();
     const { opening, sealed, operation } = row();
     const configured = this.#configured().map(publicLocation);
     const source = pull.source?.location ?? null;
@@ -62,15 +71,40 @@ export class SiteArchives implements KnownArchives {
     const isExpected = (name: string): boolean =>
       (source !== null && name === publicLocation(source)) ||
       (reported.includes(name) && (opening !== null || !configured.includes(name)));
-    const names = [...new Set([...configured, ...reported])];
-    return Promise.resolve(
-      names.map(name => ({
-        name,
-        isConfigured: configured.includes(name),
-        isExpected: isExpected(name),
-        isPaired: name === pull.pairedArchive,
-      })),
-    );
+    const names = [...new Set([...configured, ...reported, ...(promised === null ? [] : [promised])])];
+    return names.map(name => ({
+      name,
+      isConfigured: configured.includes(name),
+      isExpected: isExpected(name),
+      isPaired: name === pull.pairedArchive || name === promised,
+      isPromised: name === promised,
+    }));
+  }
+
+  async promisedBy(): Promise<readonly string[]> {
+    const { host, archive } = this.#options;
+    if (archive.dest?.enabled !== true) return [];
+    const { location } = archive.dest;
+    const promises = await this.#promises();
+    return promises.length === 0 ? [] : sitesBoundTo(promises, await host.archiveIds.known(location));
+  }
+
+  async hasFailoverNotice(epoch: RoleEpoch): Promise<boolean> {
+    const { host, tenant, archive } = this.#options;
+    const { location } = must(archive.dest, 'the destination of a tenant whose archive is promised');
+    return this.#using(publicLocation(location), 'read', undefined, async store => {
+      const writers = new Set(archiveKeysOf(location).map(key => coldWriterOf(host.siteId, key)));
+      const notices = await Promise.all([...writers].map(writer => readFailoverNotices(store, writer)));
+      return notices
+        .flat()
+        .some(({ tenants }) =>
+          tenants.some(each => each.incarnation === tenant.incarnation && each.epoch > epoch),
+        );
+    });
+  }
+
+  mustAcceptClaim(name: string): Promise<void> {
+    return this.#using(name, 'write', inspectTiming, () => Promise.resolve());
   }
 
   inspect(name: string, needsClosedScn = true, isOptional = false): Promise<ChainHead> {
@@ -122,26 +156,55 @@ export class SiteArchives implements KnownArchives {
     });
   }
 
-  claim(name: string, { epoch, site, operationId }: EpochClaim, cut: LogPosition): Promise<void> {
+  claim(
+    name: string,
+    { epoch, site, operationId }: EpochClaim,
+    cut: LogPosition,
+    precedesWrites = false,
+  ): Promise<ClaimAnswer> {
     const { host, tenant, log, row, term } = this.#options;
     return this.#using(name, 'write', undefined, async store => {
       term.mustLast();
       const fence = new EpochFence({ store, tenant, siteId: site, clock: host.clock, random: host.random });
-      if ((await fence.head()).epoch >= epoch) {
+      const head = chainHeadOf(await fence.head());
+      if (head.epoch >= epoch) {
         await new QuietMarkers(store, tenant.incarnation).announceClaim(epoch);
-        return;
+        const isOwn = head.epoch === epoch && head.site === site && head.operationId === operationId;
+        return isOwn ? { kind: 'claimed' } : { kind: 'lost', to: head };
       }
       const history = { log, openings: row().openings };
       await fence.claimMissed(history, { epoch, cut });
       const shared = await fence.sharedCut(history, cut);
-      await fence.claimEpoch({
+      const outcome = await fence.claimEpoch({
         epoch,
         operationId: operationId ?? '',
         cut: shared,
         mustExist: true,
         mustNotify: true,
+        precedesWrites,
       });
+      if (outcome.kind === 'claimed') return outcome;
+      return { kind: 'lost', to: { ...outcome.to, site: outcome.to.siteId } };
     });
+  }
+
+  async #promises(): Promise<readonly ArchivePromises[]> {
+    const { host, term } = this.#options;
+    try {
+      return await term.race(host.store.archivePromises());
+    } catch (error) {
+      // A site makes no promise while one of its servers runs a release that lacks this call.
+      if (isObError(error, 'OBS_NODE_BAD_REQUEST')) return [];
+      throw error;
+    }
+  }
+
+  /** The archive that this site has promised to the tenant's primary. A restored copy replaces no primary. */
+  async #promised(): Promise<string | null> {
+    const { pull, row } = this.#options;
+    const isCopy = row().primary === null && (pull.source?.service ?? null) === null;
+    const site = isCopy ? null : primarySiteOf(row());
+    return site === null ? null : locationPromisedTo(await this.#promises(), site);
   }
 
   /**
@@ -168,6 +231,12 @@ export class SiteArchives implements KnownArchives {
     return [archive.dest?.location, pull.source?.location].filter(location => typeof location === 'string');
   }
 
+  async #withKeys(name: string): Promise<string> {
+    const { host, pull } = this.#options;
+    const isOnlyPromised = name !== pull.pairedArchive && name === (await this.#promised());
+    return isOnlyPromised ? host.catalogue.withKeys(name) : pull.withKeys(name);
+  }
+
   #reader(store: ObjectStore, known: ArchiveReaderOptions['known'] = null): ArchiveReader {
     const { host, tenant, archive } = this.#options;
     return new ArchiveReader({
@@ -191,10 +260,10 @@ export class SiteArchives implements KnownArchives {
     timing: typeof inspectTiming | undefined,
     use: (store: ObjectStore) => Promise<T>,
   ): Promise<T> {
-    const { host, term, pull } = this.#options;
+    const { host, term } = this.#options;
     const run = async (): Promise<T> => {
       const location =
-        this.#configured().find(each => publicLocation(each) === name) ?? (await pull.withKeys(name));
+        this.#configured().find(each => publicLocation(each) === name) ?? (await this.#withKeys(name));
       const { store, mustBeMounted, release } = await destinationsOf(host, timing).acquire(location, access);
       try {
         return await use(store);

@@ -1,5 +1,6 @@
 /** Creates a user tenant's leader-only services for one term, wired to each other and to the sys tenant. */
 import { must } from '../../base/assert.ts';
+import { hasDefaults } from '../../base/defaults-level.ts';
 import { type RoleEpoch, scn } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
 import type { RoleView } from '../../role/core.ts';
@@ -295,6 +296,9 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   },
   isUnclaimed: services.clearance?.isUnclaimed === true,
   coldRun: services.coldRun,
+  get usesArchivePromise() {
+    return hasDefaults(host.settings.defaults, '0.6');
+  },
   get awaitsSource() {
     return services.pull.awaitsSource;
   },

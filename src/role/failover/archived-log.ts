@@ -8,7 +8,7 @@
 import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, roleEpoch } from '../../base/scalars.ts';
-import { blocksFailover, isArchiveFailure, isEmptyArchive } from '../archive-failure.ts';
+import { blocksFailover, breaksPromise, isArchiveFailure, isEmptyArchive } from '../archive-failure.ts';
 import { unclaimedEpochsMax } from '../limits.ts';
 import { type Failover, skips } from './overrides.ts';
 import type { ChainHead } from '../ports.ts';
@@ -28,6 +28,8 @@ export interface ArchiveSurvey {
   readonly readable: readonly InspectedArchive[];
   /** Journal notes on the archives that could not be read. */
   readonly notes: readonly string[];
+  /** The archive, other than the configured one, in which the failover must claim its epoch (W19). */
+  readonly promised: string | undefined;
 }
 
 /**
@@ -41,9 +43,9 @@ export function isArchiveOptional(context: RoleContext): boolean {
 }
 
 /**
- * Reads the head of every known archive. Unless forced, throws if the configured archive is unusable or if
- * another site has a newer epoch in any of them. The other archives are optional: they may be directories of
- * another machine.
+ * Reads the head of every known archive. Unless forced, throws if the configured or the promised archive is
+ * unusable, or if another site has a newer epoch in any of them. The other archives are optional: they may be
+ * directories of another machine.
  */
 export function* surveyArchives(
   context: RoleContext,
@@ -54,15 +56,25 @@ export function* surveyArchives(
   const readable: InspectedArchive[] = [];
   const notes: string[] = [];
   const isOptional = isArchiveOptional(context);
-  for (const { name, isExpected, isPaired = false } of yield* call('archives', 'list')) {
-    const isRequired = name === configured && !skips(order, 'archive') && !isOptional;
+  const needsArchive = !skips(order, 'archive') && !isOptional;
+  const known = yield* call('archives', 'list');
+  const promised = known.find(
+    ({ name, isPromised }) => needsArchive && isPromised && name !== configured,
+  )?.name;
+  for (const { name, isExpected, isPaired = false } of known) {
+    const isRequired = name === configured && needsArchive;
+    const isPromised = name === promised;
     try {
-      const head = yield* inspectArchive(name, isExpected, true, isOptional);
-      if (head !== null) readable.push({ name, head, isPaired: isPaired && name !== configured });
+      // The id of a promised archive shows that it is there, so it may lack a tenant that is new.
+      const head = yield* inspectArchive(name, isExpected && !isPromised, true, isOptional);
+      if (head !== null)
+        readable.push({ name, head, isPaired: isPaired && name !== configured && !isPromised });
       // Opens the archive for writing, so a failover that cannot claim there fails before any truncation.
       if (isRequired) yield* call('archive', 'head', true);
+      if (isPromised) yield* call('archives', 'mustAcceptClaim', name);
     } catch (error) {
       if (!isArchiveFailure(error)) throw error;
+      if (isPromised) throw breaksPromise(error, row.tenant);
       if (isRequired) throw blocksFailover(error, row.tenant);
       notes.push(`archive ${name} was not read: ${error.message}`);
     }
@@ -71,7 +83,8 @@ export function* surveyArchives(
   if (newer !== undefined && !order.force) throw claimLost(row, newer.head);
   for (const { head } of order.force ? [] : readable)
     if (yield* isLaterClaim(context, head)) throw claimLost(row, head);
-  return { readable: readable.sort((a, b) => (a.head.log?.begin ?? 0) - (b.head.log?.begin ?? 0)), notes };
+  readable.sort((a, b) => (a.head.log?.begin ?? 0) - (b.head.log?.begin ?? 0));
+  return { readable, notes, promised };
 }
 
 /**

@@ -6,6 +6,7 @@
  */
 import { ObError } from '../../base/errors.ts';
 import { isArchiveFailure } from '../archive-failure.ts';
+import { promisedArchiveOf } from './failover-claim.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import type { RoleOperation, RoleRow } from '../row.ts';
 import { begin, current, finish, refuseFenced, rowChanged } from '../transition.ts';
@@ -31,8 +32,18 @@ export function* beginUndoActivate(context: RoleContext, operation: RoleOperatio
  * when it sees it, and this site's next failover continues from that claim.
  */
 function* refuseClaimed(context: RoleContext, operation: RoleOperation): Procedure<string | null> {
-  const archive = yield* call('archive', 'configured');
-  if (archive === null) return null;
+  const own = yield* call('archive', 'configured');
+  const doubts: (string | null)[] = [];
+  for (const archive of [own, yield* promisedArchiveOf(context, operation)])
+    if (typeof archive === 'string') doubts.push(yield* refuseClaimedIn(context, operation, archive));
+  return doubts.find(doubt => doubt !== null) ?? null;
+}
+
+function* refuseClaimedIn(
+  context: RoleContext,
+  operation: RoleOperation,
+  archive: string,
+): Procedure<string | null> {
   try {
     const head = yield* call('archives', 'inspect', archive);
     if (head.operationId !== operation.id) return null;

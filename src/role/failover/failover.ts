@@ -13,15 +13,9 @@ import { isObError, ObError } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, roleEpoch, type Scn, type WallMicros } from '../../base/scalars.ts';
 import { isLeaderless } from '../../base/silence.ts';
-import { blocksFailover, isArchiveFailure } from '../archive-failure.ts';
-import {
-  epochAboveHandovers,
-  inspectArchive,
-  isArchiveOptional,
-  isLaterClaim,
-  surveyArchives,
-  takeArchivedLog,
-} from './archived-log.ts';
+import { isArchiveFailure } from '../archive-failure.ts';
+import { epochAboveHandovers, surveyArchives, takeArchivedLog } from './archived-log.ts';
+import { claimForFailover } from './failover-claim.ts';
 import { asOfDecision, judgeLoss, refuseUnapplied, withArchived } from './failover-loss.ts';
 import { giveUpFailover } from './failover-rollback.ts';
 import { afterGroupCut, asIfApplied, type Reach, reachOf } from '../group/cut.ts';
@@ -34,11 +28,11 @@ import { awaitRevocation, checkRevocable } from '../observer/manual-failover.ts'
 import { judgeAutomatic, notEligible } from '../observer/promotion.ts';
 import { decide } from '../opening.ts';
 import { type Failover, isOverridden, skips } from './overrides.ts';
-import type { EpochClaim, LocalObservation } from '../ports.ts';
+import type { LocalObservation } from '../ports.ts';
 import { isRelay, type Probe, refuseAlive, refuseReturned, refuseUnknownPrimary } from './primary-probe.ts';
 import { knownPrimary } from '../fencing/primary-search.ts';
 import { watchArchives } from './primary-watch.ts';
-import { briefError, call, type Procedure, type RoleContext } from '../procedure.ts';
+import { call, type Procedure, type RoleContext } from '../procedure.ts';
 import { afterFailover, beforeFailover, protectionOf } from '../protection/record.ts';
 import { type ProtectionVerdict, verdictAtCut } from '../protection/verdict.ts';
 import {
@@ -81,6 +75,7 @@ interface ActivateFinding {
   /** Present for a member of a group. */
   readonly reach?: Reach;
   readonly pairedArchive: string | undefined;
+  readonly promisedArchive: string | undefined;
   readonly leastEpoch: RoleEpoch | undefined;
 }
 
@@ -220,6 +215,7 @@ function* checkActivation(context: RoleContext, order: ActivateOrder): Procedure
     epoch,
     ...(reach && { reach }),
     pairedArchive: survey.readable.find(({ isPaired }) => isPaired)?.name,
+    promisedArchive: survey.promised,
     leastEpoch: isOfPair ? undefined : epochAboveHandovers(survey.readable),
   };
 }
@@ -282,6 +278,7 @@ function* checkAndRecord(context: RoleContext, before: RoleRow, order: ActivateO
     ...(finding.reach === undefined ? {} : { reach: finding.reach }),
     contact: { ...local.contact, end: laterOf(local.contact.end, local.end) },
     ...(finding.pairedArchive && { pairedArchive: finding.pairedArchive }),
+    ...(finding.promisedArchive && { promisedArchive: finding.promisedArchive }),
     ...(finding.leastEpoch && { leastEpoch: finding.leastEpoch }),
     forced: order.force,
     ...(order.overrides?.length ? { overrides: order.overrides } : {}),
@@ -463,7 +460,7 @@ export function* claimAndActivate(context: RoleContext, row: RoleRow): Procedure
   // Probe again now that the row records the failover. A primary that returns later waits for its outcome,
   // and one that has already returned responds here.
   if (looksForPrimary(context, operation)) yield* refuseAlive(context);
-  const claimed = yield* claimForFailover(context, operation);
+  const claimed = yield* claimForFailover(context, operation, cut);
   if (claimed.lostTo !== null) {
     // Another site was promoted or reopened.
     yield* abandon(context, row);
@@ -518,81 +515,4 @@ function oldPrimaryOf(operation: RoleOperation, site: string): RoleRow['unfenced
     ...(operation.seal?.site === site ? { isPastOwnSeal: true } : {}),
     ...(isOverridden(operation) && !skips(operation, 'primary') ? { keptPrimaryGuard: true } : {}),
   };
-}
-
-interface FailoverClaim {
-  readonly epoch: RoleEpoch;
-  readonly detail: string;
-  readonly lostTo: EpochClaim | null;
-  /** The archive in which the claim failed, and the reason. */
-  readonly unfenced: { readonly archive: string; readonly why: string } | null;
-}
-
-function* claimForFailover(context: RoleContext, operation: RoleOperation): Procedure<FailoverClaim> {
-  const { site, tenant, epoch: oldEpoch, ceded } = context.row();
-  let epoch = roleEpoch(Math.max(oldEpoch, ceded) + 1);
-  const archive = yield* call('archive', 'configured');
-  if (archive === null) return { epoch, detail: `epoch ${epoch}, no archive`, lostTo: null, unfenced: null };
-  const isExpected = (yield* call('archives', 'list')).some(each => each.name === archive && each.isExpected);
-  const isOptional = isArchiveOptional(context);
-  try {
-    // Read first: a read-only archive still shows the epoch that the failover must open above.
-    const head = yield* inspectArchive(archive, isExpected, false, isOptional);
-    if (head !== null && !operation.forced && (yield* isLaterClaim(context, head)))
-      return { epoch, detail: '', lostTo: head, unfenced: null };
-    if (head !== null) epoch = yield* epochAbove(context, operation, head, epoch);
-    let answer = yield* call(
-      'archive',
-      'claim',
-      { epoch, site, operationId: operation.id },
-      head === null,
-      isOptional,
-    );
-    if (answer.kind === 'lost' && overrules(operation, answer.to, site)) {
-      epoch = yield* epochAbove(context, operation, answer.to, epoch);
-      answer = yield* call('archive', 'claim', { epoch, site, operationId: operation.id });
-    }
-    // Rivals compete for the next epoch, so a higher one is claimed only after that has been won.
-    if (answer.kind === 'claimed' && operation.leastEpoch !== undefined && epoch < operation.leastEpoch) {
-      const claim = { epoch: operation.leastEpoch, site, operationId: operation.id };
-      epoch = yield* epochAbove(context, operation, claim, epoch);
-      answer = yield* call('archive', 'claim', claim);
-    }
-    const lostTo = answer.kind === 'lost' ? answer.to : null;
-    return { epoch, detail: `epoch ${epoch} claimed in ${archive}`, lostTo, unfenced: null };
-  } catch (error) {
-    if (!isArchiveFailure(error)) throw error;
-    if (!skips(operation, 'archive') && !isOptional) throw blocksFailover(error, tenant);
-    const why = briefError(error);
-    const detail = `epoch ${epoch}; archive ${archive} was not fenced, and will be when it is usable again: ${why}`;
-    return { epoch, detail, lostTo: null, unfenced: { archive, why } };
-  }
-}
-
-/** An earlier claim of this site belongs to a cancelled operation. A forced failover overrules any claim. */
-const overrules = (operation: RoleOperation, claim: EpochClaim, site: string): boolean =>
-  operation.forced || claim.site === site;
-
-/**
- * The epoch to claim after `head`: at least `least`. A higher one is stored before it is claimed. Otherwise a
- * resumed failover that cannot read the archive would open below its own claim, and be fenced by it.
- */
-function* epochAbove(
-  context: RoleContext,
-  operation: RoleOperation,
-  head: EpochClaim,
-  least: RoleEpoch,
-): Procedure<RoleEpoch> {
-  const { site } = context.row();
-  const isOwn = head.site === site && head.operationId === operation.id;
-  const epoch = roleEpoch(head.epoch + (isOwn ? 0 : 1));
-  if (epoch <= least || !overrules(operation, head, site)) return least;
-  yield* change(
-    context,
-    row => {
-      if (row.operation?.id !== operation.id || row.step !== 'F4') throw rowChanged(row);
-    },
-    row => ({ ...row, ceded: roleEpoch(Math.max(row.ceded, epoch - 1)) }),
-  );
-  return epoch;
 }

@@ -13,6 +13,7 @@
  * And an operator who repeats an interrupted failover waives the responses that a new failover would not wait
  * for either.
  *
+ * A paired site's archive promise makes either its response or the archive's enough (`two-of-three.ts`).
  * With automatic failover, the site's lease stands in for the paired site and for an unreadable archive (X5).
  */
 import { splitAddresses } from '../../base/address.ts';
@@ -36,6 +37,7 @@ import {
   refuseOtherTenant,
   unexpected,
 } from '../switchover/seal-search.ts';
+import { hasTwoOfThree, sitesThatPromised } from './two-of-three.ts';
 import { claimLost, load } from '../transition.ts';
 
 /** The sites that did not respond or may be primary, or `newer` once this site has recorded a newer epoch. */
@@ -92,12 +94,18 @@ function* awaitAnswers(
   // Once the data is known to be an older copy, an outage of the reporting party must not open the tenant.
   let isOlder = false;
   const guard = new ExcuseGuard();
+  // A silent archive is not waited for while the standbys may answer in its place.
+  let areSitesMissing = false;
   for (let cleared = clearedWhileCold(context); ; cleared = { sites: [], archive: false }) {
     const { fenced, epoch } = context.row();
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
     if (context.openAnyway()) return true;
     try {
-      const archived = yield* askArchive(context, cleared.archive);
+      const promisedBy = yield* sitesThatPromised(context);
+      const archived = yield* askArchive(
+        context,
+        cleared.archive || (promisedBy.length > 0 && !areSitesMissing),
+      );
       if (archived === 'newer') return false;
       const heard = yield* askFollowers(context, context.row().epoch, cleared.sites);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
@@ -113,6 +121,15 @@ function* awaitAnswers(
       if (archive === null && sites.length === 0) return context.fencing() === null;
       const objection = guard.objection(isOlder, heard);
       if (objection === undefined && areExcused(context.settings.excused, archive !== null, sites))
+        return context.fencing() === null;
+      areSitesMissing = sites.length > 0;
+      const hasConfirmed = (site: string): boolean =>
+        waiverOf(context.row(), site) === 'none' && !heard.some(doubt => doubt.site === site);
+      const round = { promisedBy, hasConfirmed, wasArchiveCleared: archived !== null && cleared.archive };
+      if (
+        objection === undefined &&
+        (yield* hasTwoOfThree(context, { archive: archive !== null, sites }, round))
+      )
         return context.fencing() === null;
       waiting(refusalFor(context, archive, sites, objection));
     } catch (error) {

@@ -45,6 +45,7 @@ import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { PeerDirectory, PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { SysSession } from '../../sys/sys-session.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { certifies } from '../network/advertised.ts';
 import type { Certificates } from '../security/certificates.ts';
@@ -54,6 +55,7 @@ import type { ServerSettings } from '../config/shared-settings.ts';
 import { sealForFleet } from '../security/fleet-keys.ts';
 import { callInviter, redeemOp } from '../joining/invitation-call.ts';
 import { readSharedKey, storeSecret } from '../joining/private-file.ts';
+import { leadPromises } from './archive-promises.ts';
 import { leadCatalogue, serveCatalogue } from './catalogue.ts';
 import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
 import { KeyExchange } from './key-exchange.ts';
@@ -163,7 +165,13 @@ export class SiteComponents {
   }
 
   /** Runs the site-wide operations here until the returned function is called. */
-  async lead(engine: TenantEngine): Promise<() => Promise<void>> {
+  async lead({
+    engine,
+    store: tables,
+  }: {
+    engine: TenantEngine;
+    store: SysTables;
+  }): Promise<() => Promise<void>> {
     const { host, box, operations } = this.#options;
     const store = new SiteStore(
       new SysSession(engine),
@@ -181,7 +189,15 @@ export class SiteComponents {
     const catalogue = leadCatalogue(this.#options, engine, store, (from, secret, body) =>
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
     );
-    const control = new SiteControl({ ...host, catalogue, store, operations, ports: this.#ports(client) });
+    const promises = leadPromises(this.#options, tables.promises);
+    const control = new SiteControl({
+      ...host,
+      catalogue,
+      promises,
+      store,
+      operations,
+      ports: this.#ports(client),
+    });
     this.#client = client;
     this.#control = control;
     this.#publishMoves();

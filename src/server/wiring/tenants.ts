@@ -353,7 +353,7 @@ export class TenantComponents {
       // The site's lease must not lapse while this server opens its replicas.
       stops.push(await this.failover.lead(parts.engine, leads));
       await parts.replicasOpened();
-      stops.push(await this.site.lead(parts.engine));
+      stops.push(await this.site.lead(parts));
       stops.push(this.cold.lead(parts.store));
       const root = await this.control.onLead(parts);
       stops.push(() => root.stop());

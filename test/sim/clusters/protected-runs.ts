@@ -19,7 +19,7 @@ function check(holds: boolean, what: string): void {
   if (!holds) throw new Violation(what);
 }
 
-async function protect(world: SiteRoles, mode: ProtectionMode): Promise<void> {
+export async function protect(world: SiteRoles, mode: ProtectionMode): Promise<void> {
   await world.call(world.a, 'protection-policy', { mode, timeoutMs });
   for (const site of world.sites)
     await world.untilAll(site, `are in ${mode}`, ({ protection }) => protection?.level === mode);
@@ -35,7 +35,7 @@ export const enable = (world: SiteRoles): Promise<unknown> =>
     reinstates: true,
   });
 
-const untilArmed = (world: SiteRoles, standby: Site): Promise<void> =>
+export const untilArmed = (world: SiteRoles, standby: Site): Promise<void> =>
   world.eventually(`X6: ${standby.name} could take every tenant over`, async () => {
     const { autoFailover } = await world.call<SiteInfo>(standby, 'site-status');
     const takeover = autoFailover?.takeovers.find(({ to }) => to === standby.name);

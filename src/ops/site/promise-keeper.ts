@@ -1,0 +1,119 @@
+/**
+ * Drives `role/fencing/archive-promise.ts` on the root service's leader. The messages travel with the lists
+ * of tenants. Those are signs of life, so they never wait for the archive or for the sys tenant.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { ArchivePromiseInfo } from '../../api/site/site-types.ts';
+import { publicLocation } from '../../archive/store/location.ts';
+import type { Random } from '../../platform/random.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
+import {
+  type ArchivePromises,
+  messageOf,
+  nextPromises,
+  noPromises,
+  type PromiseMessage,
+  type VerifiedArchive,
+} from '../../role/fencing/archive-promise.ts';
+import type { ArchivePromiseTable } from '../../sys/archive-promise-table.ts';
+import { promiseReviewMs } from './limits.ts';
+
+export interface PromiseKeeperOptions extends ServicePorts {
+  readonly siteId: string;
+  readonly table: ArchivePromiseTable;
+  readonly random: Random;
+  /** The site's level of defaults includes the promise, and every server can keep it. Null until known. */
+  readonly isEnabled: () => boolean | null;
+  /** The id that this site knows for a location. It does not access the archive. */
+  readonly knownId: (location: string) => Promise<string | null>;
+  /** Opens the location, and returns the id that is there. Throws what an open throws. */
+  readonly idAt: (location: string, access: 'read' | 'write') => Promise<string | null>;
+}
+
+/** What the last review of one paired site was based on. */
+interface Review {
+  readonly inputs: string;
+  /** Infinite while the review runs. */
+  dueAt: number;
+}
+
+export class PromiseKeeper {
+  readonly #options: PromiseKeeperOptions;
+  readonly #reviews = new Map<string, Review>();
+  readonly #failures: FailureLog;
+
+  constructor(options: PromiseKeeperOptions) {
+    this.#options = options;
+    this.#failures = new FailureLog(options, 'archive promise');
+  }
+
+  infoOn(site: string): ArchivePromiseInfo {
+    const { request, isReceived, given } = this.#with(site);
+    return {
+      ...(isReceived && request !== null && { restartArchive: request.location }),
+      ...(given !== null && { failoverArchive: given.location }),
+    };
+  }
+
+  messageFor(site: string): PromiseMessage {
+    return messageOf(this.#with(site));
+  }
+
+  /** Call with each response of a paired site. `location` is where this site would archive its tenants. */
+  heard(site: string, message: PromiseMessage | undefined, location: string | null): void {
+    const { clock, table, onFatal } = this.#options;
+    const isEnabled = this.#options.isEnabled();
+    const wanted = isEnabled === true ? location : null;
+    if (isEnabled === null || (wanted === null && table.with(site) === undefined)) return;
+    const inputs = JSON.stringify([wanted, message]);
+    const last = this.#reviews.get(site);
+    if (last?.dueAt === Number.POSITIVE_INFINITY) return;
+    if (last?.inputs === inputs && clock.now() < last.dueAt) return;
+    const review = { inputs, dueAt: Number.POSITIVE_INFINITY };
+    this.#reviews.set(site, review);
+    this.#failures.attempt('review it', this.#review(site, message, wanted)).then(() => {
+      review.dueAt = clock.now() + promiseReviewMs;
+    }, onFatal);
+  }
+
+  #with(site: string): ArchivePromises {
+    return this.#options.table.with(site) ?? noPromises(site);
+  }
+
+  async #review(site: string, heard: PromiseMessage | undefined, location: string | null): Promise<void> {
+    const { siteId, table, random, logger } = this.#options;
+    const stored = this.#with(site);
+    const own = location === null ? null : await this.#verified(location, stored.request, heard?.archiveId);
+    const canPromise = own !== null && !(await table.hasFollowerBeyond(siteId, site));
+    const next = nextPromises(stored, { own, canPromise, heard, newToken: random.uuid() });
+    if (isDeepStrictEqual(next, stored)) return;
+    await table.put(next);
+    if (next.isReceived !== stored.isReceived)
+      logger.info(
+        { site },
+        next.isReceived
+          ? 'a restart now needs either the paired site or the archive'
+          : 'a restart now needs both the paired site and the archive',
+      );
+  }
+
+  /** An archive is verified once. A later outage does not end the promise, which exists for such outages. */
+  async #verified(
+    withKeys: string,
+    before: VerifiedArchive | null,
+    peersId: string | undefined,
+  ): Promise<VerifiedArchive | null> {
+    const { knownId, idAt } = this.#options;
+    const location = publicLocation(withKeys);
+    const known = await knownId(withKeys);
+    if (before?.location === location && before.archiveId === known) return { location, archiveId: known };
+    const archiveId = known ?? peersId;
+    if (archiveId === undefined) return null;
+    // Reading comes first, because opening an unknown location for writing would give it an id.
+    for (const access of ['read', 'write'] as const)
+      if ((await this.#failures.attempt('verify the archive', idAt(withKeys, access))) !== archiveId)
+        return null;
+    return { location, archiveId };
+  }
+}

@@ -1,0 +1,25 @@
+/** Connects the keeper of the archive promises to the cluster's releases and to the archive. */
+import { hasDefaults } from '../../base/defaults-level.ts';
+import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { allServersSupport } from '../../cluster/topology.ts';
+import { PromiseKeeper } from '../../ops/site/promise-keeper.ts';
+import type { TenantHost } from '../../replica/host.ts';
+import { withHostStore } from '../../replica/sites/host-store.ts';
+import type { ArchivePromiseTable } from '../../sys/archive-promise-table.ts';
+
+export function leadPromises(
+  { host, node }: { readonly host: TenantHost; readonly node: ClusterNode },
+  table: ArchivePromiseTable,
+): PromiseKeeper {
+  return new PromiseKeeper({
+    ...host,
+    table,
+    isEnabled: () =>
+      node.topology === null
+        ? null
+        : hasDefaults(host.settings.defaults, '0.6') && allServersSupport(node.topology, 'archivePromise'),
+    knownId: location => host.archiveIds.known(location),
+    idAt: (location, access) =>
+      withHostStore(host, { location, access }, async store => store.traits?.archiveId ?? null),
+  });
+}

@@ -1,0 +1,73 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import {
+  locationPromisedTo,
+  messageOf,
+  nextPromises,
+  noPromises,
+  sitesBoundTo,
+} from '../../../../src/role/fencing/archive-promise.ts';
+
+const x = { location: 'file:///x', archiveId: 'x' };
+const y = { location: 'file:///y', archiveId: 'y' };
+
+/** Each site asks the other for its message, and later acts on the response, as its root service does. */
+function pair() {
+  let tokens = 0;
+  const sites = ['b', 'a'].map(peer => ({ stored: noPromises(peer), heard: undefined }));
+  const ask = at => (sites[at].heard = messageOf(sites[1 - at].stored));
+  const review = (at, own, canPromise = true) => {
+    const { stored, heard } = sites[at];
+    sites[at].stored = nextPromises(stored, { own, canPromise, heard, newToken: `token ${++tokens}` });
+  };
+  const settle = (...owns) => {
+    for (const at of [0, 1, 0, 1, 0, 1, 0, 1]) {
+      ask(at);
+      review(at, owns[at]);
+    }
+  };
+  return { sites, ask, review, settle };
+}
+
+test('sites with one archive promise each other, and follow it to a new one', () => {
+  const { sites, settle } = pair();
+  for (const archive of [x, y]) {
+    settle(archive, archive);
+    expect(sites.map(({ stored }) => sitesBoundTo([stored], archive.archiveId))).toEqual([['b'], ['a']]);
+    expect(locationPromisedTo([sites[1].stored], 'a')).toBe(archive.location);
+  }
+  expect(sitesBoundTo([sites[0].stored], 'x')).toEqual([]);
+});
+
+test.each([y, null])('both promises end when one site has the archive %j', other => {
+  const { sites, settle } = pair();
+  settle(x, x);
+  settle(x, other);
+  for (const { stored } of sites) expect(stored).toMatchObject({ isReceived: false, given: null });
+});
+
+test('a site never relies on a promise that the other one has dropped', () => {
+  const step = fc.record({
+    at: fc.constantFrom(0, 1),
+    asks: fc.boolean(),
+    own: fc.constantFrom(x, x, x, y, null),
+    canPromise: fc.constantFrom(true, true, false),
+  });
+  let reliances = 0;
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 60, maxLength: 100 }), steps => {
+      const { sites, ask, review } = pair();
+      for (const { at, asks, own, canPromise } of steps) {
+        if (asks) ask(at);
+        else review(at, own, canPromise);
+        for (const [one, other] of [sites, sites.toReversed()]) {
+          if (!one.stored.isReceived) continue;
+          reliances += 1;
+          expect(other.stored.given?.location).toBe(one.stored.request.location);
+        }
+      }
+    }),
+    { seed: 1, numRuns: 500 },
+  );
+  expect(reliances).toBeGreaterThan(0);
+});
