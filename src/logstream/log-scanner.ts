@@ -86,29 +86,20 @@ const missing = (what: string): Damage => ({ kind: 'missing', what, isHeaderLost
 
 /**
  * Scans from the base of `meta` to the end. Throws only what the disk throws.
- * @param mend set for a replicated log. Missing log below the base is then ignored, and later damage is
- * repaired if possible.
+ * @param mend set for a replicated log, whose damage is then repaired if possible
  */
 export async function scanLog(store: BlockStore, meta: MetaImage, mend?: Mend): Promise<ScanVerdict> {
   const walk = new LogWalk(meta);
   for (;;) {
-    const found =
-      (mend === undefined ? await findHole(store) : undefined) ?? (await scanOnce(store, meta, walk));
+    const found = await scanOnce(store, meta, walk);
     if (found.kind === 'foreign') return found;
     // The log from the base on was present, whatever a second read of a header shows.
-    const begin = lsn(Math.min(await firstByte(store, walk.end.lsn), meta.base.lsn));
+    const begin = lsn(Math.min(await firstByte(store, meta.base.lsn, walk.end.lsn), meta.base.lsn));
     const log = { ...walk.found(), begin };
     if (!('what' in found)) return { ...log, ...found };
     if (mend === undefined || !(await mend(walk.end, found.isHeaderLost)))
       return { ...log, ...found, lsn: walk.end.lsn };
   }
-}
-
-/** A block missing between others. */
-async function findHole(store: BlockStore): Promise<Damage | undefined> {
-  const blocks = await store.list();
-  const hole = blocks.findIndex((id, index) => id !== (blocks[0] ?? 0) + index);
-  return hole > 0 ? missing(`block ${(blocks[0] ?? 0) + hole} is missing`) : undefined;
 }
 
 type Found = { readonly kind: 'ok' | 'torn-tail'; readonly unborn: number | undefined };
@@ -152,12 +143,19 @@ async function scanOnce(
   return meta.durableEnd > walk.end.lsn ? missing(`the log was durable up to LSN ${meta.durableEnd}`) : ok;
 }
 
-/** Oldest byte on disk from which on no block is missing up to `end`. */
-async function firstByte(store: BlockStore, end: Lsn): Promise<Lsn> {
+/**
+ * Oldest byte on disk from which on no block is missing up to `end`. The database holds the log below `base`,
+ * so a gap there is no damage. A directory that was copied twice has one, after the blocks that were recycled
+ * in between. The last of those was still being written, and is shorter than a finished block.
+ */
+async function firstByte(store: BlockStore, base: Lsn, end: Lsn): Promise<Lsn> {
   const blocks = await store.list();
   let first = blocks.findLast(id => blockStart(id, store.blockBytes) <= end);
   if (first === undefined) return end;
-  while (blocks.includes(first - 1)) first -= 1;
+  const isPart = async (id: number): Promise<boolean> =>
+    blocks.includes(id) &&
+    (id >= blockIdOf(base, store.blockBytes) || (await store.fileBytes(id)) >= store.blockBytes);
+  while (await isPart(first - 1)) first -= 1;
   const header = decodeBlockHeader(await store.readFile(first, 0, blockHeaderBytes));
   // A block that was never begun ends the log. A damaged one stays in range, so that readers find the damage.
   const isBegun = first < blockIdOf(end, store.blockBytes);
@@ -270,7 +268,7 @@ async function checkHeader(
   return continues ? undefined : corrupt(`block ${blockId} does not continue the previous block`, true);
 }
 
-async function hasLog(store: BlockStore, blockId: number): Promise<boolean> {
+export async function hasLog(store: BlockStore, blockId: number): Promise<boolean> {
   for (let at = blockHeaderBytes; ; at += blockReadBytes) {
     const bytes = await store.readFile(blockId, at, blockReadBytes);
     if (bytes.length === 0) return false;
@@ -324,7 +322,7 @@ async function scanBlock(store: BlockStore, walk: LogWalk): Promise<string | und
 }
 
 /** Classifies the bytes after the last valid group in its block. */
-async function classifyRest(
+export async function classifyRest(
   store: BlockStore,
   end: LogPosition,
 ): Promise<{ isZero: boolean; provenBy: Lsn | undefined }> {

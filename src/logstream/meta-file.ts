@@ -52,8 +52,11 @@ export class MetaFile {
     return must(this.#stored, 'a stored meta image');
   }
 
-  /** Returns the newest valid copy, and repairs the other. Call once, before `write`. */
-  async read(): Promise<FoundMeta> {
+  /**
+   * Returns the newest valid copy, and repairs the other. Call once, before `write`.
+   * @param isReadOnly leaves the file as it is, so the image may not be durable
+   */
+  async read(isReadOnly = false): Promise<FoundMeta> {
     // A lost sector is damage of one copy, not of both.
     const bytes = await readFileAround(this.#disk, this.#path);
     if (bytes === undefined) return { kind: 'blank' };
@@ -76,7 +79,8 @@ export class MetaFile {
     // After a failed write, the bytes may be only in the page cache and marked clean. So both copies are
     // rewritten, the valid-looking ones first: at most one was being written then, so the other stays intact
     // whatever happens now.
-    await this.#put(newest.image, [...good, ...others]);
+    if (isReadOnly) this.#keep(newest.image);
+    else await this.#put(newest.image, [...good, ...others]);
     return { kind: 'found', image: newest.image };
   }
 
@@ -100,6 +104,10 @@ export class MetaFile {
     } finally {
       await file.close();
     }
+    this.#keep(image);
+  }
+
+  #keep(image: MetaImage): void {
     this.#stored = { image, stamp: `${image.createdAt ?? image.promised}-${this.#sequence}` };
   }
 }

@@ -23,6 +23,7 @@ import { firstRecord, noVersion, replicasOf } from '../codec/config-record.ts';
 import { type MetaImage, metaVersion } from '../codec/meta-image.ts';
 import { cutHistory } from '../palf/proposal-history.ts';
 import { votersOf } from '../palf/quorum.ts';
+import type { Logger } from '../platform/logger.ts';
 import { BlockStore, type BlockStoreOptions } from './block-store.ts';
 import type { DurableEnds } from './durable-ends.ts';
 import { type Mend, scanLog } from './log-scanner.ts';
@@ -97,6 +98,7 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
       if (await store.has(scan.end.lsn)) await store.eraseBehind(scan.end.lsn, flushBytesMax);
   }
   const { end, begin, history } = scan;
+  if (damage === null) await removeStaleBlocks(store, begin, options.logger);
   // After a kill or a failed write, the log that was read may exist only in the page cache.
   await store.sync(meta.base.lsn, end.lsn);
   await store.rewrite(end.lsn, scan.last);
@@ -112,6 +114,17 @@ export async function recoverLog(options: RecoveryOptions): Promise<RecoveredLog
     hadTornTail: scan.kind === 'torn-tail',
     damage,
   };
+}
+
+/** Blocks before `begin` are not part of the log, so recycling would never reach them. */
+async function removeStaleBlocks(store: BlockStore, begin: Lsn, logger: Logger): Promise<void> {
+  const stale = (await store.list()).filter(id => id < blockIdOf(begin, store.blockBytes));
+  for (const blockId of stale) await store.remove(blockId);
+  if (stale.length > 0)
+    logger.warn(
+      { blocks: stale.length, beginLsn: begin },
+      'removed stale blocks before the start of the log',
+    );
 }
 
 /** Repairs from other replicas, and gives up on a position that is still damaged after a repair. */

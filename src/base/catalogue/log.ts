@@ -104,7 +104,7 @@ export const logErrors = {
   OBS_LOG_CORRUPT: {
     kind: 'corrupt',
     message: 'the log of log stream {stream} is damaged at LSN {lsn}: {what}',
-    hint: 'Keep the files. Rebuild this replica from the other site or the archive; it must not become primary.',
+    hint: 'Keep the files. Rebuild this replica from the other site or the archive; it must not become primary. To save the intact commits as SQLite files first, stop the server and run obstandby cluster recover --export FOLDER.',
   },
   OBS_LOG_TAIL_CORRUPT: {
     kind: 'corrupt',

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ActionResult, TenantOutcome } from '../../api/tenant-batch.ts';
-import { isObError } from '../../base/errors.ts';
+import { isObError, type ObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { readConfig } from '../../server/entry.ts';
 import type { SurvivingTenant } from '../../server/survivor/survivor.ts';
@@ -61,20 +61,30 @@ async function recover(output: Output, options: RecoverOptions): Promise<number>
   const { Survivor } = await import('../../server/survivor/survivor.ts');
   const { makeFolder, writeExport } = await import('../transfer.ts');
   const config = readConfig(configPath(options, 'server'), processEnvironment);
-  using survivor = await Survivor.open(config);
-  const all = await survivor.tenants();
   const isExport = options.export !== undefined;
+  using survivor = await Survivor.open(config, undefined, isExport);
+  const all = await survivor.tenants();
   if (!isExport) await survivor.mustBeLast(all);
   // The timers of an archive's retries would let the process exit.
   const keepAlive = setInterval(() => {}, 60_000);
   const { ended, absent, warnings, unread } = await survivor
     .compareWithArchives()
     .finally(() => clearInterval(keepAlive));
+  const saveIntactPart = async (tenant: SurvivingTenant, damage: ObError): Promise<ActionResult> => {
+    const folder = options.export;
+    const part = folder === undefined ? null : await survivor.intactPartOf(tenant);
+    if (folder === undefined || part === null) throw damage;
+    const file = join(folder, `${tenant.name}.db`);
+    makeFolder(folder);
+    await writeExport(file, path => part.copyTo(path));
+    const detail = `${file} has only the commits up to ${momentText(part.endScn)}: ${damage.message}`;
+    return { state: 'incomplete', detail };
+  };
   const take = async (tenant: SurvivingTenant): Promise<ActionResult> => {
     const { name, replica, isListed } = tenant;
     const ending = isExport ? undefined : ended.get(tenant.id);
     if (isObError(replica) && ending !== undefined) return { state: 'incomplete', detail: ending };
-    if (isObError(replica)) throw replica;
+    if (isObError(replica)) return saveIntactPart(tenant, replica);
     const reach = `its log ends at ${momentText(replica.endScn)}`;
     if (isListed && !isExport && ending === undefined)
       return { state: options.plan ? 'planned' : 'done', detail: reach };

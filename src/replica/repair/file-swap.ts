@@ -3,7 +3,8 @@
  *
  * Must never delete the damaged files: they move to `damaged` in the tenant's directory, and stay until a
  * later repair is complete. The database moves before the log, so a crash leaves a replica that is either
- * whole or still recognized as damaged.
+ * whole or still recognized as damaged. The new log may be the only one with some commits, so it waits beside
+ * the old one, where `unfinishedSwap` finds it after a crash.
  */
 import { basename, dirname, join } from 'node:path';
 import { isObError } from '../../base/errors.ts';
@@ -21,6 +22,13 @@ import { type ReplicaIdentity, userLogStream } from '../storage/replica-log.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
 import { repairChunkBytes } from './limits.ts';
 import type { Approval, OwnLog } from './repair-core.ts';
+
+const newLogName = 'log.new';
+const replacedParts = {
+  database: ['database'],
+  log: ['log'],
+  'database-and-log': ['database', 'log'],
+} as const;
 
 export async function checkpointLsnOf(
   { disk, dataDirectory }: TenantHost,
@@ -67,20 +75,27 @@ export async function extendCopy(copy: LogStream, own: StoppedLog): Promise<void
     at = (await copy.rawWrite(await own.read(at, repairChunkBytes))).lsn;
 }
 
-/** Replays the copy's log into its database, and swaps the files. Returns the directory of the old ones. */
+/** Replays the copy's log into its database. */
+export async function replayCopy(
+  scratch: ScratchTenant,
+  tenant: ReplicaIdentity,
+  files: CreatedFiles,
+): Promise<void> {
+  const { engine } = await scratch.open({ ...tenant, ...files }, 'follower');
+  await engine.checkpoint();
+  await engine.close();
+}
+
+/** Swaps the files that the verdict names. Returns the directory of the old ones. */
 export async function installCopy(
   host: TenantHost,
   scratch: ScratchTenant,
   tenant: ReplicaIdentity,
-  files: CreatedFiles,
+  log: LogStream,
   verdict: Approval,
 ): Promise<string> {
   const { disk, clock, dataDirectory } = host;
-  const { log } = files;
-  const { engine } = await scratch.open({ ...tenant, ...files }, 'follower');
-  await engine.checkpoint();
-  await engine.close();
-  if (verdict.kind === 'database-and-log' && verdict.accessMode === 'APPEND') {
+  if (verdict.kind !== 'database' && verdict.accessMode === 'APPEND') {
     const { modeVersion: expectedModeVersion, end } = log.state();
     await log.changeMode({ to: 'APPEND', expectedModeVersion, referenceScn: end.scn });
   }
@@ -94,14 +109,29 @@ export async function installCopy(
   const kept = join(to.directory, 'damaged', String(clock.wall()));
   await disk.makeDirectory(kept);
   const present = await disk.list(to.directory);
-  for (const part of verdict.kind === 'database' ? (['database'] as const) : (['database', 'log'] as const)) {
+  if (verdict.kind !== 'database') await disk.rename(from.log, join(kept, newLogName));
+  const fresh = { database: from.database, log: join(kept, newLogName) };
+  for (const part of replacedParts[verdict.kind]) {
     const name = basename(to[part]);
     if (present.includes(name)) await disk.rename(to[part], join(kept, name));
     host.reached(`repair:moved ${part}`);
-    await disk.rename(from[part], to[part]);
+    await disk.rename(fresh[part], to[part]);
     host.reached(`repair:installed ${part}`);
   }
   for (const older of await disk.list(dirname(kept)))
     if (older !== basename(kept)) await disk.removeDirectory(join(dirname(kept), older));
   return kept;
+}
+
+/** The new log of a swap that was interrupted after the old log had moved, or null. */
+export async function unfinishedSwap(
+  { disk, dataDirectory }: TenantHost,
+  { id }: ReplicaIdentity,
+): Promise<string | null> {
+  const { directory, log } = tenantPaths(dataDirectory, id);
+  const latest = (await disk.list(join(directory, 'damaged'))).findLast(name => /^\d+$/.test(name));
+  if (latest === undefined || (await disk.list(log)).length > 0) return null;
+  const kept = join(directory, 'damaged', latest);
+  const names = await disk.list(kept);
+  return names.includes(basename(log)) && names.includes(newLogName) ? join(kept, newLogName) : null;
 }

@@ -1,13 +1,15 @@
 /**
- * Decides whether a copy from another site or an archive may replace the damaged files of a site's only
- * replica. Pure.
+ * Decides whether a copy from another site or an archive, or the intact part of its own log, may replace the
+ * damaged files of a site's only replica. Pure.
  *
- * Must never lose a commit that this site has acknowledged or confirmed, and never gives a primary any log
- * but its own (D9). A repair changes no role row, so it cannot create a primary.
+ * Must never discard intact log that the result could have had (D10), and never gives a primary any log but
+ * its whole own (D9). A repair changes no role, so it cannot create a primary.
  */
-import type { LogPosition } from '../../base/log-access.ts';
+import type { AccessMode, LogPosition } from '../../base/log-access.ts';
 import { type RoleEpoch, scnUnlimited } from '../../base/scalars.ts';
 import { samePosition } from '../../codec/clog.ts';
+import type { LogRest } from '../../logstream/log-remains.ts';
+import { isPrimaryAtRest } from '../../role/protection/record.ts';
 import { decidedOrder, holdsWrites, isUnfinished, type RoleRow } from '../../role/row.ts';
 
 /** What the sys tenant and the remaining files say about the damaged replica. */
@@ -34,19 +36,46 @@ export interface OwnLog {
   readonly relation: 'includes-copy' | 'prefix-of-copy' | 'unknown' | 'diverged';
 }
 
+/** A damaged log, read as far as it is intact after the end of a copy, or after its own base. */
+export interface Salvage {
+  readonly end: LogPosition;
+  readonly rest: LogRest;
+  /** The last group before `end` is intact in the damaged log, and the block after it is not missing. */
+  readonly endsIntact: boolean;
+  readonly isDiverged: boolean;
+  /** Null if the meta image is lost. `intactLsn` is where the damage begins. */
+  readonly stored: {
+    readonly intactLsn: number;
+    readonly durableLsn: number;
+    readonly accessMode: AccessMode;
+  } | null;
+}
+
 export type RepairVerdict =
   /** The copy and the rest of the replica's own log give the database. The log stays. */
   | { readonly kind: 'database' }
-  | { readonly kind: 'database-and-log'; readonly accessMode: 'APPEND' | 'RAW_WRITE' }
+  | {
+      readonly kind: 'log' | 'database-and-log';
+      readonly accessMode: 'APPEND' | 'RAW_WRITE';
+      /** The standby may have shown or confirmed log that the result lacks. */
+      readonly losesLog: boolean;
+    }
   | { readonly kind: 'refused'; readonly why: string };
 
 export type Approval = Exclude<RepairVerdict, { kind: 'refused' }>;
 
-export const lacksLog = 'the copy lacks log that this replica had';
+const lacksLog = 'the copy lacks log that this replica had';
 
 const refused = (why: string): RepairVerdict => ({ kind: 'refused', why });
 
 const isPrimary = (row: RoleRow): boolean => holdsWrites(row) || decidedOrder(row) !== undefined;
+
+/** Other sites rely on the exact end of its log. */
+const isBound = (row: RoleRow): boolean =>
+  isPrimary(row) || row.fenced !== null || row.sealed !== null || row.handover !== undefined;
+
+const otherHistory = refused('the copy has another history');
+const otherEpoch = refused('the copy is of another epoch');
 
 export class RepairCase {
   /** A log that ends before this LSN has lost something. */
@@ -83,18 +112,49 @@ export class RepairCase {
     const obstacle = this.obstacle(log !== null);
     if (obstacle !== null) return refused(obstacle);
     if (log?.relation === 'includes-copy') return { kind: 'database' };
-    if (found?.relation === 'diverged') return refused('the copy has another history');
+    if (found?.relation === 'diverged') return otherHistory;
     if (copy.end.lsn < (log?.end.lsn ?? this.leastLsn)) return refused(lacksLog);
-    if (log === null && this.#provenEnd !== null && samePosition(copy.end, this.#provenEnd)) {
-      const isOpen = holdsWrites(row) && row.unopened === undefined;
-      return { kind: 'database-and-log', accessMode: isOpen ? 'APPEND' : 'RAW_WRITE' };
-    }
-    if (isPrimary(row) || row.fenced !== null || row.sealed !== null || row.handover !== undefined)
-      return refused('the copy does not end where this log did');
+    const exact = log === null ? this.#atProvenEnd('database-and-log', copy.end) : null;
+    if (exact !== null) return exact;
+    if (isBound(row)) return refused('the copy does not end where this log did');
     // An older epoch may have log that a failover abandoned, and the row would not record a newer one.
-    if (copy.epoch !== row.epoch) return refused('the copy is of another epoch');
-    if (log === null && row.protection !== undefined && copy.origin !== 'source')
+    if (copy.epoch !== row.epoch) return otherEpoch;
+    const losesLog = log === null && copy.origin !== 'source';
+    if (losesLog && row.protection !== undefined)
       return refused('only its primary has all the log that this protected standby may have confirmed');
-    return { kind: 'database-and-log', accessMode: 'RAW_WRITE' };
+    return { kind: 'database-and-log', accessMode: 'RAW_WRITE', losesLog };
+  }
+
+  /** Without a copy, the database stays and only the log is replaced. */
+  judgeSalvage(copy: RepairCopy | null, salvage: Salvage): RepairVerdict {
+    const { row } = this.#replica;
+    const { end, rest, stored } = salvage;
+    const kind = copy === null ? 'log' : 'database-and-log';
+    const obstacle = copy === null ? null : this.obstacle(true);
+    if (obstacle !== null) return refused(obstacle);
+    if (salvage.isDiverged) return otherHistory;
+    if (end.lsn < Math.max(this.leastLsn, stored?.intactLsn ?? 0))
+      return refused(copy === null ? 'it ends before the database' : lacksLog);
+    const exact = this.#atProvenEnd(kind, end);
+    if (exact !== null) return exact;
+    if (copy !== null && copy.epoch !== row.epoch) return otherEpoch;
+    const hasDurable = end.lsn >= (stored?.durableLsn ?? 0);
+    const isWhole = stored !== null && hasDurable && rest === 'nothing';
+    // The last second's writes have no proof, so zeros that follow damage may have been commits.
+    if (isPrimaryAtRest(row) && stored?.accessMode === 'APPEND' && isWhole && salvage.endsIntact)
+      return { kind, accessMode: 'APPEND', losesLog: false };
+    if (isBound(row) || isUnfinished(row))
+      return refused(`it is intact up to LSN ${end.lsn}, but this site may have acknowledged more`);
+    const losesLog = copy?.origin === 'source' ? !hasDurable : !(isWhole && salvage.endsIntact);
+    // The other members may have applied log that is newer than what this one would keep.
+    if (losesLog && row.group !== undefined) return refused('a member of a group cannot give up log');
+    return { kind, accessMode: 'RAW_WRITE', losesLog };
+  }
+
+  #atProvenEnd(kind: 'log' | 'database-and-log', end: LogPosition): RepairVerdict | null {
+    if (this.#provenEnd === null || !samePosition(end, this.#provenEnd)) return null;
+    const { row } = this.#replica;
+    const isOpen = holdsWrites(row) && row.unopened === undefined;
+    return { kind, accessMode: isOpen ? 'APPEND' : 'RAW_WRITE', losesLog: false };
   }
 }

@@ -5,23 +5,40 @@
  * leads is also judged before it is closed: with its damage it may not open again, and could then neither
  * ship its log nor switch over.
  *
+ * A standby gives up damaged log only after every source has failed to supply it, and then takes the result
+ * that reaches furthest.
+ *
  * Must never stop the server: a failed attempt is logged, and repeated after a growing pause.
  */
+import { dirname } from 'node:path';
 import { isObError, messageOf, ObError, unlessFailed } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
+import type { LogStream } from '../../logstream/log-stream.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { beforeFailover } from '../../role/protection/record.ts';
 import { type ScratchTenant, ScratchWork } from '../creation/scratch-work.ts';
 import type { CreatedFiles } from '../creation/standby-creation.ts';
 import type { TenantHost } from '../host.ts';
 import type { HostedReplica } from '../lifecycle/hosted-replica.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import { isLostFile } from '../storage/page-damage.ts';
+import type { ReplicaIdentity } from '../storage/replica-log.ts';
+import { openRemains } from '../storage/stopped-replica.ts';
 import { tenantPaths } from '../storage/tenant-paths.ts';
 import { type CopySource, copySources, fetchCopy, sourceName } from './copy-sources.ts';
-import { checkpointLsnOf, extendCopy, installCopy, openOwnLog, relationOf } from './file-swap.ts';
-import { repairPollMs, repairRetryMsMax } from './limits.ts';
-import { type Approval, lacksLog, RepairCase } from './repair-core.ts';
+import {
+  checkpointLsnOf,
+  extendCopy,
+  installCopy,
+  openOwnLog,
+  relationOf,
+  replayCopy,
+  unfinishedSwap,
+} from './file-swap.ts';
+import { archiveWaitAttempts, repairPollMs, repairRetryMsMax } from './limits.ts';
+import { type Approval, RepairCase, type RepairVerdict, type Salvage } from './repair-core.ts';
+import { appendRemains, openEmptyLog, salvageAfter, salvageOwn } from './salvage.ts';
 
 export interface RepairerOptions {
   readonly host: TenantHost;
@@ -40,6 +57,20 @@ interface Attempt {
   coldEnd: LogPosition | null;
   state: object;
   hasCopied: boolean;
+  /** Of the results that were put off because they lose log, the one that reaches furthest. */
+  fallback: Fallback | null;
+  /** The fallback has been chosen. */
+  mayLoseLog: boolean;
+}
+
+/** Null stands for the intact part of the replica's own log. */
+type Source = CopySource | null;
+
+interface Fallback {
+  readonly source: Source;
+  readonly endLsn: number;
+  /** Intact groups follow the damage. A copy that bridged it would save them. */
+  readonly strandsLog: boolean;
 }
 
 export class Repairer {
@@ -109,7 +140,7 @@ export class Repairer {
     try {
       const end = isStopped(replica) ? (this.#coldEnds.get(state) ?? (await coldEnd(id))) : null;
       if (end !== null) this.#coldEnds.set(state, end);
-      attempt = { replica, damage, coldEnd: end, state, hasCopied: false };
+      attempt = { replica, damage, coldEnd: end, state, hasCopied: false, fallback: null, mayLoseLog: false };
       await this.#repair(attempt);
     } catch (error) {
       this.#failed(replica.file.tenant.name, error);
@@ -122,32 +153,70 @@ export class Repairer {
   }
 
   async #repair(attempt: Attempt): Promise<void> {
-    const { host } = this.#options;
-    const { tenant } = attempt.replica.file;
-    const known = await this.#caseOf(attempt);
-    const obstacle = known.obstacle(!isLogLost(attempt));
-    if (obstacle !== null) throw notRepaired(tenant.name, obstacle);
-    const reasons: string[] = [];
-    for (const source of await copySources(host, tenant)) {
+    const { host, registry } = this.#options;
+    const { file } = attempt.replica;
+    const { tenant } = file;
+    const newLog = await unfinishedSwap(host, tenant);
+    if (newLog !== null)
+      return registry.reopenAfter(file, async () => {
+        await host.disk.rename(newLog, tenantPaths(host.dataDirectory, tenant.id).log);
+        this.#report(attempt, { from: 'an interrupted repair', replaced: 'log', kept: dirname(newLog) });
+      });
+    const hasRemains = attempt.replica.failure?.code === 'OBS_LOG_CORRUPT';
+    const obstacle = (await this.#caseOf(attempt)).obstacle(hasRemains || !isLogLost(attempt));
+    const sources: Source[] = obstacle === null ? await copySources(host, tenant) : [];
+    if (hasRemains) sources.unshift(null);
+    const reasons = obstacle === null ? [] : [obstacle];
+    let isArchiveUnread = false;
+    for (const source of sources) {
       try {
-        return await this.scratch.runTenant(async scratch => {
-          const files = await fetchCopy(scratch, tenant, source);
-          attempt.hasCopied = true;
-          try {
-            if (isLogLost(attempt) && files.log.state().end.lsn < known.leastLsn)
-              throw notRepaired(tenant.name, lacksLog);
-            await this.#replace(attempt, scratch, source, files);
-          } finally {
-            await files.log.close();
-          }
-        });
+        return await this.#repairFrom(attempt, source);
       } catch (error) {
         if (this.#isClosed) return;
-        const why = isObError(error, 'OBS_REPLICA_NOT_REPAIRED') ? error.details['why'] : messageOf(error);
-        reasons.push(`${sourceName(source)}: ${String(why)}`);
+        const isRefused = isObError(error, 'OBS_REPLICA_NOT_REPAIRED');
+        isArchiveUnread ||= !isRefused && source?.origin === 'archive';
+        reasons.push(`${nameOf(source)}: ${isRefused ? String(error.details['why']) : messageOf(error)}`);
       }
     }
-    throw notRepaired(tenant.name, reasons.join('; ') || 'it has no other site and no archive');
+    const { fallback } = attempt;
+    const mayWait = (this.#retries.get(tenant.id)?.count ?? 0) < archiveWaitAttempts;
+    if (fallback === null || (fallback.strandsLog && isArchiveUnread && mayWait))
+      throw notRepaired(tenant.name, reasons.join('; ') || 'it has no other site and no archive');
+    attempt.mayLoseLog = true;
+    await this.#repairFrom(attempt, fallback.source);
+  }
+
+  #repairFrom(attempt: Attempt, source: Source): Promise<void> {
+    const { tenant } = attempt.replica.file;
+    return this.scratch.runTenant(async scratch => {
+      if (source === null) return this.#keepIntactLog(attempt, scratch);
+      const files = await fetchCopy(scratch, tenant, source);
+      attempt.hasCopied = true;
+      try {
+        await this.#replace(attempt, scratch, source, files);
+      } finally {
+        await files.log.close();
+      }
+    });
+  }
+
+  async #keepIntactLog(attempt: Attempt, scratch: ScratchTenant): Promise<void> {
+    const { host } = this.#options;
+    const { file } = attempt.replica;
+    const remains = await openRemains(host, file);
+    const salvage = remains && (await salvageOwn(remains));
+    if (remains === null || salvage === null) throw notRepaired(file.tenant.name, 'its meta file is lost');
+    const verdict = (await this.#caseOf(attempt)).judgeSalvage(null, salvage);
+    const approval = approve(attempt, null, verdict, salvage);
+    const log = await openEmptyLog(scratch, file.tenant, remains);
+    try {
+      await appendRemains(log, remains);
+      if (log.state().end.lsn !== salvage.end.lsn)
+        throw notRepaired(file.tenant.name, 'it changed meanwhile');
+      await this.#whileClosed(attempt, () => this.#install(attempt, scratch, null, log, approval));
+    } finally {
+      await log.close();
+    }
   }
 
   async #replace(
@@ -156,38 +225,86 @@ export class Repairer {
     source: CopySource,
     files: CreatedFiles,
   ): Promise<void> {
-    const { host, registry, onRepaired } = this.#options;
-    const { replica, damage } = attempt;
-    const file = { ...replica.file, cold: undefined };
-    const { tenant } = file;
-    const approve = async (own: Parameters<typeof relationOf>[0] | null): Promise<Approval> => {
+    const { host } = this.#options;
+    const { file, userTenant } = attempt.replica;
+    const copy = { origin: source.origin, end: files.log.state().end, epoch: files.epoch };
+    const judge = async (own: Parameters<typeof relationOf>[0] | null): Promise<Approval> => {
       const log = own && { end: own.end, relation: await relationOf(own, files.log) };
-      const copy = { origin: source.origin, end: files.log.state().end, epoch: files.epoch };
       const verdict = (await this.#caseOf(attempt)).judge(copy, log);
-      if (verdict.kind === 'refused') throw notRepaired(tenant.name, verdict.why);
-      return verdict;
+      return approve(attempt, source, verdict, { end: copy.end, rest: 'nothing' });
     };
-    if (replica.userTenant?.leadership?.serves === true) {
-      const { log } = replica.userTenant;
+    if (userTenant?.leadership?.serves === true) {
+      const { log } = userTenant;
       const { beginLsn, end, proposalHistory: history } = log.state();
-      await approve({ beginLsn, end, history, read: (from, bytesMax) => log.read(from, bytesMax) });
+      await judge({ beginLsn, end, history, read: (from, bytesMax) => log.read(from, bytesMax) });
     }
+    await this.#whileClosed(attempt, async () => {
+      const own = await openOwnLog(host, file);
+      const remains = own === null ? await openRemains(host, file) : null;
+      let approval: Approval;
+      if (remains === null) {
+        approval = await judge(own);
+        if (own !== null && approval.kind === 'database') await extendCopy(files.log, own);
+      } else {
+        const salvage = await salvageAfter(files.log, remains);
+        const verdict = (await this.#caseOf(attempt)).judgeSalvage(copy, salvage);
+        approval = approve(attempt, source, verdict, salvage);
+        await appendRemains(files.log, remains);
+      }
+      await replayCopy(scratch, file.tenant, files);
+      await this.#install(attempt, scratch, source, files.log, approval);
+    });
+  }
+
+  async #whileClosed(attempt: Attempt, change: () => Promise<void>): Promise<void> {
+    const { replica } = attempt;
     if (stateOf(replica) !== attempt.state)
-      throw notRepaired(tenant.name, 'it was opened or dropped meanwhile');
+      throw notRepaired(replica.file.tenant.name, 'it was opened or dropped meanwhile');
     try {
-      await registry.reopenAfter(file, async () => {
-        const own = await openOwnLog(host, file);
-        const verdict = await approve(own);
-        if (own !== null && verdict.kind === 'database') await extendCopy(files.log, own);
-        const kept = await installCopy(host, scratch, tenant, files, verdict);
-        const detail = { cause: damage.code, from: sourceName(source), replaced: verdict.kind, kept };
-        host.logger.warn({ tenant: tenant.name, ...detail }, 'replaced the damaged files of a replica');
-        onRepaired(tenant.name, detail);
-      });
+      await this.#options.registry.reopenAfter({ ...replica.file, cold: undefined }, change);
     } finally {
       attempt.state = stateOf(replica) ?? attempt.state;
       if (!isStopped(replica)) attempt.coldEnd = null;
+      else if (attempt.coldEnd !== null) this.#coldEnds.set(attempt.state, attempt.coldEnd);
     }
+  }
+
+  async #install(
+    attempt: Attempt,
+    scratch: ScratchTenant,
+    source: Source,
+    log: LogStream,
+    approval: Approval,
+  ): Promise<void> {
+    const { host } = this.#options;
+    const { tenant } = attempt.replica.file;
+    const losesLog = approval.kind !== 'database' && approval.losesLog;
+    const loss = losesLog && { lostAfterLsn: String(log.state().end.lsn) };
+    if (losesLog) await this.#withdrawConfirmations(tenant);
+    const kept = await installCopy(host, scratch, tenant, log, approval);
+    this.#report(attempt, { from: nameOf(source), replaced: approval.kind, kept, ...loss });
+  }
+
+  /**
+   * The role row says that a protected standby has all that it confirmed, and a failover would rely on that
+   * (P1, X2). The standby stores it again once it has caught up with its primary.
+   */
+  async #withdrawConfirmations({ id, name }: ReplicaIdentity): Promise<void> {
+    const store = this.#options.host.store.roleStore(id, () => {});
+    const row = await store.load();
+    if (row.protection === undefined) return;
+    const next = { ...row, ...beforeFailover(row), revision: row.revision + 1 };
+    if (!(await store.compareAndSet(row, next, [])).stored) throw notRepaired(name, 'its role has changed');
+  }
+
+  #report({ replica, damage }: Attempt, outcome: Readonly<Record<string, string>>): void {
+    const { host, onRepaired } = this.#options;
+    const { name: tenant } = replica.file.tenant;
+    const detail = { cause: damage.code, ...outcome };
+    const loss =
+      'lostAfterLsn' in outcome ? '; it may lack commits that it had, until its source resends them' : '';
+    host.logger.warn({ tenant, ...detail }, `replaced the damaged files of a replica${loss}`);
+    onRepaired(tenant, detail);
   }
 
   async #caseOf({ replica, coldEnd }: Attempt): Promise<RepairCase> {
@@ -207,6 +324,23 @@ export class Repairer {
     return false;
   }
 }
+
+/** Throws if the verdict is a refusal, or loses log while another source may still have it. */
+function approve(
+  attempt: Attempt,
+  source: Source,
+  verdict: RepairVerdict,
+  { end, rest }: Pick<Salvage, 'end' | 'rest'>,
+): Approval {
+  const { name } = attempt.replica.file.tenant;
+  if (verdict.kind === 'refused') throw notRepaired(name, verdict.why);
+  if (verdict.kind === 'database' || !verdict.losesLog || attempt.mayLoseLog) return verdict;
+  if (end.lsn > (attempt.fallback?.endLsn ?? -1))
+    attempt.fallback = { source, endLsn: end.lsn, strandsLog: rest === 'groups' };
+  throw notRepaired(name, `it gives the log only up to LSN ${end.lsn}`);
+}
+
+const nameOf = (source: Source): string => (source === null ? 'its own log' : sourceName(source));
 
 const stateOf = ({ failed, userTenant }: HostedReplica): object | undefined => failed ?? userTenant;
 

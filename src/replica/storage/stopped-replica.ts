@@ -4,12 +4,13 @@ import { join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { type NodeId, type Scn, sysTenantId, type TenantId } from '../../base/scalars.ts';
 import { decodeCheckpointFile } from '../../codec/checkpoint-record.ts';
+import { LogRemains } from '../../logstream/log-remains.ts';
 import { openStoppedLog, type StoppedLog } from '../../logstream/stopped-log.ts';
 import type { ReplicaHost } from '../host.ts';
 import { type ReplicaFile, readReplicaFile, writeReplicaFile } from './replica-file.ts';
 import { sysLogStream, userLogStream } from './replica-log.ts';
 import { tenantPaths } from './tenant-paths.ts';
-import { emptyDatabase, redoFromLog } from '../transfer/database-copy.ts';
+import { emptyDatabase, redo, redoFromLog } from '../transfer/database-copy.ts';
 
 export type StoppedHost = Pick<ReplicaHost, 'disk' | 'clock' | 'logger' | 'dataDirectory' | 'durableEnds'>;
 
@@ -48,14 +49,7 @@ export class StoppedReplica {
 
   /** Writes the state at the end of the log to a new file, which still has the server's own tables. */
   async copyTo(path: string): Promise<void> {
-    const { disk, dataDirectory } = this.#host;
-    const { directory, database, databaseFile } = tenantPaths(dataDirectory, this.#file.tenant.id);
-    const bytes = await disk.readFile(join(database, 'checkpoint'));
-    const stored = bytes && decodeCheckpointFile(bytes);
-    if (stored?.kind === 'problem')
-      throw new ObError('OBS_REPLICA_NOT_WHOLE', { directory, why: 'its checkpoint record is damaged' });
-    const checkpoint = stored?.record ?? emptyDatabase;
-    if (checkpoint.databasePages > 0) await copyFile(databaseFile, path);
+    const checkpoint = await copyDatabase(this.#host, this.#file.tenant.id, path);
     await redoFromLog({ path }, this.#log, checkpoint, this.#log.end.lsn);
   }
 
@@ -70,4 +64,55 @@ export class StoppedReplica {
     });
     await this.#log.makeSoleMember(self);
   }
+}
+
+/** What can be saved of a replica whose log is damaged or missing. */
+export interface IntactPart {
+  readonly endScn: Scn;
+  copyTo(path: string): Promise<void>;
+}
+
+/** The database and the intact log after its checkpoint. Null if they give no consistent state. */
+export async function intactPartOf(host: StoppedHost, id: TenantId): Promise<IntactPart | null> {
+  const file = await readReplicaFile(host.disk, host.dataDirectory, id);
+  const remains = file?.state === 'HERE' ? await openRemains(host, file) : null;
+  // Only the meta image tells how far the pages of the file may be ahead of its checkpoint.
+  if (remains === null || remains.meta === null) return null;
+  const { position } = await checkpointOf(host, id);
+  const end = await remains.endAfter(position);
+  if (end.lsn < remains.meta.checkpointLsn) return null;
+  return {
+    endScn: end.scn,
+    async copyTo(path) {
+      const { databasePages } = await copyDatabase(host, id, path);
+      const log = { start: position, databasePages, endLsn: end.lsn, until: null };
+      await redo({ path }, { ...log, read: from => remains.read(from) });
+    },
+  };
+}
+
+async function checkpointOf(
+  { disk, dataDirectory }: StoppedHost,
+  id: TenantId,
+): Promise<typeof emptyDatabase> {
+  const { directory, database } = tenantPaths(dataDirectory, id);
+  const bytes = await disk.readFile(join(database, 'checkpoint'));
+  const stored = bytes && decodeCheckpointFile(bytes);
+  if (stored?.kind === 'problem')
+    throw new ObError('OBS_REPLICA_NOT_WHOLE', { directory, why: 'its checkpoint record is damaged' });
+  return stored?.record ?? emptyDatabase;
+}
+
+async function copyDatabase(host: StoppedHost, id: TenantId, path: string): Promise<typeof emptyDatabase> {
+  const checkpoint = await checkpointOf(host, id);
+  if (checkpoint.databasePages > 0) await copyFile(tenantPaths(host.dataDirectory, id).databaseFile, path);
+  return checkpoint;
+}
+
+export function openRemains(
+  host: StoppedHost,
+  { tenant: { id, incarnation }, blockBytes }: ReplicaFile,
+): Promise<LogRemains | null> {
+  const directory = tenantPaths(host.dataDirectory, id).log;
+  return LogRemains.open({ ...host, directory, stream: userLogStream, incarnation, blockBytes });
 }

@@ -154,7 +154,7 @@ async function* bytesOf(pieces: AsyncIterable<Piece>): AsyncGenerator<Uint8Array
 }
 
 /** Returns the size of the file in pages. It exists and is durable when this resolves. */
-async function redo({ path, signal }: CopyTarget, log: Redo): Promise<number> {
+export async function redo({ path, signal }: CopyTarget, log: Redo): Promise<number> {
   const { databasePages, endLsn, until } = log;
   const corrupt = (detail: string): ObError => new ObError('OBS_TENANT_REDO_CORRUPT', { path, detail });
   const assembler = new EntryAssembler(log.start);

@@ -25,7 +25,12 @@ import { silentLogger } from '../../platform/logger.ts';
 import { type Net, nodeNet } from '../../platform/net.ts';
 import { nodeRandom, type Random } from '../../platform/random.ts';
 import { unlistedPrefix } from '../../replica/storage/replica-file.ts';
-import { type StoppedHost, StoppedReplica } from '../../replica/storage/stopped-replica.ts';
+import {
+  type IntactPart,
+  intactPartOf,
+  type StoppedHost,
+  StoppedReplica,
+} from '../../replica/storage/stopped-replica.ts';
 import { clusterNet } from '../../rpc/cluster-tls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import { NodeLinks } from '../../rpc/node-links.ts';
@@ -78,9 +83,9 @@ export class Survivor implements Disposable {
   }
 
   /** Locks the data directory. Throws OBS_CLUSTER_RECOVERY_REFUSED, OBS_SERVER_DIRECTORY_*. */
-  static async open(config: ServerConfig, ports: Ports = nodePorts): Promise<Survivor> {
+  static async open(config: ServerConfig, ports: Ports = nodePorts, isExport = false): Promise<Survivor> {
     const path = config.dataDirectory;
-    if (!existsSync(join(path, 'cluster.json')))
+    if (!existsSync(join(path, isExport ? 'site.json' : 'cluster.json')))
       throw refusal(`${path} belongs to no cluster`, 'Use the configuration of a surviving cluster member');
     return new Survivor(config, ports, await openDataDirectory(path, ports.disk, ports.random, 0, 'recover'));
   }
@@ -116,6 +121,11 @@ export class Survivor implements Disposable {
       tenants.push({ id, name, replica, isListed: listed.has(id) });
     }
     return tenants;
+  }
+
+  /** For a tenant whose replica is an error. */
+  intactPartOf({ id }: SurvivingTenant): Promise<IntactPart | null> {
+    return intactPartOf(this.#host, id);
   }
 
   async #readSys(sys: StoppedReplica): Promise<SysSnapshot> {

@@ -15,6 +15,7 @@ import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
 import { NeededLog } from '../../../src/replica/leader/needed-log.ts';
 import { OptionalArchive } from '../../../src/replica/leader/optional-archive.ts';
 import { PeerLink } from '../../../src/replica/leader/peer-link.ts';
+import { LogRemains } from '../../../src/logstream/log-remains.ts';
 import { RepairCase } from '../../../src/replica/repair/repair-core.ts';
 import { RoleDriver } from '../../../src/role/driver.ts';
 import { ColdTable } from '../../../src/sys/cold-table.ts';
@@ -357,6 +358,37 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^Z13: an archive/,
     seed: 23,
+    seedsMax,
+  },
+  {
+    mistake: "a standby with a damaged log takes the archive's older copy",
+    patches: [
+      wrap(
+        LogRemains,
+        it => it.open,
+        async () => null,
+      ),
+    ],
+    caughtBy: /^D10/,
+    seed: 24,
+    seedsMax,
+  },
+  {
+    mistake: 'a standby that gives up log still counts as having all that it confirmed',
+    patches: [
+      wrap(
+        RepairCase.prototype,
+        it => it.judgeSalvage,
+        (real, copy, salvage) => {
+          const verdict = real(copy, salvage);
+          return verdict.kind === 'log' && salvage.rest === 'damage'
+            ? { ...verdict, losesLog: false }
+            : verdict;
+        },
+      ),
+    ],
+    caughtBy: /^P1: t1/,
+    seed: 24,
     seedsMax,
   },
 ];

@@ -10,7 +10,7 @@ import { watermarkRoundMs } from '../../../src/archive/limits.ts';
 import { type TenantPaths, tenantPaths } from '../../../src/replica/storage/tenant-paths.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';
-import { damagedPrimaries } from './damage-runs.ts';
+import { damagedPrimaries, damagedStandbys } from './damage-runs.ts';
 import { Violation } from './history.ts';
 import { coldWithoutArchive, coldWithoutSite } from './outage-runs.ts';
 import { paceScratchWork } from './scratch-pace.ts';
@@ -507,6 +507,7 @@ const scripts = [
   absentStandby,
   coldWithoutSite,
   coldWithoutArchive,
+  damagedStandbys,
 ];
 
 /** The first seeds run each script once on the fewest servers. Later ones give every second run a cluster. */
@@ -514,7 +515,9 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
   const random = new SimRandom(seed);
   const script = scripts[(seed - 1) % scripts.length] ?? untouched;
   const size = (): number =>
-    seed > scripts.length && script !== damagedPrimaries && random.chance(0.3) ? 3 : 1;
+    seed > scripts.length && ![damagedPrimaries, damagedStandbys].includes(script) && random.chance(0.3)
+      ? 3
+      : 1;
   // Without an archive, nothing but the two sites keeps a second primary out.
   const mayLackArchive = [handovers, earlyReturn, interruptedOrder].includes(script) && seed > scripts.length;
   const hasArchive =
@@ -524,7 +527,7 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
     hasArchive,
     tenants: 4,
     sizes: [script === passedCluster ? 3 : size(), size()] as const,
-    cools: script !== longQueue,
+    cools: script !== longQueue && script !== damagedStandbys,
     seed,
     trace,
   };

@@ -1,13 +1,26 @@
-/** A site's only replica has a changed page, no database, no log, no directory or a changed log (D9). */
-import { readdirSync } from 'node:fs';
-import { join } from 'node:path';
+/** A site's only replica has a changed page, no database, no log, no directory or a changed log (D9, D10). */
+import { execFileSync } from 'node:child_process';
+import { existsSync, readdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import Database from 'better-sqlite3';
 import { expect, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
-import { changePage, damageAll, mustBeWhole, mustServeAll, pathsAt } from '../clusters/damage-runs.ts';
+import { intactPartOf } from '../../../src/replica/storage/stopped-replica.ts';
+import { nodeDisk } from '../../../src/platform/disk.ts';
+import {
+  changePage,
+  damageAll,
+  mustBeWhole,
+  mustServeAll,
+  pathsAt,
+  spoilLog,
+  untilOpen,
+  writeTo,
+} from '../clusters/damage-runs.ts';
 import { fillLog } from '../clusters/recycling-runs.ts';
 import { paceScratchWork } from '../clusters/scratch-pace.ts';
-import type { Server } from '../clusters/server.ts';
-import { succeed } from '../clusters/site-commands.ts';
+import type { Server, Site } from '../clusters/server.ts';
+import { namesAt, show, succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
 class RepairingSites extends SiteRoles {
@@ -153,4 +166,129 @@ test('a primary stays open when its repair is refused', { tags: 'shard3' }, () =
     );
     expect(registry.find('t0') === damaged).toBe(true);
   }).run(),
+);
+
+/** Commits five rows, and stops both sites once their ends are recorded. Returns where each row ends. */
+async function fiveRows(world: SiteRoles, site: Site) {
+  const paths = await pathsAt(world, site, 't0');
+  const ends = [];
+  for (let row = 0; row < 5; row++) ends.push(await writeTo(world, site, 't0'));
+  world.kill(site === world.a ? world.b : world.a);
+  await world.scheduler.sleep(2_000);
+  world.kill(site);
+  await world.scheduler.sleep(1_000);
+  return { paths, ends };
+}
+
+test('a standby without any copy keeps its intact log, wherever the swap is interrupted', {
+  tags: 'shard4',
+}, async () => {
+  const sites = new CrashingSites({ tenants: 1, hasArchive: false }, async world => {
+    const { a, b } = world;
+    const { paths, ends } = await fiveRows(world, b);
+    spoilLog(b, paths, ends[2]);
+    await world.start(b);
+    await world.eventually('the log is installed', async () => (await world.missing(b, 't0')).length === 3);
+    expect(sites.crashes).toContain('repair:moved log');
+    await world.start(a);
+    await mustBeWhole(world, a, b, 't0');
+  });
+  await sites.run();
+});
+
+test('a standby takes a lost write from its primary, and reports the loss if it cannot', {
+  tags: 'shard1',
+}, async () => {
+  const lines: string[] = [];
+  await new RepairingSites(
+    { tenants: 1, hasArchive: false, trace: line => lines.push(line) },
+    async world => {
+      const { a, b } = world;
+      for (const hasPrimary of [true, false]) {
+        const { paths, ends } = await fiveRows(world, b);
+        spoilLog(b, paths, ends[4]);
+        if (hasPrimary) await world.start(a);
+        await world.start(b);
+        await untilOpen(world, b, 't0');
+        expect(await world.missing(b, 't0')).toHaveLength(hasPrimary ? 0 : 1);
+      }
+    },
+  ).run();
+  const repairs = lines.filter(line => line.includes('"REPLICA_REPAIRED"'));
+  expect(repairs.map(line => line.includes('lostAfterLsn'))).toEqual([false, true]);
+});
+
+test("a primary joins its standby's copy to the intact end of its own log", { tags: 'shard2' }, () =>
+  new RepairingSites({ tenants: 1, hasArchive: false }, async world => {
+    const { a, b } = world;
+    const shipped = await writeTo(world, b, 't0');
+    world.network.partition(a.hosts, b.hosts);
+    const { paths } = await fiveRows(world, a);
+    spoilLog(a, paths, shipped);
+    world.network.heal();
+    for (const site of [b, a]) await world.start(site);
+    await mustBeWhole(world, a, b, 't0');
+  }).run(),
+);
+
+test(
+  'a primary with a damaged last write stays closed, and its intact commits can be saved',
+  {
+    tags: 'shard3',
+  },
+  () =>
+    new RepairingSites({ tenants: 1, hasArchive: false }, async world => {
+      const { a, b, scheduler } = world;
+      const { registry, host } = must(a.servers[0].serving, 'a server').parts;
+      const { id } = registry.get('t0').record;
+      world.network.partition(a.hosts, b.hosts);
+      const { paths, ends } = await fiveRows(world, a);
+      spoilLog(a, paths, ends[4]);
+      const path = join(paths.directory, 'intact.db');
+      await scheduler.io(intactPartOf({ ...host, disk: nodeDisk }, id).then(part => part?.copyTo(path)));
+      const saved = new Database(path);
+      expect(saved.prepare('SELECT count(*) FROM list').pluck().get()).toBe(5);
+      saved.close();
+      world.network.heal();
+      for (const site of [b, a]) await world.start(site);
+      await scheduler.sleep(20_000);
+      expect(await world.write(a, 't0')).toBe(false);
+      expect((await show(world, a, 't0')).failure?.hint).toContain('cluster recover --export');
+    }).run(),
+);
+
+test.for([1, 3])(
+  'a site of %i whose directories were copied in two passes serves the same tenants',
+  { tags: 'shard4' },
+  size =>
+    new RepairingSites({ tenants: 2, sizes: [size, 1], cools: true }, async world => {
+      const { a, b, scheduler } = world;
+      const servers = [...a.servers, ...b.servers];
+      const copy = (from: string, to: string): void => {
+        for (const { config } of servers)
+          execFileSync('cp', ['-aT', config.dataDirectory + from, config.dataDirectory + to]);
+      };
+      await world.call(a, 'tenant-create', { name: 'gone', rootPassword: 'secret' });
+      await scheduler.sleep(10_000);
+      await world.untilCold();
+      const [dropped, { log }] = [await pathsAt(world, a, 'gone'), await pathsAt(world, a, 't0')];
+      for (const name of world.names) await writeTo(world, b, name);
+      copy('', '.new');
+      const stale = readdirSync(log).filter(name => name.endsWith('.clog'));
+      await succeed(a, 'tenant drop gone --force --yes');
+      await fillLog(world, a, 't0');
+      await world.mustWrite(a, 't1');
+      await world.untilCold();
+      expect(readdirSync(log)).not.toContain(stale[0]);
+      for (const server of servers) await server.stop();
+      await scheduler.sleep(1_000);
+      copy('', '.new');
+      copy('.new', '');
+      for (const site of world.sites) await world.start(site);
+      for (const name of world.names) await mustBeWhole(world, a, b, name);
+      await world.eventually('the stale files are gone', async () => !existsSync(dropped.directory));
+      expect(readdirSync(log)).not.toContain(stale[0]);
+      for (const site of world.sites) expect(await namesAt(world, site)).toEqual(world.names);
+      expect(existsSync(join(dirname(log), 'damaged'))).toBe(false);
+    }).run(),
 );

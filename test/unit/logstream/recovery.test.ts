@@ -1,5 +1,5 @@
 /** What is found at a start in a log that others have too: damage is mended from them, or left and told. */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
@@ -182,4 +182,20 @@ test('a data directory of another node is refused; one made before the node had 
   }));
   const { meta } = await recover(peer());
   expect(meta).toMatchObject({ self, config: { members: [self] } });
+});
+
+test.for([
+  ['a gap', () => rmSync(block(1))],
+  ['a block that was copied while it grew', () => truncateSync(block(1), 8_192)],
+] as const)('%s below the base is no damage, and the stale blocks are removed', async ([, makeStale]) => {
+  const base = (await whole.read(lsn(2 * room + 5_000), 1)).start;
+  await rewriteMeta(image => ({
+    ...image,
+    base,
+    checkpointLsn: base.lsn,
+    config: { ...image.config, members: [self] },
+  }));
+  makeStale();
+  expect(await recover(null)).toMatchObject({ end, damage: null, begin: 2 * room });
+  expect([0, 1, 2].map(id => existsSync(block(id)))).toEqual([false, false, true]);
 });

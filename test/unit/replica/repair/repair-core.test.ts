@@ -1,4 +1,4 @@
-/** Which copies may replace damaged files (D9). */
+/** Which copies may replace damaged files (D9, D10). */
 import { expect, test } from 'vitest';
 import type { LogPosition } from '../../../../src/base/log-access.ts';
 import { lsn, roleEpoch, scn } from '../../../../src/base/scalars.ts';
@@ -7,6 +7,7 @@ import {
   type OwnLog,
   RepairCase,
   type RepairCopy,
+  type Salvage,
 } from '../../../../src/replica/repair/repair-core.ts';
 import { newStandbyRow, type RoleRow } from '../../../../src/role/row.ts';
 
@@ -50,4 +51,37 @@ test.each<Case>([
   const known = new RepairCase({ row: standby, delayMs: 0, coldEnd: null, checkpointLsn: 0, ...replica });
   const verdict = known.judge({ origin: 'source', end: at(100), epoch: roleEpoch(2), ...copy }, log);
   expect(verdict.kind === 'database-and-log' ? verdict.accessMode : verdict.kind).toBe(expected);
+});
+
+const archive: RepairCopy = { origin: 'archive', end: at(50), epoch: roleEpoch(2) };
+const source: RepairCopy = { ...archive, origin: 'source', end: at(100) };
+const cut = { end: at(90), rest: 'damage' } as const;
+const member = { ...standby, group: { name: 'g' } } as RoleRow;
+
+test.each<[string, Partial<DamagedReplica>, RepairCopy | null, Partial<Salvage>, string]>([
+  ['a standby keeps its intact prefix', {}, null, cut, 'RAW_WRITE, losing log'],
+  ['a delayed standby keeps it too', { delayMs: 1 }, null, cut, 'RAW_WRITE, losing log'],
+  ['a member of a group gives up nothing', { row: member }, null, cut, 'refused'],
+  ['a prefix that ends before the database', { checkpointLsn: 95 }, null, cut, 'refused'],
+  ['a copy that ends before the intact prefix', {}, archive, { end: at(50) }, 'refused'],
+  ['a copy that bridges the damage', {}, archive, {}, 'RAW_WRITE'],
+  ['a copy of another history', {}, archive, { isDiverged: true }, 'refused'],
+  ['a copy of another epoch', {}, { ...archive, epoch: roleEpoch(1) }, {}, 'refused'],
+  ['a log without its meta image', {}, archive, { stored: null }, 'RAW_WRITE, losing log'],
+  ['a source with all that was durable', {}, source, { endsIntact: false }, 'RAW_WRITE'],
+  ['a source that has less', {}, source, cut, 'RAW_WRITE, losing log'],
+  ['a primary whose damage is bridged', { row: primary }, archive, {}, 'APPEND'],
+  ['a primary with a damaged last write', { row: primary }, null, cut, 'refused'],
+  ['a primary whose own end is gone', { row: primary }, archive, { endsIntact: false }, 'refused'],
+  ['a primary with bytes after its end', { row: primary }, archive, { rest: 'damage' }, 'refused'],
+  ['a primary without its meta image', { row: primary }, archive, { stored: null }, 'refused'],
+])('a damaged log: %s', (_name, replica, copy, salvage, expected) => {
+  const known = new RepairCase({ row: standby, delayMs: 0, coldEnd: null, checkpointLsn: 0, ...replica });
+  const accessMode = replica.row === primary ? 'APPEND' : 'RAW_WRITE';
+  const stored = { intactLsn: 90, durableLsn: 100, accessMode } as const;
+  const whole: Salvage = { end: at(100), rest: 'nothing', endsIntact: true, isDiverged: false, stored };
+  const verdict = known.judgeSalvage(copy, { ...whole, ...salvage });
+  expect(
+    'losesLog' in verdict ? verdict.accessMode + (verdict.losesLog ? ', losing log' : '') : verdict.kind,
+  ).toBe(expected);
 });
