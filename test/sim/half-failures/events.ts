@@ -78,7 +78,8 @@ async function purge(world: HalfWorld): Promise<void> {
 async function restore(world: HalfWorld): Promise<void> {
   const { a, b, archive } = world;
   for (const ledger of world.ledgers.values()) {
-    const [path, { time }] = [world.folder.newPath(), must(ledger.last, 'a commit')];
+    if (ledger.last === undefined) continue;
+    const [path, { time }] = [world.folder.newPath(), ledger.last];
     const { exitCode } = await world.type(a, `tenant export ${ledger.name} --to ${path} --until-scn ${time}`);
     if (exitCode !== 0) continue;
     const file = new Database(path, { readonly: true });

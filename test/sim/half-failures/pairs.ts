@@ -3,7 +3,7 @@ import { archiveStates } from './archive-states.ts';
 import { events } from './events.ts';
 import type { Pair, State, Store } from './world.ts';
 
-const states: readonly State[] = [...archiveStates];
+export const states: readonly State[] = [...archiveStates];
 
 /** CI runs one pair in this many. It shares no factor with the number of events, so each gets its turns. */
 const stride = 7;

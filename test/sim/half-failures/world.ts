@@ -38,8 +38,8 @@ export class HalfWorld extends Judge {
   earlier = 0;
   readonly #pair: Pair;
 
-  constructor(pair: Pair, trace?: (line: string) => void) {
-    super(1, trace);
+  constructor(pair: Pair, trace?: (line: string) => void, seed = 1) {
+    super(seed, trace);
     this.#pair = pair;
   }
 
