@@ -10,7 +10,7 @@ export const archiveStates: readonly State[] = halfFailures.flatMap(failure =>
       name: `${failure} archive at ${place}`,
       ...(failure === 'cold-storage' && { store: 'bucket' }),
       async prepare(world) {
-        if (failure === 'foreign') await world.foundForeignArchive();
+        if (failure === 'foreign' && world.begun.length === 0) await world.foundForeignArchive();
         await world.scheduler.io(world.archive.keepCopy());
       },
       begin: ({ archive, sites }) =>

@@ -1,5 +1,4 @@
 /** What happens during a half-failure. A command may be refused, but exit code 0 must mean that it was done. */
-import Database from 'better-sqlite3';
 import type { LossCertificate } from '../../../src/role/row.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
@@ -77,16 +76,7 @@ async function purge(world: HalfWorld): Promise<void> {
 /** The primary's site exports the last commits from the archive, and the other site restores a copy. */
 async function restore(world: HalfWorld): Promise<void> {
   const { a, b, archive } = world;
-  for (const ledger of world.ledgers.values()) {
-    if (ledger.last === undefined) continue;
-    const [path, { time }] = [world.folder.newPath(), ledger.last];
-    const { exitCode } = await world.type(a, `tenant export ${ledger.name} --to ${path} --until-scn ${time}`);
-    if (exitCode !== 0) continue;
-    const file = new Database(path, { readonly: true });
-    const ids = file.prepare('SELECT id FROM list').pluck().all() as number[];
-    file.close();
-    ledger.mustBeIn(ids, 'an export', time);
-  }
+  for (const ledger of world.ledgers.values()) await world.exportFrom(a, ledger);
   const ledger = world.ledgerOf('idle');
   const { time } = must(ledger.last, 'a commit');
   const { exitCode } = await world.type(
@@ -108,15 +98,10 @@ export const events: readonly Event[] = [
   { name: 'restart alone', mayClose: true, happen: world => restart(world, world.sites, [world.a]) },
   // The judge's clients wake the cold tenant.
   { name: 'wake', happen: ({ scheduler }) => scheduler.sleep(heldBackMs) },
-  { name: 'sign-up', happen: async world => void (await world.signUp('new')) },
   { name: 'rewind', happen: rewind },
-  { name: 'switchover', mayClose: true, happen: switchOver },
-  {
-    name: 'late switchover',
-    mayClose: true,
-    happen: world => world.scheduler.sleep(heldBackMs).then(() => switchOver(world)),
-  },
-  { name: 'failover', mayClose: true, happen: failOver },
-  { name: 'purge', happen: purge },
   { name: 'restore', happen: restore },
+  { name: 'switchover', mayClose: true, happen: switchOver },
+  { name: 'purge', happen: purge },
+  { name: 'sign-up', happen: async world => void (await world.signUp('new')) },
+  { name: 'failover', mayClose: true, happen: failOver },
 ];

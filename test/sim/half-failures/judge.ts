@@ -10,7 +10,7 @@ import { ClientSites, type Status } from './sites.ts';
 const patienceMs = 30_000;
 const recoveryMs = 240_000;
 /** The operator gives the sites this long to recover by themselves. */
-const unattendedMs = 40_000;
+const unattendedMs = 20_000;
 const commandsMax = 12;
 /** Commands that need a person's word for something, or that give up protection or data. */
 const overrides =
@@ -38,17 +38,23 @@ export abstract class Judge extends ClientSites {
     const statuses: Status[] = [];
     for (const site of sites) statuses.push(await this.status(site));
     const check = async (name: string): Promise<void> => {
-      const refusals = await this.#refusals(sites, name, site => this.insert(site, name));
-      if (refusals === null) return this.#checkReads(sites, statuses, name);
       const wasForetold = statuses.some(
         status =>
           foretellsRefusal(status, name) &&
           (status === statuses[0] ||
             status.tenants.some(each => each.name === name && each.role === 'PRIMARY')),
       );
+      const isExcused = wasForetold && !mustServe;
+      const refusals = await this.#refusals(
+        sites,
+        name,
+        site => this.insert(site, name),
+        isExcused ? 0 : patienceMs,
+      );
+      if (refusals === null) return this.#checkReads(sites, statuses, name);
       this.tell(`${name} takes no write: ${refusals}`);
       this.count('foretold refusals');
-      if (wasForetold && !mustServe) return;
+      if (isExcused) return;
       const said = wasForetold
         ? 'although only the archive has failed'
         : `but status said ${describe(statuses, name)}`;
@@ -62,7 +68,7 @@ export abstract class Judge extends ClientSites {
     const { scheduler } = this;
     const began = scheduler.now;
     const typed: string[] = [];
-    for (; ; await scheduler.sleep(5_000)) {
+    for (; ; await scheduler.sleep(4_000)) {
       const statuses = [await this.status(this.a), await this.status(this.b)];
       const wrong = this.#wrongIn(statuses);
       if (wrong === null) break;
@@ -81,8 +87,18 @@ export abstract class Judge extends ClientSites {
     }
   }
 
+  /** The real archive has every row. `busy` is left to `checkRestore`, so that its log stays held back. */
+  async checkExports(): Promise<void> {
+    for (const ledger of this.ledgers.values()) {
+      if (ledger.name === 'busy') continue;
+      const refusal = await this.exportFrom(ledger.last?.site === 'a' ? this.a : this.b, ledger);
+      if (refusal !== null)
+        throw new Violation(`lost commit: the archive cannot restore ${ledger.name}: ${refusal}`);
+    }
+  }
+
   /** A new site restores every row from the real archive. */
-  async checkArchive(): Promise<void> {
+  async checkRestore(): Promise<void> {
     const site = this.addSite('c');
     await this.install(site);
     // A restore ends the time for which the archivers hold log back.
@@ -128,8 +144,9 @@ export abstract class Judge extends ClientSites {
     sites: readonly Site[],
     name: string,
     statement: (site: Site) => Promise<ObError | null>,
+    withinMs = patienceMs,
   ): Promise<string | null> {
-    for (const deadline = this.scheduler.now + patienceMs; ; await this.scheduler.sleep(1_000)) {
+    for (const deadline = this.scheduler.now + withinMs; ; await this.scheduler.sleep(1_000)) {
       const refusals: string[] = [];
       for (const site of sites) {
         const refusal = await statement(site);

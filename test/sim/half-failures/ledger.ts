@@ -8,7 +8,7 @@ export interface Row {
   readonly epoch: number;
   /** At or after the end of the commit in the log. */
   readonly lsn: number;
-  /** When it was acknowledged, in microseconds since 1970. */
+  /** The SCN at that position. */
   readonly time: number;
 }
 

@@ -1,35 +1,45 @@
 /** The table of all pairs of a state and an event, and the part of it that a run selects. */
 import { archiveStates } from './archive-states.ts';
 import { events } from './events.ts';
-import type { Pair, State, Store } from './world.ts';
+import type { Event, Series, State, Store } from './world.ts';
 
 export const states: readonly State[] = [...archiveStates];
 
 /** CI runs one pair in this many. It shares no factor with the number of events, so each gets its turns. */
-const stride = 7;
+const stride = 4;
 
-/** Pairs that once found a fault. CI runs them too. */
+/** Pairs that once found a fault. CI runs each on sites of its own. */
 const kept: readonly string[] = [];
 
-/** Pairs that still fail, with the start of their failure. The test fails if one of them passes. */
+/** Pairs that still fail, with their failure. Each runs on sites of its own, and must not pass. */
 export const expectedFailures: Readonly<Record<string, RegExp>> = {};
 
-export const nameOf = ({ state, event, store }: Pair): string => `${state.name}, ${event.name}, ${store}`;
-
-/** Each pair comes with the archive of its turn first, and then with the other kind. */
-const table = states.flatMap((state, row) =>
-  events.map((event, column): Pair[] => {
-    const stores: Store[] = (row + column) % 2 === 0 ? ['directory', 'bucket'] : ['bucket', 'directory'];
-    return (state.store === undefined ? stores : [state.store]).map(store => ({ state, event, store }));
-  }),
-);
+/** As a regular expression, the name selects the series. */
+export function nameOf({ state, store, events: chosen }: Series): string {
+  const names = chosen.map(({ name }) => name).join('|');
+  return `${state.name}, ${chosen.length === 1 ? names : `(${names})`}, ${store}`;
+}
 
 /** `selection` is `all` for each pair once, a regular expression for names, or undefined for CI's part. */
-export function selectPairs(selection: string | undefined): Pair[] {
-  if (selection === 'all') return table.flatMap(pairs => pairs.slice(0, 1));
-  if (selection !== undefined) return table.flat().filter(pair => new RegExp(selection).test(nameOf(pair)));
-  const isListed = (pair: Pair): boolean => kept.includes(nameOf(pair)) || nameOf(pair) in expectedFailures;
-  return table.flatMap((pairs, index) =>
-    pairs.filter((pair, turn) => isListed(pair) || (turn === 0 && index % stride === 0)),
-  );
+export function selectSeries(selection: string | undefined): Series[] {
+  return states.flatMap((state, row) => {
+    const turns: Store[] = row % 2 === 0 ? ['directory', 'bucket'] : ['bucket', 'directory'];
+    return (state.store === undefined ? turns : [state.store]).flatMap((store, turn) => {
+      const pairName = (event: Event): string => nameOf({ state, store, events: [event] });
+      const isChosen = (event: Event, column: number): boolean => {
+        if (selection === 'all') return turn === 0;
+        if (selection !== undefined) return new RegExp(selection).test(pairName(event));
+        return turn === 0 && (row * events.length + column) % stride === 0;
+      };
+      const standsAlone = (event: Event): boolean =>
+        pairName(event) in expectedFailures || (selection === undefined && kept.includes(pairName(event)));
+      const alone = events.filter(
+        (each, at) => standsAlone(each) && (selection === undefined || isChosen(each, at)),
+      );
+      const together = events.filter((each, at) => !standsAlone(each) && isChosen(each, at));
+      return [together, ...alone.map(each => [each])].flatMap(chosen =>
+        chosen.length === 0 ? [] : { state, store, events: chosen },
+      );
+    });
+  });
 }

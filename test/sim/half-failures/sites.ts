@@ -5,6 +5,7 @@
  * - `idle` is only read, so it stays warm, and its archive is complete;
  * - `cold` has no client, except when a step asks for it.
  */
+import Database from 'better-sqlite3';
 import type { Finding } from '../../../src/api/status/findings.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
@@ -30,7 +31,7 @@ const statementMs = 30_000;
 export abstract class ClientSites extends DataSites {
   readonly ledgers = new Map<string, Ledger>();
   /** While this is false, `busy` and `idle` get no statements. */
-  hasClients = true;
+  hasClients = false;
 
   ledgerOf(name: string): Ledger {
     return must(this.ledgers.get(name), `the ledger of ${name}`);
@@ -73,7 +74,8 @@ export abstract class ClientSites extends DataSites {
       'the leader that committed',
     );
     const epoch = leadership?.role.view().row.opening?.epoch ?? 0;
-    ledger.acknowledged({ id, site: site.name, epoch, lsn: log.state().end.lsn, time: this.now }, before);
+    const { lsn, scn: time } = log.state().end;
+    ledger.acknowledged({ id, site: site.name, epoch, lsn, time }, before);
     return null;
   }
 
@@ -83,14 +85,30 @@ export abstract class ClientSites extends DataSites {
     return result.kind === 'rows' ? result.rows.map(([id]) => Number(id)) : [];
   }
 
+  /** Exports a tenant's last commit from the archive, and compares the rows. Returns the refusal, if any. */
+  async exportFrom(site: Site, ledger: Ledger): Promise<string | null> {
+    if (ledger.last === undefined) return null;
+    const [path, { time }] = [this.folder.newPath(), ledger.last];
+    const { exitCode, output } = await this.type(
+      site,
+      `tenant export ${ledger.name} --to ${path} --until-scn ${time}`,
+    );
+    if (exitCode !== 0) return output;
+    const file = new Database(path, { readonly: true });
+    const ids = file.prepare('SELECT id FROM list').pluck().all() as number[];
+    file.close();
+    ledger.mustBeIn(ids, 'an export', time);
+    return null;
+  }
+
   /** The writer tries both sites, as an application without a proxy does. */
   protected startClients(): void {
     const repeat = async (statement: () => Promise<unknown>): Promise<void> => {
       for (; ; await this.scheduler.sleep(clientPauseMs)) if (this.hasClients) await statement();
     };
-    for (const site of this.sites)
-      for (const statement of [() => this.insert(site, 'busy'), () => this.select(site, 'idle')])
-        repeat(statement).catch((error: unknown) => this.scheduler.fail(error));
+    const writers = this.sites.map(site => () => this.insert(site, 'busy'));
+    for (const statement of [...writers, () => this.select(this.primary, 'idle')])
+      repeat(statement).catch((error: unknown) => this.scheduler.fail(error));
   }
 
   /** Logs in at one server after another. Returns the last refusal if none runs the statement. */

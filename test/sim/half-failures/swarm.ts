@@ -4,7 +4,10 @@ import { events } from './events.ts';
 import { states } from './pairs.ts';
 import { type Event, HalfWorld } from './world.ts';
 
-export function runHalfFailures(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
+export function runHalfFailures(
+  seed: number,
+  trace?: (line: string) => void,
+): Promise<Record<string, number>> {
   const random = new SimRandom(seed);
   const state = random.pick(states);
   // The other events change the roles or leave a site down, so they can only come last.
@@ -21,5 +24,5 @@ export function runHalfFailures(seed: number, trace?: (line: string) => void): P
     },
   };
   const store = state.store ?? random.pick(['directory', 'bucket'] as const);
-  return new HalfWorld({ state, event, store }, trace, seed).run();
+  return new HalfWorld({ state, store, events: [event] }, trace, seed).run();
 }

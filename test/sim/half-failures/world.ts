@@ -1,4 +1,4 @@
-/** One pair: a state begins, an event happens during it, and the state ends. `judge.ts` has the checks. */
+/** In each pair a state begins, an event happens during it, and the state ends. `judge.ts` has the checks. */
 import { Violation } from '../clusters/history.ts';
 import { Judge } from './judge.ts';
 
@@ -7,11 +7,11 @@ export type Store = 'directory' | 'bucket';
 /** A half-failure. The world has one server at each site, and `a` is the primary until the event. */
 export interface State {
   readonly name: string;
-  /** The only kind of archive that can have the state. Otherwise the pairs take turns with both. */
+  /** The only kind of archive that can have the state. Otherwise the states take turns with both. */
   readonly store?: Store;
   /** Whether the state alone may close a tenant, if `status` says so. That of an archive never may. */
   readonly mayClose?: boolean;
-  /** Runs when the tenants exist at both sites. Each of them commits again before `begin`. */
+  /** Runs before each pair, when both sites are well. Each tenant commits again before `begin`. */
   readonly prepare?: (world: HalfWorld) => Promise<void>;
   /** Both sites must run again when this returns. */
   readonly begin: (world: HalfWorld) => Promise<void> | void;
@@ -27,44 +27,51 @@ export interface Event {
   readonly happen: (world: HalfWorld) => Promise<void>;
 }
 
-export interface Pair {
+/** Pairs of one state. They share their sites, because setting these up costs more than a pair does. */
+export interface Series {
   readonly state: State;
-  readonly event: Event;
   readonly store: Store;
+  readonly events: readonly Event[];
 }
 
 export class HalfWorld extends Judge {
   /** A time before the state, in microseconds. Every tenant has committed since. */
   earlier = 0;
-  readonly #pair: Pair;
+  /** The events that have begun. A failure belongs to the last. */
+  readonly begun: Event[] = [];
+  readonly #series: Series;
 
-  constructor(pair: Pair, trace?: (line: string) => void, seed = 1) {
+  constructor(series: Series, trace?: (line: string) => void, seed = 1) {
     super(seed, trace);
-    this.#pair = pair;
+    this.#series = series;
   }
 
   protected override async play(): Promise<Record<string, number>> {
-    const { state, event } = this.#pair;
+    const { state, events } = this.#series;
     await this.#setUp();
-    this.tell(`the state begins: ${state.name}`);
-    await state.begin(this);
-    await this.scheduler.sleep(1_000);
-    this.tell(`the event: ${event.name}`);
-    await event.happen(this);
-    await this.checkService(state.mayClose !== true && event.mayClose !== true);
-    this.tell('the state ends');
-    await state.heal(this);
-    this.network.heal();
-    for (const site of this.sites.filter(({ isDown }) => isDown)) await this.start(site);
-    await this.checkRecovery();
-    this.tell('both sites have recovered');
-    await this.checkArchive();
+    for (const event of events) {
+      await this.#prepare();
+      this.begun.push(event);
+      this.tell(`the state begins: ${state.name}`);
+      await state.begin(this);
+      await this.scheduler.sleep(1_000);
+      this.tell(`the event: ${event.name}`);
+      await event.happen(this);
+      await this.checkService(state.mayClose !== true && event.mayClose !== true);
+      this.tell('the state ends');
+      await state.heal(this);
+      this.network.heal();
+      for (const site of this.sites.filter(({ isDown }) => isDown)) await this.start(site);
+      await this.checkRecovery();
+      this.tell('both sites have recovered');
+      await (event === events.at(-1) ? this.checkRestore() : this.checkExports());
+    }
     return this.counts;
   }
 
   async #setUp(): Promise<void> {
     const { a, archive, scheduler } = this;
-    if (this.#pair.store === 'bucket') await scheduler.io(archive.useBucket());
+    if (this.#series.store === 'bucket') await scheduler.io(archive.useBucket());
     await this.install(a, archive.location);
     await this.pair();
     for (const name of ['busy', 'idle', 'cold'])
@@ -77,15 +84,26 @@ export class HalfWorld extends Judge {
         standbys.filter(info => info.standby?.syncStatus === 'NORMAL').length === this.names.length
       );
     });
-    await this.#pair.state.prepare?.(this);
-    this.earlier = this.now;
-    await scheduler.sleep(10);
-    await this.#commitToAll();
     this.startClients();
+  }
+
+  /** Each pair starts from the same roles and temperatures. */
+  async #prepare(): Promise<void> {
+    const { a, b } = this;
+    this.primary = a;
+    if ((await this.list(a)).some(({ role }) => role !== 'PRIMARY')) {
+      const { exitCode, output } = await this.type(a, 'switchover --all');
+      if (exitCode !== 0) throw new Violation(`no way forward: the roles cannot be changed back: ${output}`);
+    }
+    await this.#series.state.prepare?.(this);
+    this.earlier = this.now;
+    await this.scheduler.sleep(10);
+    await this.#commitToAll();
+    this.hasClients = true;
     await this.#until('one tenant is cold, and log of another is held back', async () => {
-      const infos = [...(await this.list(a)), ...(await this.list(this.b))];
+      const infos = [...(await this.list(a)), ...(await this.list(b))];
       return (
-        infos.every(({ name, cold }) => (name === 'cold') === (cold === true)) &&
+        infos.every(({ name, cold }) => ['busy', 'idle'].includes(name) !== (cold === true)) &&
         infos.some(info => info.archive?.holdsLogBack && info.archive.archivedLsn !== info.log.endLsn)
       );
     });

@@ -2,7 +2,7 @@
 import { afterAll, expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
 import { shareWorkers } from '../clusters/sites.ts';
-import { expectedFailures, nameOf, selectPairs } from '../half-failures/pairs.ts';
+import { expectedFailures, nameOf, selectSeries } from '../half-failures/pairs.ts';
 import { HalfWorld } from '../half-failures/world.ts';
 
 /** A running command holds the console. */
@@ -11,11 +11,11 @@ const trace = process.env['OBS_HALF_TRACE'] === '1' ? print : undefined;
 
 afterAll(shareWorkers());
 
-for (const pair of inShards('half-failures', selectPairs(process.env['OBS_HALF_PAIRS']))) {
-  const name = nameOf(pair);
+for (const series of inShards('half-failures', selectSeries(process.env['OBS_HALF_PAIRS']))) {
+  const name = nameOf(series);
   const expected = expectedFailures[name];
   test(expected === undefined ? name : `${name} (an expected failure)`, { tags: 'sharded' }, async () => {
-    const run = new HalfWorld(pair, trace).run();
+    const run = new HalfWorld(series, trace).run();
     if (expected !== undefined) return expect(run).rejects.toThrow(expected);
     await run.catch((error: Error & { story: string }) => {
       print(error.story);
