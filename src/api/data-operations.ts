@@ -58,6 +58,8 @@ export interface SqlOperations {
   runScriptWithOptions(name: string, request: ScriptRequest): Promise<ScriptOutcome>;
   migrations(name: string): Promise<AppliedMigrations>;
   amendMigration(name: string, change: RecordChange): Promise<{ readonly wasRecorded: boolean }>;
+  /** The secret is root's password for one login at the tenant's leader, within a minute. */
+  operatorLogin(name: string): Promise<{ readonly secret: string }>;
   /** 0 bytes stand for no limit. */
   sizeLimit(name: string): Promise<{ readonly bytes: number; readonly isDefault: boolean }>;
   /** Null returns to the server's limit. */
@@ -65,6 +67,7 @@ export interface SqlOperations {
 }
 
 export interface DataOperations extends SqlOperations {
+  setSysPassword(request: { readonly password: string }): Promise<void>;
   rewindTenant(name: string, request: RewindRequest): Promise<RewindOutcome>;
 }
 
@@ -125,6 +128,23 @@ export const dataOperations = {
     method: 'amendMigration',
     parameters: ({ name, ...change }) => [name, change],
     route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+  }),
+  'tenant-login': operation({
+    summary:
+      "Get a secret that serves as root's password for one login at a tenant's leader, within a minute.",
+    input: z.strictObject({ name }),
+    changes: true,
+    method: 'operatorLogin',
+    parameters: input => [input.name],
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: false },
+  }),
+  'sys-password-set': operation({
+    summary: "Set the password of root@sys. Only a server's own http.token may do this.",
+    input: z.strictObject({ password: z.string().min(1).max(256) }),
+    changes: true,
+    method: 'setSysPassword',
+    parameters: input => [input],
+    route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
   'tenant-limit': operation({
     summary: 'Show the size limit of a tenant.',

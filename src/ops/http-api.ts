@@ -92,6 +92,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   OBS_API_SCOPE: 403,
   OBS_SIGN_UP_SCOPE: 403,
   OBS_API_TOKEN_RESTRICTED: 403,
+  OBS_API_OWN_TOKEN: 403,
   OBS_SERVER_NO_SUCH_TENANT: 404,
   OBS_API_TOO_MANY_STREAMS: 429,
 };
@@ -226,6 +227,8 @@ export class HttpApi {
       const isSignUp = verb === 'tenant-sign-up';
       const scope = changes ? 'operate' : 'read';
       const { kind, token } = this.#access.check(request, needs, isSignUp ? 'sign-up' : scope);
+      if (verb === 'sys-password-set' && token.name !== ownTokenName)
+        throw new ObError('OBS_API_OWN_TOKEN', { name: token.name });
       const isRestricted = this.#options.restrictTokens === true && token.name !== ownTokenName;
       if (isRestricted && changes && !recoverableChanges.has(verb))
         throw new ObError('OBS_API_TOKEN_RESTRICTED', { name: token.name, verb });

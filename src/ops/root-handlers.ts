@@ -51,6 +51,7 @@ export interface RootHandlersOptions {
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
   readonly stageTemplate: SignUpCalls['stageTemplate'];
+  readonly setSysPassword: (password: string) => Promise<void>;
 }
 
 const placeOf = ({ locality, primaryZone, arbitration }: TenantPlacement): TenantPlace => ({
@@ -69,6 +70,9 @@ export class RootHandlers
     this.#root = root;
     this.#options = options;
   }
+
+  readonly setSysPassword: RootOperations['setSysPassword'] = ({ password }) =>
+    this.#options.setSysPassword(password);
 
   async createTenant(options: Parameters<RootOperations['createTenant']>[0]): Promise<void> {
     const { name, ifNotExists, rootPassword = '', pageBytes = this.#options.pageBytes } = options;

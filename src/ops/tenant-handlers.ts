@@ -33,7 +33,6 @@ import type { ArchiveAudit } from '../archive/verify.ts';
 import { ObError } from '../base/errors.ts';
 import { storePreflightMs, storePreflightRequestMs } from '../base/limits.ts';
 import { type Lsn, type Scn, scnUnlimited, type TenantId } from '../base/scalars.ts';
-import type { Random } from '../platform/random.ts';
 import type { TenantHost } from '../replica/host.ts';
 import { withHostStore } from '../replica/sites/host-store.ts';
 import { mustKeepConfirming, mustNotBeAwaited } from '../replica/leader/awaited-standby.ts';
@@ -72,7 +71,12 @@ type TokenTenant = Pick<UserTenant, 'engine'> & { readonly name: string };
 /** Tokens are rows of a tenant's user table, which belongs to the `sql` layer. */
 interface TenantTokenStore {
   list(tenant: TokenTenant): Promise<readonly TenantTokenInfo[]>;
-  store(tenant: TokenTenant, token: TenantTokenInfo, secret: string, random: Random): Promise<void>;
+  store(
+    tenant: TokenTenant,
+    token: TenantTokenInfo,
+    secret: string,
+    host: Pick<TenantHost, 'random' | 'clock'>,
+  ): Promise<void>;
   revoke(tenant: TokenTenant, name: string): Promise<void>;
 }
 
@@ -154,6 +158,7 @@ export class TenantHandlers implements LocalOperations {
     this.#sql().runScriptWithOptions(...all);
   readonly migrations: SqlOperations['migrations'] = name => this.#sql().migrations(name);
   readonly amendMigration: SqlOperations['amendMigration'] = (...all) => this.#sql().amendMigration(...all);
+  readonly operatorLogin: SqlOperations['operatorLogin'] = name => this.#sql().operatorLogin(name);
   readonly sizeLimit: SqlOperations['sizeLimit'] = name => this.#sql().sizeLimit(name);
   readonly setSizeLimit: SqlOperations['setSizeLimit'] = (...all) => this.#sql().setSizeLimit(...all);
 
@@ -169,7 +174,7 @@ export class TenantHandlers implements LocalOperations {
   }
 
   storeTenantToken(name: string, token: TenantTokenInfo, secret: string): Promise<void> {
-    return this.#withTokens(name, (tokens, tenant) => tokens.store(tenant, token, secret, this.#host.random));
+    return this.#withTokens(name, (tokens, tenant) => tokens.store(tenant, token, secret, this.#host));
   }
 
   revokeTenantToken(name: string, token: string): Promise<void> {

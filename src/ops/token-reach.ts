@@ -16,6 +16,7 @@ export const recoverableChanges: ReadonlySet<OperationName> = new Set<OperationN
   'tenant-checkpoint',
   'expire-cells',
   // Credentials that open nothing in the API, and revocations.
+  'tenant-login',
   'tenant-token-create',
   'tenant-token-revoke',
   'tenant-token-revoke-copies',

@@ -3,6 +3,7 @@ import type { SqlOperations } from '../api/data-operations.ts';
 import { ObError } from '../base/errors.ts';
 import type { TenantAccess, TenantDirectory } from '../sql/directory.ts';
 import { readTenantDialect } from '../sql/native/tenant-dialect.ts';
+import { issueOperatorLogin } from '../sql/operator-logins.ts';
 import { amendMigration, readMigrations } from '../sql/scripts/migration-record.ts';
 import { runScript } from '../sql/scripts/run-script.ts';
 import type { SessionHost } from '../sql/session-host.ts';
@@ -36,6 +37,9 @@ export function sqlOperations(
     },
     amendMigration: async (name, change) => ({
       wasRecorded: await amendMigration((await admitted(name)).engine, change),
+    }),
+    operatorLogin: async name => ({
+      secret: issueOperatorLogin((await admitted(name)).engine, host.random, host.clock),
     }),
     async sizeLimit(name) {
       const own = await readSizeLimit((await admitted(name)).engine);

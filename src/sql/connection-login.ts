@@ -15,10 +15,12 @@ import {
   isEmptyScramble,
   type LoginAttempt,
 } from '../mysql/server-handshake.ts';
+import type { Clock } from '../platform/clock.ts';
 import type { SocketEnds } from '../platform/socket-owner.ts';
 import type { TenantAccess, TenantDirectory, WakingTenant } from './directory.ts';
 import { earlyStatus } from './early-login.ts';
 import { loginAllowed, type LoginProof } from './login-core.ts';
+import { redeemOperatorLogin } from './operator-logins.ts';
 import type { PrivilegeSet } from './privileges.ts';
 import { proxiedAccess } from './proxy-connection.ts';
 import { readUser, rootUser, type StoredUser } from './users.ts';
@@ -35,6 +37,7 @@ export interface LoginOptions extends HandshakeOptions {
   /** Identifies who may log in as root@sys while it has no password. Null allows no one. */
   readonly owner: DirectoryOwner | null;
   readonly directory: TenantDirectory;
+  readonly clock: Clock;
   /** When set, a login naming another cluster is refused. */
   readonly clusterName: string | null;
 }
@@ -59,10 +62,14 @@ export async function authenticate(
   const user = await lookUp(options, tenant, name.user);
   const host = channel.remoteAddress;
   const loopback = isLoopback(host);
+  const proof = { ...attempt, loopback };
   const allowed =
     isOpenSys(tenant, user) && loopback
       ? await isOwner(options, channel, attempt)
-      : loginAllowed(user, { ...attempt, loopback });
+      : loginAllowed(user, proof) ||
+        (tenant !== undefined &&
+          name.user === rootUser &&
+          redeemOperatorLogin(tenant.engine, proof, options.clock));
   if (!allowed || tenant === undefined || user === undefined) throw accessDenied(attempt, host);
   return { tenant, user: user.name, host, privileges: user.privileges, passwordHash: user.sha2Hash };
 }

@@ -109,6 +109,7 @@ export class MysqlFrontEnd implements ConnectionHost {
       directory: options.directory,
       owner: options.owner ?? null,
       random: options.random,
+      clock: options.clock,
       serverVersion: `${serverVersion}-${options.version}`,
       plugin: options.defaultPlugin ?? 'mysql_native_password',
       secureContext: secureContext(),

@@ -103,3 +103,7 @@ export const scriptResultBytesMax = 1_048_576;
 export const scriptPartLength = 65_536;
 /** The foreign keys, or the triggers, of a tenant whose migration is checked. */
 export const auditedObjectsMax = 100_000;
+
+/** How long a secret of `operator-logins.ts` waits for its login, and how many may wait for one tenant. */
+export const operatorLoginMs = 60_000;
+export const operatorLoginsMax = 64;

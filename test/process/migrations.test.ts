@@ -1,11 +1,11 @@
 /** The commands for migrations, on tenants of both dialects, a restored copy and a standby. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { adopt, exportTenant } from '../../src/cli/transfer.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import { obstandby } from '../support/command.ts';
+import { obstandby, runProgram } from '../support/command.ts';
 import { endAll, password, startSite, temporaryDirectory } from '../support/lone-site.ts';
 
 const directory = temporaryDirectory();
@@ -82,6 +82,25 @@ describe('a created tenant, its restored copy and an uploaded file', { tags: 'sh
       { tenant: 'uploaded', dialect: 'sqlite', migrations: ['by-hand', 'countries'] },
     ];
     expect((await obstandby(site, 'tenant', 'migrations', '--all')).body).toMatchObject({ tenants: listed });
+  });
+
+  test('an operator needs no password for a customer, and can replace that of root@sys', async () => {
+    const withPassword = async (given: string, name: string) =>
+      runProgram(['sql', name, '-e', 'SELECT 4711', '--config', site.configFile], {
+        ...process.env,
+        OBSTANDBY_PASSWORD: given,
+      });
+    await site.api.call('tenant-sign-up', { name: 'acme', template: 'uploaded', secret: 'x'.repeat(22) });
+    expect(await withPassword('', 'acme')).toEqual({ code: 0, output: expect.stringContaining('4711') });
+    expect(await withPassword('wrong', 'acme')).toMatchObject({ code: 1 });
+
+    const file = join(directory, 'new.password');
+    writeFileSync(file, "it's new\n");
+    expect(await obstandby(site, 'cluster', 'reset-password', '--password-file', file)).toMatchObject({
+      exitCode: 0,
+    });
+    expect(await withPassword('', 'sys')).toMatchObject({ code: 1 });
+    expect(await withPassword("it's new", 'sys')).toMatchObject({ code: 0 });
   });
 
   test('a standby has applied what its primary has, and nothing else', async () => {

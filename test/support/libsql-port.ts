@@ -41,6 +41,9 @@ export async function startLibsql(
 /** Creates a token of the tenant `acme`. */
 export async function createToken({ site }: WholeFrontEnd, name: string, readOnly = false): Promise<string> {
   const secret = Buffer.from(nodeRandom.bytes(32)).toString('base64url');
-  await tenantTokens.store({ name: 'acme', engine: site.engine }, { name, readOnly }, secret, nodeRandom);
+  await tenantTokens.store({ name: 'acme', engine: site.engine }, { name, readOnly }, secret, {
+    random: nodeRandom,
+    clock: nodeClock,
+  });
   return tenantTokenText({ tenant: 'acme', name, secret });
 }

@@ -172,6 +172,10 @@ export const serverErrors = {
     message: "token '{name}' may not run {verb}, because this server sets http.restrictTokens",
     hint: "Run the command on the server's machine with --config, which uses its http.token. Nothing was changed.",
   },
+  OBS_API_OWN_TOKEN: {
+    message: "token '{name}' may not set the password of root@sys",
+    hint: "Run the command on the server's machine with --config or --data, which uses its http.token. Nothing was changed.",
+  },
   OBS_API_SCOPE: {
     message: "token '{name}' can only read",
     hint: 'Use a token with the scope operate: obstandby token create NAME --scope operate. Nothing was changed.',

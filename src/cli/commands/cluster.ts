@@ -13,6 +13,7 @@ import { durationMs } from '../options/times.ts';
 import { addArbiterOf } from './cluster-arbiter.ts';
 import { addBalance } from './cluster-balance.ts';
 import { addRaiseDefaults } from './cluster-defaults.ts';
+import { addResetPassword } from './cluster-password.ts';
 import { addRecover } from './cluster-recover.ts';
 import { addReplicate } from './cluster-replicate.ts';
 
@@ -86,6 +87,7 @@ export function addCluster(program: CliCommand): void {
 
   addArbiterOf(cluster);
   addRecover(cluster);
+  addResetPassword(cluster);
   addSet(cluster);
   addReplicate(cluster);
   addBalance(cluster);

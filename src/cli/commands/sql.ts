@@ -1,6 +1,8 @@
 /** `obstandby sql`: a small SQL shell, so that the first steps need no MySQL client. */
 import { Option } from 'commander';
+import type { Connection } from 'mysql2/promise';
 import { isWildcardHost, type NetAddress, netAddress, parseAddress } from '../../base/address.ts';
+import { messageOf, ObError } from '../../base/errors.ts';
 import { openMysqlSocket } from '../../client/mysql-socket.ts';
 import { awakeTenant } from '../awake-tenant.ts';
 import { type SelectionOptions, selectionOf, withSelection } from '../batch/batch.ts';
@@ -42,6 +44,44 @@ async function endpointOf(
   };
 }
 
+const accessDenied = 1045;
+
+/** Without a password, root logs in by the API token. A wrong password stays an error. */
+async function connect(name: string, options: SqlOptions): Promise<Connection> {
+  const { createConnection } = await import('mysql2/promise');
+  const { tls, ...address } = await endpointOf(name, options);
+  const logIn = (password: string): Promise<Connection> =>
+    createConnection({
+      ...openMysqlSocket(address, tls ? {} : undefined),
+      user: `${options.user}@${name}`,
+      password,
+      // Tells the server that no driver has escaped anything in the text.
+      connectAttributes: { _client_name: 'obstandby' },
+      dateStrings: true,
+      jsonStrings: true,
+      supportBigNumbers: true,
+    });
+  const password = passwordFrom(options) ?? '';
+  try {
+    return await logIn(password);
+  } catch (error) {
+    const { errno, message } = error as { errno?: number; message: string };
+    if (errno !== accessDenied || options.user !== 'root' || options.address !== undefined)
+      throwSqlError(error);
+    const denied = (advice: string): ObError =>
+      new ObError('OBS_CLI_SQL', { number: errno, why: `${message}. ${advice}` }, error);
+    if (name === 'sys') throw denied('To replace a forgotten password, run obstandby cluster reset-password');
+    if (password !== '')
+      throw denied('To log in by the API token, give neither OBSTANDBY_PASSWORD nor --password-file');
+    const { secret } = await connectTarget(options, options.tls === true)
+      .call('tenant-login', { name })
+      .catch((refusal: unknown) => {
+        throw denied(`The API token did not open the tenant either: ${messageOf(refusal)}`);
+      });
+    return logIn(secret).catch(throwSqlError);
+  }
+}
+
 export function addSql(program: CliCommand): void {
   withSelection(withTarget(program.command('sql')))
     .option('-e, --execute <sql>', 'run these statements instead of reading standard input')
@@ -66,7 +106,10 @@ export function addSql(program: CliCommand): void {
     .option('--tls', 'use TLS (default: if the API does)')
     .option('--no-tls', 'do not use TLS')
     .option('--user <name>', 'user of the tenant', 'root')
-    .option('--password-file <file>', "file containing the user's password (default: $OBSTANDBY_PASSWORD)")
+    .option(
+      '--password-file <file>',
+      "file containing the user's password (default: $OBSTANDBY_PASSWORD; root needs none with an operate token)",
+    )
     .description('Run SQL statements on one tenant or on many')
     .examples(
       "sql orders -e 'SELECT 1' --config site-a.yaml",
@@ -91,19 +134,7 @@ export function addSql(program: CliCommand): void {
           : runOnTenants(context, selection, options);
       }
       const { name } = selection;
-      const { createConnection } = await import('mysql2/promise');
-      const { tls, ...address } = await endpointOf(name, options);
-      const password = passwordFrom(options) ?? '';
-      const connection = await createConnection({
-        ...openMysqlSocket(address, tls ? {} : undefined),
-        user: `${options.user}@${name}`,
-        password,
-        // Tells the server that no driver has escaped anything in the text.
-        connectAttributes: { _client_name: 'obstandby' },
-        dateStrings: true,
-        jsonStrings: true,
-        supportBigNumbers: true,
-      }).catch(throwSqlError);
+      const connection = await connect(name, options);
       // The next statement reports a lost connection.
       connection.on('error', () => {});
       try {

@@ -1,12 +1,16 @@
-/** Who may be root@sys while it has no password, and the warning that it has none. */
+/** Who may be root@sys while it has no password, the warning that it has none, and a password's reset. */
 import { stat } from 'node:fs/promises';
+import { must } from '../../base/assert.ts';
 import { isFatal } from '../../base/errors.ts';
 import { type Clock, sleep, within } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
+import type { Random } from '../../platform/random.ts';
 import { peerUid } from '../../platform/socket-owner.ts';
+import type { SysTenant } from '../../replica/sys-tenant.ts';
 import type { DirectoryOwner } from '../../sql/connection-login.ts';
 import type { TenantDirectory } from '../../sql/directory.ts';
-import { readUser, rootUser } from '../../sql/users.ts';
+import { writeInternally } from '../../sql/internal-session.ts';
+import { credentialsOf, readUser, rootUser, rootWith, storeUser } from '../../sql/users.ts';
 
 /** The sys tenant may be on an unreachable server, and role commands must not wait for it. */
 const readWaitMs = 250;
@@ -15,6 +19,17 @@ const retryMs = 1_000;
 export async function directoryOwner(path: string, token: string): Promise<DirectoryOwner> {
   const owners = [0, (await stat(path)).uid, process.getuid?.()];
   return { token, isPeer: async ends => owners.includes((await peerUid(ends)) ?? -1) };
+}
+
+/** Runs at the root service, whose server leads the sys tenant. */
+export async function setSysPassword(
+  { sys }: { readonly sys: SysTenant | null },
+  password: string,
+  random: Random,
+): Promise<void> {
+  const { replica } = must(sys, 'the sys tenant of the root service');
+  const root = rootWith(await credentialsOf(password, random));
+  await writeInternally(replica.engine, session => storeUser(session, root));
 }
 
 export class SysPasswordWatch {

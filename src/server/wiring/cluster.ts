@@ -55,6 +55,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly sysIncarnation: string;
+  readonly setSysPassword: (password: string) => Promise<void>;
   readonly budget?: ResourceBudget | undefined;
   readonly load?: LoadShedder | undefined;
   readonly random: Random;

@@ -83,6 +83,7 @@ import { ServerSettings } from '../config/shared-settings.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
 import { BindingRecorder } from '../inherited-binding.ts';
 import { watchForReplacement } from '../survivor/replacement-watch.ts';
+import { setSysPassword } from '../security/sys-password.ts';
 import { templateStager } from '../sqlite/template-copy.ts';
 
 export interface TenantComponentsOptions {
@@ -415,6 +416,7 @@ export class TenantComponents {
       clusterName: config.clusterName,
       calls,
       replicas: this.replicas,
+      setSysPassword: password => setSysPassword(this.replicas, password, nodeRandom),
       works: new LocalProvisioner({
         staging: this.transfers.staging,
         host: this.host,

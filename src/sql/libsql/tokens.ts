@@ -5,7 +5,8 @@
 import type { TenantTokenInfo } from '../../api/cluster/token-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { tokenUserPrefix } from '../../base/tenant-token.ts';
-import { expiryOf, withoutExpiry } from '../../base/token-expiry.ts';
+import { expiryOf, hasExpired, withoutExpiry } from '../../base/token-expiry.ts';
+import type { Clock } from '../../platform/clock.ts';
 import type { Random } from '../../platform/random.ts';
 import type { EngineSession, TenantEngine } from '../../tenant/engine.ts';
 import { withInternalSession, writeInternally } from '../internal-session.ts';
@@ -65,13 +66,20 @@ export const tenantTokens = {
     }));
   },
 
-  /** Throws OBS_LIBSQL_TOKEN_EXISTS. */
-  async store(tenant: Tenant, token: TenantTokenInfo, secret: string, random: Random): Promise<void> {
+  /** Takes the place of an expired token with the same name. Throws OBS_LIBSQL_TOKEN_EXISTS. */
+  async store(
+    tenant: Tenant,
+    token: TenantTokenInfo,
+    secret: string,
+    { random, clock }: { readonly random: Random; readonly clock: Clock },
+  ): Promise<void> {
     const { name } = token;
     const user = await tokenUser(token, secret, random);
     await writeInternally(tenant.engine, async session => {
-      if ((await findToken(session, name)) !== undefined)
+      const taken = await findToken(session, name);
+      if (taken !== undefined && !hasExpired(taken, clock.wall()))
         throw new ObError('OBS_LIBSQL_TOKEN_EXISTS', { tenant: tenant.name, name: withoutExpiry(name) });
+      if (taken !== undefined) await removeUser(session, taken);
       await storeUser(session, user);
     });
   },

@@ -451,6 +451,17 @@ test('an expired token loses its transaction, and gets in neither with an edited
   });
 });
 
+test('a token takes the place of an expired one with its name, and of no other', async () => {
+  await createToken(server, 'old~1');
+  token = await createToken(server, 'old');
+  expect(await rowsOf('SELECT v FROM t')).toEqual([]);
+  const listed = await tenantTokens.list({ engine: server.site.engine });
+  expect(listed.filter(({ name }) => name === 'old')).toEqual([{ name: 'old', readOnly: false }]);
+  await createToken(server, `valid~${2 ** 52}`);
+  for (const name of ['old', 'valid'])
+    await expect(createToken(server, name)).rejects.toMatchObject({ code: 'OBS_LIBSQL_TOKEN_EXISTS' });
+});
+
 test('an open stream notices that its user was dropped', async () => {
   let reply = await pipeline([execute('SELECT 1')]);
   const root = await asRoot();

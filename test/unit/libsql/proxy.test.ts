@@ -3,6 +3,7 @@ import { request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { createClient } from '@libsql/client';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { nodeClock } from '../../../src/platform/clock.ts';
 import { nodeRandom } from '../../../src/platform/random.ts';
 import { tenantTokens } from '../../../src/sql/libsql/tokens.ts';
 import { makeCertificate } from '../../support/certificate.ts';
@@ -18,7 +19,10 @@ beforeAll(async () => {
   [a, b] = await Promise.all([startServer('a'), startServer('b')]);
   authToken = await createToken(a, 'app');
   const acme = { name: 'acme', engine: b.site.engine };
-  await tenantTokens.store(acme, { name: 'app', readOnly: false }, authToken.slice(-43), nodeRandom);
+  await tenantTokens.store(acme, { name: 'app', readOnly: false }, authToken.slice(-43), {
+    random: nodeRandom,
+    clock: nodeClock,
+  });
 });
 afterAll(() => Promise.all([a.stop(), b.stop()]));
 

@@ -77,6 +77,11 @@ test('a read token is refused exactly the operations that change something', asy
   }
 });
 
+test("only the server's own token may set the password of root@sys", async () => {
+  const setting = token => outcome('/api/v1/sys-password-set', bearer(token), { password: 'new' });
+  expect([await setting('operator'), await setting('own')]).toEqual(['403 OBS_API_OWN_TOKEN', 'OK']);
+});
+
 test('an export needs a token that may operate, and names it for the audit record', async () => {
   const exporting = headers => outcome('/api/v1/files/export', headers, { name: 'shop' });
   expect(await exporting(bearer('reader'))).toBe('403 OBS_API_SCOPE');
