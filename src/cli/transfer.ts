@@ -14,7 +14,7 @@ import { ArchiveLocation } from '../server/archive-location.ts';
 import { copyForAdoption, finishExport, prepareCopy } from '../server/sqlite/sqlite-files.ts';
 
 type Adoption = Omit<OperationInput<'tenant-adopt'>, 'upload' | 'origin'> & {
-  readonly dialect: 'mysql' | 'sqlite';
+  readonly dialect?: 'mysql' | 'sqlite' | undefined;
 };
 
 /** On a terminal, it replaces the progress line. */
@@ -55,7 +55,7 @@ async function inTemporaryDirectory<Result>(
 }
 
 /** The path counts too, because the new databases of two customers may have the same content. */
-const originFrom = (digest: string, relative: string, { name, dialect }: Adoption): string =>
+const originFrom = (digest: string, relative: string, { name, dialect = 'sqlite' }: Adoption): string =>
   hash('sha256', JSON.stringify([digest, relative, name, dialect]));
 
 /** The origin with which `adopt` would mark the tenant now. Throws OBS_ADOPT_*. */

@@ -33,7 +33,9 @@ export async function assign(
     const dialect = parseDialect(assignment.value);
     await transaction.commitOpen();
     await tenant.admit();
-    return storeTenantDialect(tenant.engine, dialect);
+    await storeTenantDialect(tenant.engine, dialect);
+    state.tenantDialect = dialect;
+    return;
   }
   if (assignment.scope === 'global' && assignment.name === wholeDoublesVariable) {
     const rule = parseWholeDoubles(assignment.value);

@@ -13,6 +13,7 @@ import type { DoneResult, RowStream } from '../tenant/engine.ts';
 import { DatabaseNames, isSystemDatabase } from './database-names.ts';
 import type { TenantAccess } from './directory.ts';
 import { warningsMax } from './limits.ts';
+import { type DialectName, dialectVariable } from './native/tenant-dialect.ts';
 import { obeysLate } from './native/client-escapes.ts';
 import type { DialectContext, EnginePlan, IdSource, RowsAnswer, TableShape } from './plan.ts';
 import type { PrivilegeSet } from './privileges.ts';
@@ -81,6 +82,8 @@ export class SessionState implements DialectContext {
   #warnings: readonly Warning[] = [];
   /** As it was at login, or as this session has stored it since. */
   storedWholeDoubles: WholeDoubles | undefined;
+  /** Likewise. */
+  tenantDialect: DialectName = 'mysql';
 
   constructor(
     owner: SessionOwner,
@@ -183,6 +186,7 @@ export class SessionState implements DialectContext {
   variable(name: string): Cell | undefined {
     if (name === wholeDoublesVariable) return this.wholeDoubles;
     if (name === `global.${wholeDoublesVariable}`) return this.#tenantWholeDoubles;
+    if (name === `global.${dialectVariable}`) return this.tenantDialect;
     if (name === 'sqlite.total_changes') return this.totalChanges;
     if (name === 'pragma.busy_timeout') return this.settings.lockWaitMs ?? this.#limits.lockWaitMs;
     const msMax = this.#limits.statementMsMax;

@@ -11,7 +11,7 @@ import { readDatabaseInfo } from './database-statements.ts';
 import { isNestedTooDeeply } from './dialect/print/fragment.ts';
 import { largeTextMin, tableRequestsMax } from './limits.ts';
 import { NativeDialect } from './native/dialect.ts';
-import { type DialectName, dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
+import { dialectVariable, readTenantDialect } from './native/tenant-dialect.ts';
 import type { Dialect, Plan, SchemaQuery, StatementServices, TableShape } from './plan.ts';
 import type { SessionState } from './session-state.ts';
 import { type SchemaView, tableKey } from './table-shapes.ts';
@@ -35,10 +35,7 @@ export class StatementTranslator {
   readonly #state: SessionState;
   readonly #query: SchemaQuery;
   readonly #schemaView: () => SchemaView;
-  #tenant: { readonly dialect: DialectName; readonly isUtf16: boolean } = {
-    dialect: 'mysql',
-    isUtf16: false,
-  };
+  #isUtf16 = false;
 
   constructor(
     services: StatementServices,
@@ -95,7 +92,7 @@ export class StatementTranslator {
     this.#state.parameterKinds = kindsOf(parameters ?? []);
     const mayGuess = parameters !== undefined && this.#state.plannedFor === undefined;
     const plans = (mayGuess ? this.#queryForLastSchema(source) : undefined) ?? this.#translateOnce(source);
-    if (this.#tenant.isUtf16 && this.#state.settings.dialect === 'mysql')
+    if (this.#isUtf16 && this.#state.settings.dialect === 'mysql')
       return this.#withTables(source, plans, reads).then(all => all.map(withUtf8Bytes));
     return plans instanceof Promise || plans[0]?.kind === 'tables'
       ? this.#withTables(source, plans, reads)
@@ -192,14 +189,15 @@ export class StatementTranslator {
       const { engine } = this.#state.owner.tenant;
       const [tenant, wholeDoubles] = await Promise.all([readTenantDialect(engine), readWholeDoubles(engine)]);
       this.#state.storedWholeDoubles = wholeDoubles;
-      this.#tenant = tenant;
+      this.#isUtf16 = tenant.isUtf16;
+      this.#state.tenantDialect = tenant.dialect;
       this.#state.tenantCollation = tenant.collation;
     }
     this.resetDialect();
   }
 
   resetDialect(): void {
-    if (this.#tenant.dialect === 'sqlite')
+    if (this.#state.tenantDialect === 'sqlite')
       this.#state.settings.assign({ scope: 'session', name: dialectVariable, value: 'sqlite' });
   }
 

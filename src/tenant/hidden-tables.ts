@@ -24,29 +24,31 @@ const credentials: HiddenTable = {
   template: 'removed',
   copy: 'renewed',
 };
-/** A setting of the tenant, or a record of something that a client or an operator has been told. */
-const ofTheTenant: HiddenTable = { rewind: 'present', export: 'removed', template: 'kept', copy: 'kept' };
+/** A record of something that a client or an operator has been told. */
+const told: HiddenTable = { rewind: 'present', export: 'removed', template: 'removed', copy: 'kept' };
+/** A setting of the tenant. `server/sqlite/carried-settings.ts` checks those of an adopted file. */
+const ofTheTenant: HiddenTable = { rewind: 'present', export: 'kept', template: 'kept', copy: 'kept' };
 /** It describes the schema or the rows, so it goes back with them. */
-const ofTheData: HiddenTable = { rewind: 'past', export: 'removed', template: 'kept', copy: 'kept' };
+const ofTheData: HiddenTable = { rewind: 'past', export: 'kept', template: 'kept', copy: 'kept' };
+const ofTheHistory: HiddenTable = { ...ofTheData, export: 'removed', template: 'removed' };
 
 export const hiddenTables: Readonly<Record<string, HiddenTable>> = {
   __obs_user: credentials,
   __obs_user_origin: credentials,
-  __obs_request: { ...ofTheTenant, template: 'removed' },
-  // Only a rewind reads it, and it names tables that were dropped.
-  __obs_counter: { ...ofTheTenant, template: 'removed' },
+  __obs_request: told,
+  __obs_counter: told,
   __obs_size_limit: ofTheTenant,
   __obs_dialect: ofTheTenant,
   __obs_isolation: ofTheTenant,
   __obs_optimistic: ofTheTenant,
   __obs_refuse_differences: ofTheTenant,
   // A tenant that is made from an export must not apply its migrations again.
-  __obs_migration: { ...ofTheData, export: 'kept' },
-  __obs_rewind: { ...ofTheData, template: 'removed' },
+  __obs_migration: ofTheData,
+  __obs_rewind: ofTheHistory,
   __obs_database: ofTheData,
   __obs_collation: ofTheData,
   __obs_whole_doubles: ofTheData,
   __obs_family: ofTheData,
   // Only the temporary copy of a drill has it.
-  __obs_drill: { ...ofTheData, template: 'removed' },
+  __obs_drill: ofTheHistory,
 };

@@ -33,7 +33,7 @@ export function tenantSettings(
     output.note(
       "root gets no password, so anyone on the server's machine can log in, and nobody elsewhere. To give it one, set OBSTANDBY_PASSWORD.",
     );
-  return { rootPassword, dialect: options.dialect ?? 'sqlite', ...placementOf(options) };
+  return { rootPassword, dialect: options.dialect, ...placementOf(options) };
 }
 
 /** Returns the incarnation of each tenant, by name. */

@@ -32,10 +32,10 @@ export function addAdopt(program: CliCommand): void {
       addPattern,
     )
     .addOption(
-      new Option('--dialect <name>', 'SQL dialect of the tenants (default: sqlite)').choices([
-        'sqlite',
-        'mysql',
-      ]),
+      new Option(
+        '--dialect <name>',
+        "SQL dialect of the tenants (default: an exported tenant's own, or sqlite)",
+      ).choices(['sqlite', 'mysql']),
     )
     .option(
       '--password-file <file>',

@@ -81,10 +81,10 @@ export function addTenant(program: CliCommand): void {
       ).conflicts(['pageBytes', 'autoVacuum', 'collation']),
     )
     .addOption(
-      new Option('--dialect <name>', 'SQL dialect of an adopted tenant (default: sqlite)').choices([
-        'sqlite',
-        'mysql',
-      ]),
+      new Option(
+        '--dialect <name>',
+        "SQL dialect of an adopted tenant (default: an exported tenant's own, or sqlite)",
+      ).choices(['sqlite', 'mysql']),
     )
     .addOption(
       new Option(

@@ -11,9 +11,10 @@ import { withCollated, withoutCollated } from '../../base/collations.ts';
 import { isObError, messageOf, ObError } from '../../base/errors.ts';
 import { doubleQuoted } from '../../base/sqlite-script.ts';
 import { registerFunctions } from '../../builtins/functions/registry.ts';
-import { type DialectName, storeDialectSql } from '../../sql/native/tenant-dialect.ts';
+import type { DialectName } from '../../sql/native/tenant-dialect.ts';
 import { createUserTable, upsertUser } from '../../sql/users.ts';
 import { hiddenTables } from '../../tenant/hidden-tables.ts';
+import { settleForAdoption, settleForExport } from './carried-settings.ts';
 import { editSchema, schemaOf, withDatabase } from './closed-database.ts';
 import { dropUnusedSpace, forgetDeletedRows } from './living-rows.ts';
 import { loadDump, requoteStrings } from './sqlite-dump.ts';
@@ -67,18 +68,21 @@ async function digestOf(path: string, start: number, prefix: string): Promise<st
   }
 }
 
-/** Checks the copy of `source` at `path` and prepares it for upload. Returns warnings. Throws OBS_ADOPT_*. */
-export function prepareCopy(source: string, path: string, dialect: DialectName): string[] {
+/**
+ * Checks the copy of `source` at `path` and prepares it for upload. Without `dialect`, an exported tenant
+ * keeps its own. Returns warnings. Throws OBS_ADOPT_*.
+ */
+export function prepareCopy(source: string, path: string, dialect?: DialectName): string[] {
   try {
     requoteStrings(path);
     const warnings = withDatabase(path, database => {
+      const ofSettings = settleForAdoption(database, dialect);
       // A tenant's own file brings its users with it; the new tenant gets its own.
       dropServerTables(database, 'export');
       rewriteSchema(database, withCollated);
       const found = checkSchema(database, source);
       mustBeIntact(database);
-      for (const sql of storeDialectSql(dialect)) database.exec(sql);
-      return found;
+      return [...ofSettings, ...found];
     });
     // The file may be the template of many customers.
     dropUnusedSpace(path);
@@ -93,8 +97,9 @@ export function prepareCopy(source: string, path: string, dialect: DialectName):
 export function finishExport(path: string): string[] {
   withDatabase(path, database => {
     database.pragma('journal_mode = DELETE');
-    if (dropServerTables(database, 'export') === 0)
-      throw new Error('the tenant did not exist yet at that time');
+    if (serverTablesOf(database).length === 0) throw new Error('the tenant did not exist yet at that time');
+    settleForExport(database);
+    dropServerTables(database, 'export');
     rewriteSchema(database, withoutCollated);
   });
   try {
@@ -142,14 +147,15 @@ function mustBeIntact(database: Database.Database): void {
   if (verdict !== 'ok') throw new Error(`integrity_check: ${verdict.replaceAll('\n', ' ')}`);
 }
 
-/** Returns how many it dropped. Their pages are overwritten, because they hold password verifiers. */
-function dropServerTables(database: Database.Database, use: 'export' | 'template'): number {
-  database.pragma('secure_delete = ON');
-  const names = database
+const serverTablesOf = (database: Database.Database): string[] =>
+  database
     .prepare<[], string>("SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '__obs_*'")
     .pluck()
-    .all()
-    .filter(name => hiddenTables[name]?.[use] !== 'kept');
-  for (const name of names) database.exec(`DROP TABLE ${doubleQuoted(name)}`);
-  return names.length;
+    .all();
+
+/** Their pages are overwritten, because they hold password verifiers. */
+function dropServerTables(database: Database.Database, use: 'export' | 'template'): void {
+  database.pragma('secure_delete = ON');
+  for (const name of serverTablesOf(database))
+    if (hiddenTables[name]?.[use] !== 'kept') database.exec(`DROP TABLE ${doubleQuoted(name)}`);
 }
