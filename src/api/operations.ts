@@ -656,6 +656,13 @@ export const operations = {
     method: 'unpair',
     route: { runsAt: 'root', arity: 1, repeatable: false },
   }),
+  'archive-accept': operation({
+    summary: 'Use a location as it is now, in place of the archive that this site knew there.',
+    ...wholeBody(siteInputs.acceptedArchive),
+    changes: true,
+    method: 'acceptArchive',
+    route: { runsAt: 'root', arity: 1, repeatable: true },
+  }),
   'archive-default': operation({
     summary: 'Set or clear the archive of every primary that has none.',
     ...wholeBody(siteInputs.defaultArchive),

@@ -8,6 +8,7 @@
 import { ObError } from '../base/errors.ts';
 import type { ObjectStore } from '../platform/object-store.ts';
 import { archiveIdKey } from './identity/id-object.ts';
+import { createArchiveId, readableId } from './identity/set-up.ts';
 import { copiedObjectsAtOnce } from './limits.ts';
 import { listPages } from './store/listing.ts';
 import { archivePlace } from './store/location.ts';
@@ -57,13 +58,13 @@ export async function copyObjects(
     throw new ObError('OBS_ARCHIVE_NO_TENANT', { dest: from.name, wanted: 'any tenant' });
   // The id comes last, so that no site takes a partial copy for its archive. A location that a site has set
   // up keeps the id which that site knows.
-  const id = await from.get(archiveIdKey);
-  if (id === undefined || (await to.putIfAbsent(archiveIdKey, id)) === 'exists') return copied;
-  return { objects: copied.objects + 1, bytes: copied.bytes + id.length };
+  const id = await readableId(from);
+  if (id !== undefined) await createArchiveId(to, id);
+  return copied;
 }
 
 /** Leaves out the id, test writes, and keys that no archive has, such as the placeholders of folders. */
 async function* keysOf(store: ObjectStore): AsyncGenerator<string> {
   for await (const page of listPages(store, ''))
-    yield* page.filter(key => isKey(key) && key !== archiveIdKey && !key.startsWith('probe/'));
+    yield* page.filter(key => isKey(key) && !key.startsWith(archiveIdKey) && !key.startsWith('probe/'));
 }

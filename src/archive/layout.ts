@@ -2,7 +2,7 @@
  * The key layout of an archive. A tenant's directory is named after its incarnation, which never changes and
  * is the same on every site, so sites that use different tenant names share one chain.
  *
- *     archive-id                                       see `identity/id-object.ts`
+ *     archive-id, archive-id.<id>                      see `identity/id-object.ts`
  *     inline-log, prune-manifests                      see `conversions.ts`
  *     tenants/<name>/<incarnation>                     pointer for lookup by name
  *     tenant-<incarnation>/format                      tenant identity and format version

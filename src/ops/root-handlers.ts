@@ -367,6 +367,8 @@ export class RootHandlers
     this.#options.site().setProtectionPolicy(...all);
   readonly setDefaultArchive: SiteOperations['setDefaultArchive'] = (...all) =>
     this.#options.site().setDefaultArchive(...all);
+  readonly acceptArchive: SiteOperations['acceptArchive'] = (...all) =>
+    this.#options.site().acceptArchive(...all);
   readonly invite: SiteOperations['invite'] = request => this.#options.site().invite(request);
   readonly rotateKey: SiteOperations['rotateKey'] = () => this.#options.site().rotateKey();
   readonly invitations: SiteOperations['invitations'] = () => this.#options.site().invitations();

@@ -66,7 +66,6 @@ export class ArchiveIdTable {
     return this.#rows.get(place) ?? null;
   }
 
-  /** What a paired site is told: the rows of these places first, and then the oldest. */
   shared(first: readonly string[]): StoredArchiveId[] {
     const oldest = [...this.#rows.keys()].slice(0, sharedArchiveIdsMax);
     const places = [...new Set([...first, ...oldest])];

@@ -61,6 +61,7 @@ const calls = {
   setSourceEnd: repeatable((store, ...of: Of<'setSourceEnd'>) => store.setSourceEnd(...of)),
   setArchiveDest: repeatable((store, ...of: Of<'setArchiveDest'>) => store.setArchiveDest(...of)),
   archiveId: repeatable((store, ...of: Of<'archiveId'>) => store.archiveId(...of)),
+  archiveIds: repeatable((store, ...of: Of<'archiveIds'>) => store.archiveIds(...of)),
   offerArchiveId: repeatable((store, ...of: Of<'offerArchiveId'>) => store.offerArchiveId(...of)),
   archiveUsers: repeatable((store, ...of: Of<'archiveUsers'>) => store.archiveUsers(...of)),
   followers: repeatable((store, ...of: Of<'followers'>) => store.followers(...of)),

@@ -127,8 +127,10 @@ export interface SysStore {
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void>;
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;
   setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void>;
-  /** `place` is the `placeOf` a location. A leader before 0.6.0 throws OBS_NODE_BAD_REQUEST for these three. */
+  /** `place` is the `placeOf` a location. A leader before 0.6.0 throws OBS_NODE_BAD_REQUEST for these four. */
   archiveId(place: string): Promise<StoredArchiveId | null>;
+  /** A bounded number of rows for a paired site: those of these places, and then the oldest. */
+  archiveIds(first: readonly string[]): Promise<readonly StoredArchiveId[]>;
   /** Stores the row unless one of more authority exists, and returns the one in force. */
   offerArchiveId(offered: StoredArchiveId): Promise<StoredArchiveId>;
   archiveUsers(place: string): Promise<ArchiveUsers>;

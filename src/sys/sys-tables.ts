@@ -64,8 +64,8 @@ const sourceEndsPerWriteMax = 500;
 
 export class SysTables implements SysStore {
   readonly cold: ColdTable;
-  readonly archiveIds: ArchiveIdTable;
   readonly promises: ArchivePromiseTable;
+  readonly #archiveIds: ArchiveIdTable;
   readonly #session: SysSession;
   readonly #polled: PolledQueries;
   /**
@@ -101,7 +101,7 @@ export class SysTables implements SysStore {
     polled: PolledQueries,
     clock: Clock,
   ) {
-    this.archiveIds = new ArchiveIdTable(session, clock, () => this.#destinations());
+    this.#archiveIds = new ArchiveIdTable(session, clock, () => this.#destinations());
     this.#polled = polled;
     this.cold = cold;
     this.promises = new ArchivePromiseTable(session);
@@ -146,8 +146,8 @@ export class SysTables implements SysStore {
     const cold = new ColdTable(session, clock, polled);
     await cold.load(continuesRun);
     const tables = new SysTables(session, engine, box, cold, polled, clock);
-    await tables.archiveIds.load();
     await tables.promises.load();
+    await tables.#archiveIds.load();
     return tables;
   }
 
@@ -314,15 +314,19 @@ export class SysTables implements SysStore {
   }
 
   archiveId(place: string): Promise<StoredArchiveId | null> {
-    return Promise.resolve(this.archiveIds.get(place));
+    return Promise.resolve(this.#archiveIds.get(place));
+  }
+
+  archiveIds(first: readonly string[]): Promise<StoredArchiveId[]> {
+    return Promise.resolve(this.#archiveIds.shared(first));
   }
 
   offerArchiveId(offered: StoredArchiveId): Promise<StoredArchiveId> {
-    return this.archiveIds.offer(offered);
+    return this.#archiveIds.offer(offered);
   }
 
   archiveUsers(place: string): Promise<ArchiveUsers> {
-    return this.archiveIds.users(place);
+    return this.#archiveIds.users(place);
   }
 
   /** Skips the tenants that have a destination, or no longer exist. */

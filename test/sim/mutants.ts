@@ -1,4 +1,5 @@
 /** The mutants of the simulators, except those of the role manager (`role/`) and of the explorer. */
+import { archiveIdMutants } from './clusters/archive-id-mutants.ts';
 import { coldMutants } from './clusters/cold-mutants.ts';
 import { clusterMutants, plannedMutants, survivorMutants } from './clusters/mutants.ts';
 import { siteRoleMutants } from './clusters/site-role-mutants.ts';
@@ -48,6 +49,7 @@ export const allMutants = [
   ...inSwarm('clusters', clusterMutants),
   ...inSwarm('cold', coldMutants),
   ...inSwarm('survivor', survivorMutants),
+  ...inSwarm('archive-ids', archiveIdMutants),
   ...inSwarm('protected', protectedMutants),
   ...inSwarm('planned', plannedMutants),
   ...inSwarm('site-roles', siteRoleMutants),

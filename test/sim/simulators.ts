@@ -68,6 +68,9 @@ export const simulators = {
   clusters: async (seed, { trace } = {}) =>
     new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).run(),
   /** Needs a process of its own, like `clusters`. */
+  'archive-ids': async (seed, { trace } = {}) =>
+    (await import('./clusters/archive-id-runs.ts')).runArchiveIds(seed, trace),
+  /** Needs a process of its own, like `clusters`. */
   planned: async (seed, { trace } = {}) =>
     new (await import('./clusters/planned.ts')).PlannedWorld(seed, trace).run(),
   /** Needs a process of its own, like `clusters`. */

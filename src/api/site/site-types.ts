@@ -51,7 +51,14 @@ export const siteInputs = {
   pairing: z.strictObject({ site: pairingName }),
   policy: z.strictObject({ site: pairingName.optional(), ...protectionInput }),
   defaultArchive: z.strictObject({ dest: uri.nullable() }),
+  acceptedArchive: z.strictObject({ dest: uri }),
 };
+
+export interface AcceptedArchive {
+  readonly id: string;
+  /** The id that the site knew for the location before. */
+  readonly formerId: string | null;
+}
 
 export type SiteRoleChange = z.output<typeof siteInputs.roleChange>;
 export type FollowRequest = z.output<typeof siteInputs.follow>;
@@ -151,6 +158,8 @@ export interface SiteOperations extends InvitationOperations {
   /** Resolves when the policy is stored; the tenants' modes then change in the background. */
   setProtectionPolicy(request: PolicyRequest): Promise<PolicyOutcome>;
   setDefaultArchive(options: { dest: string | null }): Promise<void>;
+  /** Makes what a location holds now, even nothing, the archive that this site knows there. */
+  acceptArchive(options: { dest: string }): Promise<AcceptedArchive>;
   /** A tenant's failure is reported in its outcome, not thrown. */
   changeRoles(request: SiteRoleChange, progress?: Progress): Promise<readonly RoleChangeOutcome[]>;
 }

@@ -5,7 +5,20 @@
 import type { Clock } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { checkKeptMs, idKeptForWritesMs } from '../limits.ts';
-import { archiveIdKey, isWrongArchive, mustHaveId } from './id-object.ts';
+import { archiveIdKey, idNamePrefix, isCold, isWrongArchive, mustHaveId, otherArchive } from './id-object.ts';
+
+async function compareId(store: ObjectStore, id: string): Promise<void> {
+  try {
+    mustHaveId(store.name, id, await store.get(archiveIdKey));
+  } catch (error) {
+    if (!isCold(error)) throw error;
+    const named = await store.get(idNamePrefix + id).catch((cause: unknown) => {
+      if (!isCold(cause)) throw cause;
+      return 'cold';
+    });
+    if (named === undefined) throw otherArchive(store.name, `the location holds another archive than ${id}`);
+  }
+}
 
 /** The id that the location must have. */
 export class ExpectedId {
@@ -32,13 +45,10 @@ export class ExpectedId {
     const [id, at] = [this.value, this.#clock.now()];
     if (id === undefined) return Promise.resolve();
     if (this.#check?.id === id && at - this.#check.at < ageMsMax) return this.#check.passed;
-    const passed = store
-      .get(archiveIdKey)
-      .then(stored => mustHaveId(store.name, id, stored))
-      .catch((error: unknown) => {
-        this.#check = null;
-        throw error;
-      });
+    const passed = compareId(store, id).catch((error: unknown) => {
+      this.#check = null;
+      throw error;
+    });
     this.#check = { id, at, passed };
     return passed;
   }

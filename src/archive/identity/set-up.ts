@@ -10,16 +10,27 @@ import {
   damagedId,
   decodeArchiveId,
   encodeArchiveId,
+  idNamePrefix,
+  isCold,
   isWrongArchive,
   otherArchive,
 } from './id-object.ts';
 
 /** Undefined if the location has none. */
 export async function readArchiveId(store: ObjectStore): Promise<string | undefined> {
-  const id = decodeArchiveId(await store.get(archiveIdKey));
-  if (id === damagedId) throw damagedArchiveId(store.name);
-  return id;
+  try {
+    const id = decodeArchiveId(await store.get(archiveIdKey));
+    if (id === damagedId) throw damagedArchiveId(store.name);
+    return id;
+  } catch (error) {
+    const named = isCold(error) ? await idFromName(store) : undefined;
+    if (named === undefined) throw error;
+    return named;
+  }
 }
+
+const idFromName = async (store: ObjectStore): Promise<string | undefined> =>
+  (await store.list(idNamePrefix, { max: 1 }))[0]?.slice(idNamePrefix.length);
 
 /** For a reader that knows no id. A restore must not fail because this one object is damaged or refused. */
 export async function readableId(store: ObjectStore): Promise<string | undefined> {
@@ -31,20 +42,25 @@ export async function readableId(store: ObjectStore): Promise<string | undefined
   }
 }
 
-/** Of several sites that set up one location at once, all get the same id. */
-export async function createArchiveId(store: ObjectStore, random: Random): Promise<string> {
-  const id = random.uuid();
-  if ((await store.putIfAbsent(archiveIdKey, encodeArchiveId(id))) === 'created') return id;
-  const winner = await readArchiveId(store);
+/** Returns the id that the location has afterwards. Of several sites that set it up at once, one wins. */
+export async function createArchiveId(store: ObjectStore, id: string): Promise<string> {
+  const isCreated = (await store.putIfAbsent(archiveIdKey, encodeArchiveId(id))) === 'created';
+  const winner = isCreated ? id : await readArchiveId(store);
   if (winner === undefined) throw absentArchive(store.name);
+  await store.put(idNamePrefix + winner, encodeArchiveId(winner));
   return winner;
 }
 
-/** Returns the location's id. A missing or damaged one is replaced with a new one. */
+/** Returns the location's id. A lost or damaged one is restored from its name if possible, or else is new. */
 export async function acceptArchiveId(store: ObjectStore, random: Random): Promise<string> {
-  const found = decodeArchiveId(await store.get(archiveIdKey));
-  if (found === damagedId) await store.delete(archiveIdKey);
-  return found === undefined || found === damagedId ? createArchiveId(store, random) : found;
+  try {
+    const found = await readArchiveId(store);
+    if (found !== undefined) return found;
+  } catch (error) {
+    if (!isWrongArchive(error)) throw error;
+    await store.delete(archiveIdKey);
+  }
+  return createArchiveId(store, (await idFromName(store)) ?? random.uuid());
 }
 
 export const holdsTenants = async (store: ObjectStore): Promise<boolean> =>

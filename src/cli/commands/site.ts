@@ -1,4 +1,4 @@
-/** `standby follow|credential|unfollow` and `archive default`, which protect every tenant of a site. */
+/** `standby follow|credential|unfollow` and `archive default|accept`, which concern a whole site. */
 import { countText } from '../../base/quantities.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { publicLocation } from '../../server/entry.ts';
@@ -34,6 +34,26 @@ export function addSiteCommands(program: CliCommand): void {
           ? 'Default archive cleared. Tenants that archive continue to do so.'
           : 'Default archive set. Archiving starts in the background; to watch it: obstandby status\n' +
               'A tenant that has an archive keeps it. To move that, use obstandby archive dest at each of its sites.',
+      );
+    });
+
+  withTarget(parent('archive').command('accept'))
+    .argument('<uri>', 'a location that is empty or holds another archive')
+    .option('--yes', 'confirm that the former archive is lost for good, and is not just unmounted')
+    .description('Use a location as it is now, in place of the archive that this site knew there')
+    .examples('archive accept file:///mnt/archive --yes --config site-a.yaml')
+    .runOnServer(async ({ api, output }, uri: string, options: { yes?: boolean }) => {
+      if (options.yes !== true)
+        throw usageError(
+          'this gives up the archive that the site knew there; check that it is not just unmounted, and add --yes',
+        );
+      const [dest, accepted] = [publicLocation(uri), await api.call('archive-accept', { dest: uri })];
+      output.result(
+        { ok: true, dest, ...accepted },
+        accepted.id === accepted.formerId
+          ? `${dest} is the archive that this site knows (id ${accepted.id}). Nothing has changed.`
+          : `This site now uses ${dest} as it is (id ${accepted.id}). Next, at the primary site: obstandby backup --all\n` +
+              'Repeat this command at each other site whose status reports the location.',
       );
     });
 }

@@ -66,3 +66,6 @@ export const handoverRetryMs = 2_000;
 export const policyMoveLagBytesMax = 1_048_576;
 /** How often an archive promise is reviewed while neither site's message changes. */
 export const promiseReviewMs = 10_000;
+
+/** How often a new site tries again to store the id of its default archive. */
+export const archiveSetUpRetryMs = 30_000;

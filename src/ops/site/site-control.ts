@@ -6,6 +6,7 @@ import { pinSchema } from '../../api/proxy/proxy-access.ts';
 import { wakeTenant } from '../../api/status/awake-status.ts';
 import { obstacleKinds, obstacleOf, type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
 import type {
+  AcceptedArchive,
   FollowRequest,
   PolicyOutcome,
   PolicyRequest,
@@ -29,6 +30,7 @@ import type { ServicePorts } from '../../platform/service-ports.ts';
 import { promiseMessage } from '../../role/fencing/archive-promise.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
+import { type ArchiveKeeper, sharedArchiveIds } from './archive-keeper.ts';
 import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
 import { type InvitationPorts, Invitations } from './invitations.ts';
@@ -62,6 +64,7 @@ export interface SitePorts extends InvitationPorts {
   readonly listArchive: (location: string) => Promise<readonly RemoteTenant[]>;
   /** Throws unless an archive can be started there. */
   readonly checkArchive: (location: string) => Promise<void>;
+  readonly acceptArchive: (location: string) => Promise<AcceptedArchive>;
   readonly sourceOf: RoleBatchOptions['sourceOf'];
   readonly changeGroup: RoleBatchOptions['changeGroup'];
   readonly promotions: RoleBatchOptions['promotions'];
@@ -78,6 +81,7 @@ export interface SitePorts extends InvitationPorts {
 
 export interface SiteControlOptions extends ServicePorts {
   readonly siteId: string;
+  readonly archives: ArchiveKeeper;
   readonly store: SiteStore;
   readonly catalogue: SiteCatalogue;
   readonly promises: PromiseKeeper;
@@ -115,6 +119,8 @@ const listing = z.object({
   id: z.string().max(128).optional(),
   site: z.string().max(128),
   archive: word.nullable(),
+  /** Absent before release 0.6.0. */
+  archiveIds: sharedArchiveIds.optional(),
   /** Absent before release 0.4.0. */
   pin: pinSchema.optional(),
   /** Absent before release 0.5.0. */
@@ -166,6 +172,7 @@ export class SiteControl extends Invitations implements SiteOperations {
   }
 
   stop(): void {
+    this.#options.archives.stop();
     this.#reconciler.stop();
     this.#policies.stop();
   }
@@ -283,8 +290,9 @@ export class SiteControl extends Invitations implements SiteOperations {
     if (archive !== null && from !== null) await ports.listArchive(archive);
     const draft = { secret: from === null ? null : secret, from, pattern, archive };
     // The other site learns of the pairing only once it is stored here.
-    const { site, tenants, archive: reportedArchive } = await this.#list(draft, null);
+    const { site, tenants, archive: reportedArchive, archiveIds } = await this.#list(draft, null);
     const matching = tenants.length === 0 && pattern === '*' ? [] : selectTenants(tenants, pattern);
+    await this.#options.archives.learn({ site, archive }, archiveIds);
     await store.update(({ pairings }) => ({
       pairings: withPairing(pairings, { ...draft, site, reportedArchive, isFollower: true }),
     }));
@@ -374,6 +382,14 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#reconciler.restart();
   }
 
+  async acceptArchive({ dest }: { dest: string }): Promise<AcceptedArchive> {
+    const location = parseArchiveDest(`LOCATION=${dest}`)?.location ?? dest;
+    const withKeys = location.includes('access_key=') ? location : this.catalogue.archives.withKeys(location);
+    const accepted = await this.#options.ports.acceptArchive(withKeys);
+    this.#reconciler.restart();
+    return accepted;
+  }
+
   async setProtectionPolicy(request: PolicyRequest): Promise<PolicyOutcome> {
     const outcome = await this.#policies.set(request);
     this.#reconciler.restart();
@@ -430,6 +446,7 @@ export class SiteControl extends Invitations implements SiteOperations {
       protection: pairing.protection,
       promise: pairing.id === undefined ? undefined : this.#options.promises.messageFor(pairing.id),
       archive: withoutKeys(store.state.defaultArchive),
+      archiveIds: await this.#options.archives.shared(),
       revision,
       tenants,
     };
@@ -469,11 +486,14 @@ export class SiteControl extends Invitations implements SiteOperations {
         site,
         tenants,
         archive,
+        archiveIds,
         pin = pairing.pin,
         protection,
         promise,
         revision,
       } = await this.#list({ ...pairing, ...place }, ports.advertise(), omitsTenants);
+      // Before the archive's name is stored, so that nothing uses it without its id.
+      await this.#options.archives.learn(pairing, archiveIds);
       await this.#amend(pairing, { ...place, reportedArchive: archive, pin, ...(id !== '' && { id }) });
       await this.#policies.adopt(pairing.site, protection);
       if (id !== '') promises.heard(id, promise, this.archiveAfter(id));

@@ -76,6 +76,13 @@ export class ArchiveIds {
     }
   }
 
+  /** Stores the id that an open for reading has found, unless the site knows one. */
+  async keep(location: string, { traits }: ObjectStore): Promise<void> {
+    const [place, id] = [placeOf(location), traits?.archiveId];
+    if (id !== undefined && (await this.#row(place)) === null)
+      await this.#options.store.offerArchiveId({ place, id, origin: 'found' });
+  }
+
   /** Stores the id of the location in a new site's configuration, and creates it if the location is empty. */
   async setUp(location: string, open: StoreOpener): Promise<void> {
     const { store: sys, random } = this.#options;
@@ -89,7 +96,7 @@ export class ArchiveIds {
       async store => (await readArchiveId(store)) ?? ((await holdsTenants(store)) ? null : undefined),
     );
     if (found === null) return;
-    const id = found ?? (await using('begin', store => createArchiveId(store, random)));
+    const id = found ?? (await using('begin', store => createArchiveId(store, random.uuid())));
     await sys.offerArchiveId({ place, id, origin: 'found' });
   }
 
@@ -114,7 +121,8 @@ export class ArchiveIds {
     const { store: sys, random } = this.#options;
     if (primaries.length > 0) await mustHoldOneOf(store, primaries);
     const mayCreate = access === 'begin' || access === 'write';
-    const id = (await readArchiveId(store)) ?? (mayCreate ? await createArchiveId(store, random) : undefined);
+    const id =
+      (await readArchiveId(store)) ?? (mayCreate ? await createArchiveId(store, random.uuid()) : undefined);
     if (id === undefined) return undefined;
     const origin = hasTenants || access === 'begin' ? 'own' : 'found';
     // Another server may have stored a row meanwhile, which this offer does not replace.

@@ -23,6 +23,7 @@ import type { ApiTokens } from '../../ops/api-tokens.ts';
 import { siteRecordOf } from '../../ops/config-server/records-core.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { peerCommandMs } from '../../ops/failover/limits.ts';
+import { ArchiveKeeper } from '../../ops/site/archive-keeper.ts';
 import { isSiteUser, SiteVerifiers, userOf } from '../../ops/site/credential.ts';
 import { isInvitedUser, refusedError } from '../../ops/site/invitation-text.ts';
 import { invitationCallMs, listingCallMs, movesMs, siteCallMs } from '../../ops/site/limits.ts';
@@ -35,7 +36,7 @@ import { SiteDefaults } from '../../ops/site/site-defaults.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import { openHostStore } from '../../replica/sites/host-store.ts';
+import { openHostStore, storeOpener } from '../../replica/sites/host-store.ts';
 import { PeerLink } from '../../replica/leader/peer-link.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { WhileAwake } from '../../ops/while-awake.ts';
@@ -190,8 +191,15 @@ export class SiteComponents {
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
     );
     const promises = leadPromises(this.#options, tables.promises);
+    const archives = new ArchiveKeeper({
+      ...host,
+      site: store,
+      sys: host.store,
+      setUp: location => host.archiveIds.setUp(location, storeOpener(host, location, timing)),
+    });
     const control = new SiteControl({
       ...host,
+      archives,
       catalogue,
       promises,
       store,
@@ -464,6 +472,7 @@ export class SiteComponents {
       openArchive: (location, access) => openHostStore(host, location, access),
       listArchive: location => listArchive(host, location),
       checkArchive: async location => (await openHostStore(host, location, 'begin', timing)).close(),
+      acceptArchive: location => host.archiveIds.accept(location, storeOpener(host, location, timing)),
       sourceOf: tenant => sourceOf(host, tenant),
       disconnect: user => {
         client.prune();
@@ -477,6 +486,7 @@ export class SiteComponents {
 async function listArchive(host: TenantHost, location: string): Promise<RemoteTenant[]> {
   const store = await openHostStore(host, location, 'read', timing);
   try {
+    await host.archiveIds.keep(location, store);
     return (await listAll(store, tenantsPrefix)).map(key => {
       const [name = '', incarnation = ''] = key.slice(tenantsPrefix.length).split('/').map(keyPartText);
       return { name, incarnation, role: null };

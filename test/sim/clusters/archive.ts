@@ -32,10 +32,11 @@ export class SimArchive {
   cutOff: readonly (SimProcess | undefined)[] = [];
   /** Requests for these keys time out. */
   failingKeys: RegExp | null = null;
+  /** Set by `useBucket`. */
+  bucket: SimBucket | null = null;
   readonly #path: string;
   /** By host name. */
   readonly #views = new Map<string, View>();
-  #bucket: SimBucket | null = null;
   readonly #directories = new WeakMap<SimProcess, Map<string, ObjectDirectory>>();
   readonly #running = new Set<Promise<unknown>>();
 
@@ -53,13 +54,13 @@ export class SimArchive {
    * this resolves. The SDK is loaded only now, because that takes longer than most seeds.
    */
   async useBucket(): Promise<void> {
-    this.#bucket = new (await import('./bucket.ts')).SimBucket(host => this.#views.get(host));
-    this.location = this.#bucket.location;
+    this.bucket = new (await import('./bucket.ts')).SimBucket(host => this.#views.get(host));
+    this.location = this.bucket.location;
   }
 
   /** Takes the earlier copy for `older` and `cold-storage`. Time must stand still until this resolves. */
   async keepCopy(): Promise<void> {
-    if (this.#bucket !== null) return this.#bucket.keepCopy();
+    if (this.bucket !== null) return this.bucket.keepCopy();
     await this.#untilIdle();
     rmSync(`${this.#path}.older`, { recursive: true, force: true });
     cpSync(this.#path, `${this.#path}.older`, { recursive: true });
@@ -70,7 +71,7 @@ export class SimArchive {
    * empty until a site has archived there, as in `ColdSites.foundForeignArchive`.
    */
   fail(state: HalfFailure, sites: readonly Pick<Site, 'hosts'>[]): void {
-    assert(state !== 'cold-storage' || this.#bucket !== null, 'only a bucket has storage classes');
+    assert(state !== 'cold-storage' || this.bucket !== null, 'only a bucket has storage classes');
     if (standInOf(state) !== undefined) mkdirSync(`${this.#path}.${state}`, { recursive: true });
     const view = { state, room: new Room() };
     for (const host of sites.flatMap(({ hosts }) => hosts)) this.#views.set(host, view);

@@ -9,7 +9,16 @@ for (const mutant of inShards('mutants', allMutants)) {
   const { swarm, mistake } = mutant;
   test(`${swarm} notices when ${mistake}`, async () => {
     if (
-      ['clusters', 'planned', 'protected', 'survivor', 'cold', 'site-roles', 'two-of-three'].includes(swarm)
+      [
+        'clusters',
+        'planned',
+        'protected',
+        'survivor',
+        'cold',
+        'site-roles',
+        'two-of-three',
+        'archive-ids',
+      ].includes(swarm)
     ) {
       const summary = await runSimCommand('--mutants', '--swarm', swarm, '--only', mistake);
       expect(summary).toEqual({ mutants: 1, caught: 1 });

@@ -48,6 +48,7 @@ const particularValues = ({
   'standby-source': { source: `LOCATION=${archive}?tenant=${tenant}` },
   'standby-create': { name: `${tenant}_copy` },
   'archive-state': { state: 'DEFER' },
+  'archive-accept': { dest: archive },
   'archive-default': { dest: archive },
   restore: { name: `${tenant}_copy` },
   'site-restore': { from: archive },

@@ -41,6 +41,7 @@ test('each forwarded method has one route', () => {
 test('only changes that are safe to make twice are repeatable', () => {
   const repeatable = Object.values(operations).filter(({ changes, route }) => changes && route.repeatable);
   expect(repeatable.map(({ method }) => method).sort()).toEqual([
+    'acceptArchive',
     'balance',
     'checkpoint',
     'createGroup',

@@ -47,6 +47,7 @@ test('a full page of tenants with long names and obstacles fits one response', a
     store: { state: { pairings: [{ site: 'b', secret }], defaultArchive: null } },
     ports: { tenants: async () => tenants },
     catalogue: { revision: '1 1' },
+    archives: { shared: async () => [] },
   });
   const page = await control.serveListing(userOf(secret), { from: null, pattern: '*', after: '' });
   expect(page.tenants.filter(({ obstacle }) => obstacle?.kind === 'refused')).toHaveLength(listingPageMax);
@@ -68,6 +69,7 @@ test.each([
       store: { state, update: async change => Object.assign(state, change(state)) },
       ports: { tenants: async () => [], publishMoves() {} },
       catalogue: { revision: '1 1' },
+      archives: { shared: async () => [] },
     });
     await control.serveListing(userOf(secret), { from: announced, pattern: '*', after: '' });
     expect(state.pairings[0].from).toBe(stored);

@@ -1,0 +1,89 @@
+/**
+ * The root service's part in knowing archives (H9). It sets up the archive of a new site, and exchanges ids
+ * with the paired sites, so that a site knows an archive before it first uses it.
+ *
+ * Must never let another site change the id of a location that a tenant of this site has as its destination.
+ */
+import { z } from 'zod';
+import { placeOf } from '../../base/location.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import type { ServicePorts } from '../../platform/service-ports.ts';
+import { FailureLog } from '../../replica/cold/failure-log.ts';
+import type { SysStore } from '../../sys/sys-store.ts';
+import { archiveSetUpRetryMs } from './limits.ts';
+import type { Pairing, SiteStore } from './site-store.ts';
+
+/** `isFirm` is false while no tenant archives there: the sender may have lacked the mount. */
+export const sharedArchiveIds = z
+  .array(z.object({ place: z.string().max(4096), id: z.string().max(64), isFirm: z.boolean() }))
+  .max(256);
+export type SharedArchiveIds = z.output<typeof sharedArchiveIds>;
+
+export interface ArchiveKeeperOptions extends ServicePorts {
+  readonly site: Pick<SiteStore, 'state'>;
+  readonly sys: Pick<SysStore, 'tenants' | 'archiveId' | 'archiveIds' | 'offerArchiveId' | 'archiveUsers'>;
+  /** `ArchiveIds.setUp` */
+  readonly setUp: (location: string) => Promise<void>;
+}
+
+export class ArchiveKeeper {
+  readonly #options: ArchiveKeeperOptions;
+  readonly #setUp: Periodic;
+  /** By site. Only a change is applied, so that two sites which disagree do not cause endless writes. */
+  readonly #heard = new Map<string, string>();
+
+  constructor(options: ArchiveKeeperOptions) {
+    const { clock, onFatal } = options;
+    const failures = new FailureLog(options, 'archive');
+    const attempt = async (): Promise<void> => {
+      const done = this.#setUpDefault().then(() => this.#setUp.stop());
+      await failures.attempt('set up the default archive', done);
+    };
+    this.#options = options;
+    this.#setUp = new Periodic(clock, archiveSetUpRetryMs, attempt, onFatal).start({ runNow: true });
+  }
+
+  stop(): void {
+    this.#setUp.stop();
+  }
+
+  /** What a paired site is told. It is read from memory. */
+  async shared(): Promise<SharedArchiveIds> {
+    const { site, sys } = this.#options;
+    const { defaultArchive } = site.state;
+    const rows = await sys.archiveIds(defaultArchive === null ? [] : [placeOf(defaultArchive)]);
+    return rows.map(({ place, id, origin }) => ({ place, id, isFirm: origin !== 'found' }));
+  }
+
+  /** Stores the ids that a paired site has reported. */
+  async learn(
+    { site, archive }: Pick<Pairing, 'site' | 'archive'>,
+    reported: SharedArchiveIds = [],
+  ): Promise<void> {
+    const { sys } = this.#options;
+    const text = JSON.stringify([archive, reported]);
+    if (this.#heard.get(site) === text) return;
+    for (const { place, id, isFirm } of reported) {
+      const known = await sys.archiveId(place);
+      if (known?.id !== id && (await sys.archiveUsers(place)).hasTenants) continue;
+      await sys.offerArchiveId({ place, id, origin: isFirm ? 'learned' : 'found' });
+    }
+    // The pairing may name the other site's only archive by another path, whose mount is missing now.
+    const [only, ...others] = reported;
+    if (archive !== null && only?.isFirm === true && others.length === 0) {
+      const place = placeOf(archive);
+      if ((await sys.archiveId(place)) === null && !(await sys.archiveUsers(place)).hasTenants)
+        await sys.offerArchiveId({ place, id: only.id, origin: 'found' });
+    }
+    this.#heard.set(site, text);
+  }
+
+  /** Only at a new site: elsewhere an empty location may be the mount point of an archive that is in use. */
+  async #setUpDefault(): Promise<void> {
+    const { site, sys, setUp } = this.#options;
+    const { defaultArchive, pairings } = site.state;
+    if (defaultArchive === null || pairings.length > 0) return;
+    if ((await sys.archiveId(placeOf(defaultArchive))) !== null) return;
+    if ((await sys.tenants()).every(({ name }) => name === 'sys')) await setUp(defaultArchive);
+  }
+}

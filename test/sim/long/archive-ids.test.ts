@@ -1,0 +1,9 @@
+/** A site uses no location that is empty or holds another archive. */
+import { expect, test } from 'vitest';
+import { archiveIdSeeds } from '../clusters/archive-id-runs.ts';
+import { runSeedRange } from '../command.ts';
+
+test('an archive has an identity, as a directory and as a bucket', { tags: 'shard2' }, async () => {
+  const seeds = Array.from({ length: archiveIdSeeds }, (_, index) => index + 1);
+  expect(await runSeedRange('archive-ids', seeds)).toMatchObject({ seeds: seeds.length, violations: 0 });
+});
