@@ -8,6 +8,8 @@ import type { TenantInfo } from './tenant-types.ts';
 
 export const batchParallelDefault = 6;
 export const batchParallelMax = 64;
+/** How often a command takes on the tenants that were created while it ran. It names any later ones. */
+export const newcomerRoundsMax = 3;
 
 type ErrorJson = ReturnType<ObError['toJSON']>;
 
@@ -19,6 +21,13 @@ export interface TenantOutcome {
   readonly ms: number;
   readonly error?: ErrorJson;
 }
+
+export const lateOutcome = (tenant: string): TenantOutcome => ({
+  tenant,
+  state: 'incomplete',
+  detail: 'left out: it was created while this command ran; run the command again',
+  ms: 0,
+});
 
 /** What an action returns. Further fields are kept in the outcome. */
 export type ActionResult = Pick<TenantOutcome, 'state' | 'detail'>;

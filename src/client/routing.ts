@@ -10,6 +10,7 @@
  * reached.
  */
 import type { RouteTable, TenantRoute } from '../api/proxy/route-types.ts';
+import { type Claimant, prevails } from '../base/succession.ts';
 import type { ReplicaReport } from '../mysql/proxy-frames.ts';
 
 /** One tenant at one site: a primary or one of its standbys. */
@@ -36,6 +37,29 @@ const routesNamed = lookupBy('name');
 export const copiesOf = (table: RouteTable, identity: string): Set<string> =>
   new Set(routesOf(table, identity).map(copyOf));
 
+/** The identities that have lost a name, given all its routes. Only a configured site can say so. */
+function supersededAmong(routes: readonly TenantRoute[]): Set<string> {
+  const direct = routes.filter(({ indirect }) => indirect !== true);
+  const claimants = direct.map(({ identity: incarnation }): Claimant => {
+    const own = direct.filter(({ identity }) => identity === incarnation);
+    const supersedes = own.flatMap(route => route.supersedes ?? []);
+    return { incarnation, sites: own.map(({ site }) => site), supersedes };
+  });
+  return new Set(
+    claimants.flatMap(one => (claimants.some(other => prevails(other, one)) ? one.incarnation : [])),
+  );
+}
+
+/** Whether a newer tenant has taken every name of this one. */
+export function isSuperseded(table: RouteTable, identity: string): boolean {
+  const isLost = ({ name }: TenantRoute): boolean => {
+    const named = routesNamed(table, name);
+    return named.some(each => each.identity !== identity) && supersededAmong(named).has(identity);
+  };
+  const routes = routesOf(table, identity);
+  return routes.length > 0 && routes.every(isLost);
+}
+
 export interface Target {
   readonly identity: string;
   /** The copy that the login pins, or null for whichever is primary. */
@@ -57,8 +81,11 @@ export function findTarget(
   if (first === undefined) return 'unknown';
   if (cluster !== null)
     return routes.length > 1 ? 'ambiguous' : { identity: first.identity, copy: copyOf(first) };
-  const isOne = routes.every(({ identity }) => identity === first.identity);
-  return isOne ? { identity: first.identity, copy: null } : 'ambiguous';
+  const superseded = supersededAmong(routes);
+  const [identity, ...others] = new Set(
+    routes.flatMap(each => (superseded.has(each.identity) ? [] : each.identity)),
+  );
+  return identity !== undefined && others.length === 0 ? { identity, copy: null } : 'ambiguous';
 }
 
 export interface Member {

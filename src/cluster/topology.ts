@@ -88,6 +88,8 @@ const tenantEntrySchema = z.object({
   primaryZone: z.string(),
   arbitration: z.enum(arbitrationStates).default('DISABLED'),
   replicas: z.array(replicaPlaceSchema),
+  /** See `base/succession.ts`. */
+  supersedes: z.array(z.string()).optional(),
 });
 export type TenantEntry = Readonly<z.output<typeof tenantEntrySchema>>;
 

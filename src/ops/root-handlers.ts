@@ -31,10 +31,12 @@ import { localityWaitMs } from '../cluster/limits.ts';
 import { parseLocality } from '../cluster/locality.ts';
 import type { StoredServerEvent } from '../cluster/root/arbitration-store.ts';
 import type { RootService } from '../cluster/root/root-service.ts';
+import type { NewTenant } from '../cluster/root/root-tenants.ts';
 import { type Clock, sleep } from '../platform/clock.ts';
 import type { LoadShedder } from '../platform/load-shedder.ts';
 import type { Random } from '../platform/random.ts';
 import type { CopyRequest, TenantPlace } from '../replica/creation/provisioner.ts';
+import type { Claim } from './catalogue/names.ts';
 import type { GroupControl } from './group/group-control.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';
@@ -84,7 +86,11 @@ export class RootHandlers
     const incarnation = options.creationId ?? this.#options.random.uuid();
     // The previous leader completed this same call, but lost its leadership before it could respond.
     if (this.#root.rootState.named(name)?.incarnation === incarnation) return;
+    const supersedes = await this.#claim(name, { accepts: () => ifNotExists });
+    // A failover may have brought the tenant meanwhile.
+    if (supersedes === null || (ifNotExists && this.#exists(name))) return;
     await this.#root.tenants.createTenant({
+      supersedes,
       name,
       incarnation,
       pageBytes,
@@ -102,7 +108,8 @@ export class RootHandlers
     const { name, rootPassword, upload, origin } = options;
     checkTenantName(name);
     await this.#root.tenants.clearName(name);
-    await this.#copy(name, placeOf(options), { kind: 'adopt', ...upload, rootPassword }, progress, origin);
+    const place = { ...placeOf(options), supersedes: (await this.#claim(name)) ?? [] };
+    await this.#copy(name, place, { kind: 'adopt', ...upload, rootPassword }, progress, origin);
   }
 
   async createFromTemplate(
@@ -114,14 +121,29 @@ export class RootHandlers
     checkTenantName(name);
     checkTenantName(template);
     await tenants.clearName(name);
+    const { names } = this.#options.site().catalogue;
+    const accepts = ({ incarnation }: { incarnation: string }): boolean => hasOrigin(incarnation, origin);
     const known = rootState.named(name);
-    if (known?.status === 'NORMAL' && hasOrigin(known.incarnation, origin)) return;
-    if (known?.status === 'NORMAL') throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
-    if (rootState.tenant(template).status !== 'NORMAL')
-      throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: template });
+    // The closed copy of an earlier tenant answers for nobody.
+    if (known?.status === 'NORMAL' && !names.hasEnded(known.incarnation)) {
+      if (accepts(known)) return;
+      throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
+    }
     // Otherwise a caller that tries both sites could create a primary of this name at each.
-    if ((await tenants.roleOf(template)) !== 'PRIMARY')
-      throw new ObError('OBS_SIGN_UP_NOT_PRIMARY', { template });
+    const confirm = async (): Promise<void> => {
+      if (rootState.tenant(template).status !== 'NORMAL')
+        throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: template });
+      if ((await tenants.roleOf(template)) !== 'PRIMARY')
+        throw new ObError('OBS_SIGN_UP_NOT_PRIMARY', { template });
+    };
+    await confirm();
+    const supersedes = await names.claim(name, { accepts });
+    const now = rootState.named(name);
+    if (supersedes === null) return;
+    if (now?.status === 'NORMAL') {
+      if (accepts(now) && !names.hasEnded(now.incarnation)) return;
+      throw new ObError('OBS_SERVER_TENANT_EXISTS', { tenant: name });
+    }
     await load?.admit('new tenants');
     const stage = async (): Promise<CopyRequest> => ({
       kind: 'adopt',
@@ -130,7 +152,7 @@ export class RootHandlers
     });
     const incarnation = withOrigin(random.uuid(), origin);
     await tenants
-      .copyTenant(name, incarnation, pageBytes, placeOf({}), stage, progress)
+      .copyTenant(name, incarnation, pageBytes, { ...placeOf({}), supersedes, confirm }, stage, progress)
       .catch((error: unknown) => {
         // A concurrent call has taken the name. A retry shows whether it had the same secret.
         if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
@@ -158,7 +180,12 @@ export class RootHandlers
     const { name, from, untilScn = null } = options;
     checkTenantName(name);
     if (options.origin !== undefined) await this.#root.tenants.clearName(name);
-    await this.#copy(name, placeOf(options), { kind: 'restore', from, untilScn }, progress, options.origin);
+    const source = /[?&]tenant=([^&]*)/.exec(from)?.[1] ?? name;
+    const continues: Claim['continues'] = ({ incarnation }) => source === name || source === incarnation;
+    // A restore of the whole site, which passes an origin, takes its names from the archive's catalogue.
+    const supersedes = options.origin === undefined ? await this.#claim(name, { continues }) : null;
+    const place = { ...placeOf(options), supersedes: supersedes ?? [] };
+    await this.#copy(name, place, { kind: 'restore', from, untilScn }, progress, options.origin);
   }
 
   async reinstate(
@@ -168,6 +195,8 @@ export class RootHandlers
   ): Promise<ReinstateOutcome> {
     checkTenantName(name);
     const tenant = this.#root.rootState.tenant(name);
+    if (options.source === '' && this.#options.site().catalogue.names.successorOf(tenant.incarnation))
+      throw new ObError('OBS_SITE_TENANT_SUPERSEDED', { tenant: name });
     const outcome = await this.#root.tenants
       .reinstate(name, options, progress)
       .catch(async (error: unknown) => {
@@ -188,7 +217,7 @@ export class RootHandlers
 
   async #copy(
     name: string,
-    place: TenantPlace,
+    place: NewTenant,
     request: CopyRequest,
     progress: Progress,
     origin?: string,
@@ -383,6 +412,11 @@ export class RootHandlers
   };
   readonly disableAutoFailover: AutoFailoverOperations['disableAutoFailover'] = request =>
     this.#options.autoFailover().disableAutoFailover(request);
+
+  /** A name that is taken at this site is refused when it is reserved, so the catalogue is not asked. */
+  async #claim(name: string, claim?: Claim): Promise<string[] | null> {
+    return this.#exists(name) ? [] : this.#options.site().catalogue.names.claim(name, claim);
+  }
 
   #exists(name: string): boolean {
     return this.#root.rootState.named(name) !== undefined;

@@ -17,6 +17,7 @@ import {
   copiesOf,
   decideRouting,
   isReplacedPrimary,
+  isSuperseded,
   leaderFor,
   listedLeader,
   type Member,
@@ -107,6 +108,7 @@ export class TenantWatch {
   /** The tenant's copies that are in the route table or have only just left it. */
   #copies = new Set<string>();
   #copiesTimer: Timer | undefined;
+  #isSuperseded = false;
   /** The most recently read records of the route table. */
   #records: readonly object[] = [];
   /** The member that is left to wake the tenant, until it has done so or has failed. */
@@ -181,6 +183,9 @@ export class TenantWatch {
   /** The route table changed. */
   readTable(): void {
     const table = this.#options.routes.table();
+    const wasSuperseded = this.#isSuperseded;
+    this.#isSuperseded = isSuperseded(table, this.identity);
+    if (this.#isSuperseded && !wasSuperseded) this.#endDropped();
     const records = [...table.sites, ...routesOf(table, this.identity)];
     const before = this.#records;
     if (records.length === before.length && records.every((each, index) => each === before[index])) return;
@@ -198,9 +203,9 @@ export class TenantWatch {
     this.#copiesTimer ??= this.#options.clock.after(unknownTenantWaitMs, () => this.#forgetCopies());
   }
 
-  /** The tenant is gone. A new one of the same name has another identity. */
+  /** The tenant is gone or has lost its name. A new one of the same name has another identity. */
   isDropped({ copy }: Target): boolean {
-    return copy === null ? this.#copies.size === 0 : !this.#copies.has(copy);
+    return copy === null ? this.#copies.size === 0 || this.#isSuperseded : !this.#copies.has(copy);
   }
 
   /** Attaches sessions one at a time, so that idle ones do not delay those with work for a new leader. */
@@ -330,6 +335,10 @@ export class TenantWatch {
   #forgetCopies(): void {
     this.#copiesTimer = undefined;
     this.#copies = copiesOf(this.#options.routes.table(), this.identity);
+    this.#endDropped();
+  }
+
+  #endDropped(): void {
     for (const [session, { hold }] of this.#waiters)
       if (this.isDropped(hold.target)) this.#release(session, dropped(hold));
     for (const session of this.sessions) session.endIfDropped();

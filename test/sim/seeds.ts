@@ -27,7 +27,7 @@ export const seedCounts = {
   clusters: { quick: 2, long: 33 },
   cold: { quick: 0, long: 2 },
   survivor: { quick: 0, long: 4 },
-  'site-roles': { quick: 0, long: 24 },
+  'site-roles': { quick: 0, long: 26 },
   planned: { quick: 0, long: 3 },
 } as const;
 

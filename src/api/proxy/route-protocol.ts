@@ -1,5 +1,6 @@
 /** The messages of the config server. Unknown fields are ignored, so that a later version can add some. */
 import { z } from 'zod';
+import { supersededIdsMax } from '../../base/succession.ts';
 import { pinSchema } from './proxy-access.ts';
 import type { SiteRecord, TenantRoute } from './route-types.ts';
 
@@ -53,6 +54,7 @@ const routeSchema: z.ZodType<TenantRoute> = z.object({
   replicas: z
     .array(z.object({ server: text, type: z.enum(['FULL', 'READONLY']), lagMs: count.nullable() }))
     .max(64),
+  supersedes: z.array(text).max(supersededIdsMax).optional(),
 });
 
 /**

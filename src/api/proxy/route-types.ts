@@ -76,6 +76,8 @@ export interface TenantRoute {
   readonly sequence: number;
   /** All replicas, including the leader. */
   readonly replicas: readonly RouteReplica[];
+  /** The tenants and sites whose claim to the name this tenant has ended (`base/succession.ts`). */
+  readonly supersedes?: readonly string[] | undefined;
   /** The route was learned through another site of the tenant. It is looked up by identity, never by name. */
   readonly indirect?: true;
   /**

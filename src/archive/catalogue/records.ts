@@ -5,6 +5,7 @@
  * primary's site writes a tenant's record, and the role epoch orders the sites. No clock decides a merge.
  */
 import { z } from 'zod';
+import { type Claimant, prevails, successionIds, successionParameter } from '../../base/succession.ts';
 
 const text = z.string().max(2048);
 const id = z.string().regex(/^[\w-]{1,128}$/);
@@ -136,6 +137,16 @@ export function supersedes(record: CatalogueRecord, known: CatalogueRecord | und
   return at !== undefined && one[at] > other[at];
 }
 
+const claimantOf = ({ incarnation, site, parameters }: TenantRecord): Claimant => ({
+  incarnation,
+  sites: [site],
+  supersedes: successionIds(parameters[successionParameter]),
+});
+
+/** Whether `one` has taken the name of `other`. A tenant that an operator has brought back is left alone. */
+export const isSuccessor = (one: TenantRecord, other: TenantRecord): boolean =>
+  other.periods.length === 1 && prevails(claimantOf(one), claimantOf(other));
+
 /** The tenant that has a name. `rivals` are other sites' tenants that had it at the same time. */
 export interface NameOwner {
   readonly tenant: TenantRecord;
@@ -185,7 +196,10 @@ export class Catalogue {
     return this.#records.get(incarnation)?.kind === 'erased';
   }
 
-  /** Each name's owner at a time in microseconds, or now. In a conflict, the last to take the name wins. */
+  /**
+   * Each name's owner at a time in microseconds, or now. In a conflict, the last to take the name wins, unless
+   * it is superseded.
+   */
   ownersAt(time: number | null = null): NameOwner[] {
     const since = ({ periods, drop }: TenantRecord): number | undefined => {
       if (time === null) return drop === null ? periods.at(-1)?.from : undefined;
@@ -193,8 +207,9 @@ export class Catalogue {
     };
     const living = this.tenants.filter(tenant => since(tenant) !== undefined);
     return [...Map.groupBy(living, ({ name }) => name).values()].flatMap(named => {
-      const [tenant, ...rivals] = named.sort((one, other) => (since(other) ?? 0) - (since(one) ?? 0));
-      return tenant === undefined ? [] : { tenant, rivals };
+      named.sort((one, other) => (since(other) ?? 0) - (since(one) ?? 0));
+      const tenant = named.find(each => !named.some(other => isSuccessor(other, each))) ?? named[0];
+      return tenant === undefined ? [] : { tenant, rivals: named.filter(each => each !== tenant) };
     });
   }
 }

@@ -34,6 +34,16 @@ export const siteErrors = {
     message: "tenant '{tenant}' was dropped or replaced at its primary site",
     hint: 'To delete this copy: obstandby tenant drop {tenant} --yes. To open it anyway: obstandby failover {tenant} --force',
   },
+  OBS_SITE_TENANT_SUPERSEDED: {
+    message:
+      "a newer tenant has taken the name '{tenant}'; the earlier one here is closed, and the newer has no standby here",
+    hint: 'Save its rows: obstandby tenant export {tenant} --to {tenant}.db. Then make room for the standby: obstandby tenant drop {tenant} --force',
+  },
+  OBS_SITE_TAKING_OVER: {
+    kind: 'unavailable',
+    message: 'a {kind} of many tenants is running at this site, and may bring a tenant of this name',
+    hint: 'No tenant was created. Try again when it has ended.',
+  },
   OBS_SITE_REMOVAL_REFUSED: {
     retry: ['slowly'],
     message: "cannot {what} tenant '{tenant}': {why}",

@@ -46,6 +46,11 @@ export const transferErrors = {
     message: "template '{template}' is not a primary at this site",
     hint: "No tenant was created. Sign up at the site of the template's primary. If that site is lost, fail over first.",
   },
+  OBS_SIGN_UP_NOT_RECOVERED: {
+    kind: 'unavailable',
+    message: "tenant '{tenant}' already exists, but has not been recovered at this site",
+    hint: 'No tenant was created. Run obstandby failover --all, and repeat the call.',
+  },
   OBS_SIGN_UP_SCOPE: {
     message: "token '{name}' can only sign up tenants from template '{template}', without a root password",
     hint: 'Nothing was changed. For anything else, use a token with the scope read or operate. If OBSTANDBY_PASSWORD is set, unset it.',

@@ -18,6 +18,7 @@ import { awakeTenant } from '../awake-tenant.ts';
 import { type CommandContext, nullOnObError, type ServerCommand } from '../command.ts';
 import { exitCodeOf, exitCodes, usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
+import { inRounds } from './rounds.ts';
 
 export interface SelectionOptions {
   readonly all?: boolean;
@@ -63,25 +64,32 @@ export function parallelOf({ parallel: text = String(batchParallelDefault) }: Se
   return parallel;
 }
 
+/** `isNew`: the tenant was created while the command ran. */
 export async function forEachTenant(
   { api, output }: CommandContext,
   { pattern, names, except = [], parallel }: ManyTenants,
-  action: (tenant: TenantInfo) => Promise<ActionResult>,
+  action: (tenant: TenantInfo, isNew: boolean) => Promise<ActionResult>,
 ): Promise<number> {
   const matching = selectTenants(await api.call('tenant-list', {}), pattern);
   // With a misspelt name, the command would change the very tenant that it should leave alone.
   const unknown = except.find(name => !matching.some(tenant => tenant.name === name));
   if (unknown !== undefined) throw usageError(`--except names '${unknown}', which is not a selected tenant`);
-  const tenants = matching.filter(({ name }) => names?.includes(name) ?? true);
+  const isSelected = ({ name }: TenantInfo): boolean =>
+    name !== 'sys' && matchesGlob(pattern, name) && (names?.includes(name) ?? true);
+  const list = async (): Promise<TenantInfo[]> => (await api.call('tenant-list', {})).filter(isSelected);
+  const ready = new Set(matching.flatMap(({ name, status }) => (status === 'CREATING' ? [] : name)));
   const whenAwake = async (tenant: TenantInfo): Promise<ActionResult> =>
     except.includes(tenant.name)
       ? { state: 'skipped', detail: 'left out by --except' }
-      : action(await awakeTenant(api, tenant.name, tenant));
-  const outcomes = await runWithProgress(output, tenants, parallel, whenAwake);
+      : action(await awakeTenant(api, tenant.name, tenant), !ready.has(tenant.name));
+  const outcomes: TenantOutcome[] = [];
+  const late = await inRounds(matching.filter(isSelected), list, async tenants => {
+    outcomes.push(...(await runWithProgress(output, tenants, parallel, whenAwake)));
+  });
   // A server of an earlier release has no catalogue.
   const missing = names === undefined ? await api.call('tenant-list-missing', {}).catch(nullOnObError) : null;
   const leftOut = (missing ?? []).filter(({ name }) => matchesGlob(pattern, name)).map(missingOutcome);
-  return reportOutcomes(output, [...outcomes, ...leftOut]);
+  return reportOutcomes(output, [...outcomes, ...late, ...leftOut]);
 }
 
 export function runWithProgress<Tenant extends { readonly name: string }>(

@@ -23,6 +23,11 @@ export const asMany = (selection: Selection): ManyTenants =>
   selection.kind === 'many' ? selection : { kind: 'many', pattern: selection.name, parallel: 1 };
 
 const skippedCopy = { state: 'skipped', detail: 'a restored copy, which is read-only' } as const;
+/** Only a named migration shows whether a copy already has the changes of its template. */
+const possiblyChanged = {
+  state: 'incomplete',
+  detail: 'left out: it was created while this command ran, and may have the changes from its template',
+} as const;
 
 export async function runOnTenants(
   { api, output }: CommandContext,
@@ -37,13 +42,16 @@ export async function runOnTenants(
     ...output,
     result: (value, text) => output.result(value, [...tablesOf(resultsOf), text].join('\n\n')),
   };
-  return forEachTenant({ api, output: withRows }, asMany(selection), async tenant => {
+  let hasChangedRows = false;
+  return forEachTenant({ api, output: withRows }, asMany(selection), async (tenant, isNew) => {
+    if (isNew && hasChangedRows && migration === null) return possiblyChanged;
     const known = survey?.(tenant.name);
     if (isObError(known)) throw known;
     const maySkip = selection.kind === 'many' && isRestoredCopy(tenant);
     if (maySkip && migration !== null) return skippedCopy;
     try {
       const { wasApplied, changes, results } = known ?? (await sendScript(api, tenant.name, request));
+      hasChangedRows ||= action === 'run' && changes > 0;
       if (wasApplied) return { state: 'skipped', detail: `${migration} was already applied` };
       if (action === 'mark') return { state: 'done', detail: `${migration} is marked as applied` };
       if (!output.json) resultsOf.set(tenant.name, results);

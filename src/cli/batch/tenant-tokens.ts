@@ -1,10 +1,12 @@
 /** Runs a `token` command on the selected tenants, and prints the results in a form for scripts. */
+import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { ErrorCode } from '../../base/catalogue.ts';
-import { isObError } from '../../base/errors.ts';
+import { isObError, ObError } from '../../base/errors.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { exitCodes, usageError } from '../exit-codes.ts';
 import type { Output } from '../output.ts';
+import { inRounds } from './rounds.ts';
 
 export interface TenantOptions {
   readonly tenant?: string;
@@ -38,10 +40,10 @@ export async function forTenants(
   if (tenant !== undefined && allTenants === true) throw usageError('give either --tenant or --all-tenants');
   if (tenant === undefined && allTenants !== true) return undefined;
   const lines: Line[] = tenant === undefined ? [] : [...(await work(tenant))];
-  const names = tenant === undefined ? (await api.call('tenant-list', {})).map(({ name }) => name) : [];
+  const list = (): Promise<readonly TenantInfo[]> => api.call('tenant-list', {});
   const failed: object[] = [];
   const skipped: string[] = [];
-  const workOff = async (): Promise<void> => {
+  const workOff = async (names: string[]): Promise<void> => {
     for (let name = names.shift(); name !== undefined; name = names.shift()) {
       try {
         for (const { value, text } of await work(name)) lines.push({ value, text: `${name}\t${text}` });
@@ -53,7 +55,17 @@ export async function forTenants(
       }
     }
   };
-  await Promise.all(Array.from({ length: callsAtOnce }, workOff));
+  const late = await inRounds(tenant === undefined ? await list() : [], list, async tenants => {
+    const names = tenants.map(({ name }) => name);
+    await Promise.all(Array.from({ length: callsAtOnce }, () => workOff(names)));
+  });
+  for (const { tenant: name, detail, error } of late) {
+    failed.push({
+      tenant: name,
+      error: error ?? new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }).toJSON(),
+    });
+    output.note(`Skipped ${name}: ${detail}`);
+  }
   lines.sort((a, b) => (a.text < b.text ? -1 : 1));
   const tokens = lines.map(({ value }) => value);
   const unconfirmedCopies = await confirm?.();

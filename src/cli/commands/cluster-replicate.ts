@@ -1,7 +1,8 @@
 /** `obstandby cluster replicate`: gives every tenant three full replicas, after a cluster has grown. */
 import type { PlacedTenant, ServerInfo } from '../../api/cluster/cluster-types.ts';
-import { batchParallelDefault } from '../../api/tenant-batch.ts';
+import { type ActionResult, batchParallelDefault, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { parallelOf, reportOutcomes, runWithProgress, type SelectionOptions } from '../batch/batch.ts';
+import { inRounds } from '../batch/rounds.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { withTarget } from '../command.ts';
 import { listAllOption } from '../text/abridge.ts';
@@ -44,12 +45,18 @@ export function addReplicate(cluster: CliCommand): void {
     .runOnServer(async ({ api, output }, options: SelectionOptions) => {
       const { tenants, servers } = await api.call('cluster-status', {});
       const kept = tenants.filter(({ status }) => status !== 'DROPPING');
-      const outcomes = await runWithProgress(output, kept, parallelOf(options), async tenant => {
+      const replicate = async (tenant: PlacedTenant): Promise<ActionResult> => {
         const plan = replicationPlan(tenant, servers);
         if ('state' in plan) return plan;
         await api.call('tenant-alter', { name: tenant.name, ...plan }, () => {});
         return { state: 'done', detail: plan.locality };
+      };
+      const list = async (): Promise<readonly PlacedTenant[]> =>
+        (await api.call('cluster-status', {})).tenants;
+      const outcomes: TenantOutcome[] = [];
+      const late = await inRounds(kept, list, async some => {
+        outcomes.push(...(await runWithProgress(output, some, parallelOf(options), replicate)));
       });
-      return reportOutcomes(output, outcomes);
+      return reportOutcomes(output, [...outcomes, ...late]);
     });
 }

@@ -50,6 +50,7 @@ interface TenantRows {
   readonly stream: StreamRow | undefined;
   readonly replicas: readonly PlacedReplica[];
   readonly jobs: readonly RootJob[];
+  readonly supersedes: string[] | undefined;
 }
 
 /** What to read again. `cluster` is the rows that belong to no tenant. */
@@ -133,15 +134,22 @@ export class RootState {
       const ids = all.slice(start, start + tenantRowsBatchMax);
       // The tenant's row first: it becomes NORMAL after its other rows are written.
       const stored = await tenants(ids);
-      const [streams, replicas, jobs] = await Promise.all([
+      const [streams, replicas, jobs, successions] = await Promise.all([
         byTenant(store.streams(ids)),
         byTenant(store.replicas(ids)),
         byTenant(store.jobs(ids)),
+        store.successions(ids),
       ]);
       for (const tenant of ids.includes(sys.id) ? [sys, ...stored] : stored) {
         const { id } = tenant;
         const [stream] = streams.get(id) ?? [];
-        rows.set(id, { tenant, stream, replicas: replicas.get(id) ?? [], jobs: jobs.get(id) ?? [] });
+        rows.set(id, {
+          tenant,
+          stream,
+          replicas: replicas.get(id) ?? [],
+          jobs: jobs.get(id) ?? [],
+          supersedes: successions.get(id),
+        });
       }
     }
     return rows;
@@ -375,7 +383,7 @@ export class RootState {
   #entry(id: TenantId): TenantEntry | undefined {
     const rows = this.#rows.get(id);
     if (rows === undefined) return undefined;
-    const { tenant, stream } = rows;
+    const { tenant, stream, supersedes } = rows;
     return {
       tenantId: id,
       name: tenant.name,
@@ -388,6 +396,7 @@ export class RootState {
       replicas: this.replicasOf(id).map(({ node, type, replicaId }) =>
         type === 'C' ? { node, type: 'R', columnstore: true, replicaId } : { node, type, replicaId },
       ),
+      ...(supersedes && { supersedes }),
     };
   }
 }

@@ -15,6 +15,7 @@ import {
   type WallMicros,
   wallMicros,
 } from '../../base/scalars.ts';
+import { successionIds, successionParameter, successionText } from '../../base/succession.ts';
 import type { RoleRow } from '../../role/row.ts';
 import type { Statements, SysRow, SysSession } from '../../sys/sys-session.ts';
 import { rootJobsMax } from '../limits.ts';
@@ -223,6 +224,21 @@ export class RootStore {
         throw new ObError('OBS_REINSTATE_FAILED', { tenant: old.name, why: 'its role changed meanwhile' });
       await run('UPDATE __obs_parameter SET tenant_id = ? WHERE tenant_id = ?', replacement, old.id);
     });
+  }
+
+  /** What these tenants supersede. Most have no row. */
+  async successions(ids: readonly TenantId[]): Promise<Map<number, string[]>> {
+    const rows = await this.#session.tenantRows('__obs_parameter', ids, 'tenant_id');
+    return new Map(
+      rows
+        .filter(row => row['name'] === successionParameter)
+        .map(row => [Number(row['tenant_id']), successionIds(String(row['value']))]),
+    );
+  }
+
+  async setSuccession(tenant: TenantId, ids: readonly string[]): Promise<void> {
+    const sql = 'INSERT OR REPLACE INTO __obs_parameter (tenant_id, name, value) VALUES (?, ?, ?)';
+    await this.#session.run(sql, tenant, successionParameter, successionText(ids));
   }
 
   async setPrimaryZone(tenant: TenantId, primaryZone: string): Promise<void> {

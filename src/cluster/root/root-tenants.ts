@@ -46,6 +46,13 @@ import type { RootContext } from './root-context.ts';
 import { sysTenant } from './root-state.ts';
 import type { RootJob } from './root-store.ts';
 
+export interface NewTenant extends TenantPlace {
+  /** See `base/succession.ts`. */
+  readonly supersedes?: readonly string[];
+  /** Runs just before the tenant is published. If it throws, the tenant is removed. */
+  readonly confirm?: () => Promise<void>;
+}
+
 export class RootTenants {
   /** The last report of each copy in progress, by tenant name. */
   readonly copies = new Map<string, Parameters<Progress>[0]>();
@@ -64,7 +71,7 @@ export class RootTenants {
    * task, provided that a majority of the full replicas can be created now.
    */
   async createTenant(
-    request: TenantPlace & {
+    request: NewTenant & {
       readonly name: string;
       readonly incarnation: string;
       readonly pageBytes: number;
@@ -96,7 +103,7 @@ export class RootTenants {
     name: string,
     incarnation: string,
     pageBytes: number,
-    place: TenantPlace,
+    place: NewTenant,
     given: CopyRequest | (() => Promise<CopyRequest>),
     progress: Progress,
   ): Promise<void> {
@@ -257,7 +264,7 @@ export class RootTenants {
   /** Reserves the name, runs `make` and publishes the tenant. After any failure the tenant does not exist. */
   async #make(
     tenant: Omit<StoredTenant, 'id' | 'status'>,
-    place: TenantPlace,
+    place: NewTenant,
     make: (record: StoredTenant, place: Place) => Promise<Made>,
   ): Promise<TenantId> {
     const { rootState, options, tasks } = this.#context;
@@ -277,6 +284,8 @@ export class RootTenants {
       // A task creates the remaining replicas, and the arbiter is set once they exist.
       await options.store.alterLocality(record, locality, options.clock.wall());
       if (place.arbitration === true) await this.#arbitration.note(record);
+      if (place.supersedes?.length) await options.store.setSuccession(record.id, place.supersedes);
+      await place.confirm?.();
       await options.tenants.updateTenant(record.id, { ...made, status: 'NORMAL' });
       await rootState.refreshTenant(record.id);
       tasks.run(rootState.jobsOf(record.id));

@@ -78,7 +78,7 @@ const copiesQuery = `
   SELECT t.id, t.name, t.incarnation, t.create_time, r.role, r.epoch, r.step, r.row ->> '$.fenced.ownEpoch' AS fenced,
     r.row ->> 'droppedIn' AS dropped, r.row ->> '$.group.name' AS grp, r.row -> 'protection' AS protection, d.sealed,
     iif(r.row ->> '$.order.isDecided' AND r.row ->> '$.order.oldEpoch' = r.epoch, r.row ->> '$.order.epoch', NULL) AS ordered,
-    l.locality, l.primary_zone, l.arbitration, ${settingsOf('t.id')}
+    r.row ->> 'unfenced' AS unfenced, l.locality, l.primary_zone, l.arbitration, ${settingsOf('t.id')}
   FROM __obs_tenant t JOIN __obs_role r ON r.tenant_id = t.id
   LEFT JOIN __obs_archive_dest d ON d.tenant_id = t.id LEFT JOIN __obs_ls l ON l.tenant_id = t.id
   WHERE t.status = 'NORMAL' AND t.id IN (SELECT value FROM json_each(?))`;
@@ -457,6 +457,7 @@ function copyOf(row: SysRow, box: SecretBox): Copy {
     epoch: Number(ordered ?? row['epoch']),
     isPrimary: (row['role'] === 'PRIMARY' || isPromoted) && fenced === null,
     isFenced: fenced !== null,
+    owesFence: ordered !== null || row['unfenced'] !== null,
     isChangingRole: row['step'] !== null,
     droppedIn: dropped === null ? null : Number(dropped),
     group: grp === null ? null : String(grp),

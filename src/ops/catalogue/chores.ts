@@ -4,9 +4,19 @@ import { keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
 import { ObError } from '../../base/errors.ts';
 import { earliestWall } from '../../platform/clock.ts';
 import { Attempts } from './attempts.ts';
-import { dropTimeOf, type Entry, fateOf, isUnconfirmed, keepMsOf, tenantOf } from './entries.ts';
+import {
+  droppedRecord,
+  dropTimeOf,
+  type Entry,
+  fateOf,
+  isUnconfirmed,
+  keepMsOf,
+  tenantOf,
+  unseenDrop,
+} from './entries.ts';
 import { type Erasure, isPending, removeCopy } from './erasure.ts';
 import { expiryGraceMs } from './limits.ts';
+import type { Names } from './names.ts';
 import type { CataloguePorts } from './ports.ts';
 import { applyRevocations } from './revocations.ts';
 import { applyJobs, applyToSite } from './settings.ts';
@@ -17,15 +27,17 @@ const choresAtOnce = 4;
 export class Chores {
   readonly #ports: CataloguePorts;
   readonly #erasure: Erasure;
+  readonly #names: Names;
   readonly #attempts: Attempts;
   readonly #startedAt: number;
   /** The keys of the entries that may have work, now or later. */
   #keys: readonly string[] = [];
   #revision = -1;
 
-  constructor(ports: CataloguePorts, erasure: Erasure) {
+  constructor(ports: CataloguePorts, erasure: Erasure, names: Names) {
     this.#ports = ports;
     this.#erasure = erasure;
+    this.#names = names;
     this.#attempts = new Attempts(ports.clock);
     this.#startedAt = ports.clock.now();
   }
@@ -95,7 +107,8 @@ export class Chores {
     // A copy may have been in the making when its tenant was erased.
     const isLeft = record.kind === 'erased' && store.copiesOf(key).some(({ epoch }) => epoch < record.epoch);
     if (entry.cleanup !== undefined || isLeft) return () => this.#clean(entry);
-    if (record.kind !== 'tenant' || record.drop === null) return null;
+    if (record.kind !== 'tenant') return null;
+    if (record.drop === null) return entry.origin === null ? this.#closeIfSuperseded(record) : null;
     for (const copy of store.copiesOf(key)) {
       const fate = fateOf(copy, record);
       if (fate === 'fence')
@@ -124,6 +137,27 @@ export class Chores {
       store.amend(key, now =>
         now.record === record && !store.returning.has(key) ? { record: expired, cleanup } : {},
       );
+  }
+
+  /**
+   * Fences a tenant that has lost its name, and then records it as dropped, so that it cannot own the name
+   * again. Its copy stays until an operator drops it.
+   */
+  #closeIfSuperseded(record: TenantRecord): (() => Promise<unknown>) | null {
+    const { store, askLeader, clock, logger } = this.#ports;
+    const { incarnation, name: tenant } = record;
+    const successor = this.#names.successorOf(incarnation);
+    if (successor === undefined) return null;
+    const copies = store.copiesOf(incarnation);
+    const primary = copies.find(({ isPrimary }) => isPrimary);
+    if (primary !== undefined)
+      return () => askLeader(primary, { kind: 'fence', epoch: primary.epoch + 1, site: successor.site });
+    const epoch = Math.max(record.epoch, ...copies.map(copy => copy.epoch));
+    return async () => {
+      const ended = droppedRecord({ ...record, epoch }, unseenDrop, clock.wall());
+      await store.amend(incarnation, now => (now.record === record ? { record: ended } : {}));
+      logger.warn({ tenant, incarnation }, 'closed a tenant whose name was taken after a failover');
+    };
   }
 
   async #clean(entry: Entry): Promise<void> {

@@ -31,6 +31,8 @@ export interface Copy
   /** It is primary and not fenced. */
   readonly isPrimary: boolean;
   readonly isFenced: boolean;
+  /** It has failed over, and its old primary has not acknowledged that. */
+  readonly owesFence: boolean;
   readonly isChangingRole: boolean;
   readonly droppedIn: number | null;
   readonly dest: StoredArchiveDest | null;

@@ -18,6 +18,12 @@ export const archivesAtOnce = 4;
 /** How long a failover waits for the catalogue in an archive, and relies on what was read. */
 export const refreshWaitMs = 5_000;
 export const refreshValidMs = 2_000;
+/** How long the creation of a tenant waits for the news of a paired site, and for a running failover. */
+export const askWaitMs = 1_500;
+export const takeoverWaitMs = 20_000;
+/** How long a switchover of many tenants waits for the standbys of new ones. */
+export const newStandbyWaitMs = 20_000;
+export const newStandbyPollMs = 250;
 /** How long a drop waits for its record to be stored elsewhere, and an erase for the paired sites. */
 export const publishWaitMs = 5_000;
 export const erasePollMs = 100;

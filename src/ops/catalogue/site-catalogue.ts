@@ -30,7 +30,6 @@ import { archiveSource, droppedAmong, prepareDrop, undrop } from './drops.ts';
 import {
   droppedRecord,
   dropTimeOf,
-  endedIn,
   isEndedBy,
   isUnconfirmed,
   missingAt,
@@ -43,6 +42,9 @@ import {
 import { Erasure } from './erasure.ts';
 import { unconfirmedFindings } from './findings.ts';
 import { catalogueTickMs, publishWaitMs, refreshWaitMs } from './limits.ts';
+import { wasReplaced } from './name-core.ts';
+import { Names } from './names.ts';
+import { type ChangeSome, withNewcomers } from './newcomers.ts';
 import type { CataloguePorts } from './ports.ts';
 import { Recovery } from './recovery.ts';
 import { applyRevocations, Revocations } from './revocations.ts';
@@ -59,6 +61,7 @@ interface Missing extends MissingTenant {
 export class SiteCatalogue {
   readonly archives: ArchiveExchange;
   readonly windows: RetentionWindows;
+  readonly names: Names;
   readonly #ports: CataloguePorts;
   readonly sites: SiteExchange;
   readonly #erasure: Erasure;
@@ -94,6 +97,8 @@ export class SiteCatalogue {
       });
     },
     undropTenant: async (request, progress = () => {}) => {
+      await this.names.untilTakenOver();
+      await this.names.catchUp();
       await this.#ports.store.update();
       // The standby of the dropped tenant may be in the middle of its removal.
       await within(this.#ports.clock, publishWaitMs, this.#chores.settle());
@@ -117,7 +122,8 @@ export class SiteCatalogue {
     this.windows = new RetentionWindows(ports);
     this.archives = new ArchiveExchange(ports, this.windows);
     this.#erasure = new Erasure(ports, this.sites, this.archives);
-    this.#chores = new Chores(ports, this.#erasure);
+    this.names = new Names(ports, this.sites, this.archives);
+    this.#chores = new Chores(ports, this.#erasure, this.names);
     this.#revocations = new Revocations(ports, this.sites, this.archives);
     this.#recovery = new Recovery(ports);
     this.#ticks = new Periodic(ports.clock, catalogueTickMs, () => this.#tick(), ports.onFatal).start();
@@ -162,6 +168,7 @@ export class SiteCatalogue {
       ...store.entries.flatMap(entry =>
         unconfirmedFindings(entry, store.copiesOf(keyOf(entry.record)), siteId),
       ),
+      ...this.names.findings,
       ...this.#recovery.findings,
       ...this.#chores.findings,
     ];
@@ -284,10 +291,16 @@ export class SiteCatalogue {
    * its primary, which must get no standby here.
    */
   withHistory(listed: readonly RemoteTenant[]): RemoteTenant[] {
+    const { store } = this.#ports;
     // A restore brings a tenant back with another incarnation, so the name decides.
-    const former = new Set(this.#ports.store.entries.filter(wasPrimaryHere).map(nameOf));
+    const former = new Set(store.entries.filter(wasPrimaryHere).map(nameOf));
+    const successors = new Set(
+      store.copies.map(copy => this.names.successorOf(copy.incarnation)?.incarnation),
+    );
     return listed.map(each =>
-      this.#hasEnded(each) ? { ...each, role: null } : { ...each, wasHere: former.has(each.name) },
+      this.names.hasEnded(each.incarnation)
+        ? { ...each, role: null }
+        : { ...each, wasHere: former.has(each.name), isSuccessor: successors.has(each.incarnation) },
     );
   }
 
@@ -297,7 +310,7 @@ export class SiteCatalogue {
     if (this.#sysEnd < 0) await store.update();
     await this.archives.read({ site: publicLocation(location), from: null }, location);
     return [...Map.groupBy(found, ({ name }) => name).values()].flatMap(named => {
-      const unended = named.filter(each => !this.#hasEnded(each));
+      const unended = named.filter(each => !this.names.hasEnded(each.incarnation));
       const recorded = unended.filter(({ incarnation }) => store.entry(incarnation) !== undefined);
       const living = recorded.length > 0 ? recorded : unended;
       return living.length === 1 && named.length > 1
@@ -307,24 +320,35 @@ export class SiteCatalogue {
   }
 
   /** Runs a bulk role change, and adds an outcome for each catalogued tenant that it did not find. */
-  async account(
-    request: SiteRoleChange,
-    change: () => Promise<readonly RoleChangeOutcome[]>,
-  ): Promise<readonly RoleChangeOutcome[]> {
-    const { store, clock } = this.#ports;
-    const { kind, pattern, parallel } = request;
-    if (kind === 'rollback') return change();
+  async account(request: SiteRoleChange, change: ChangeSome): Promise<readonly RoleChangeOutcome[]> {
+    const { store, clock, root } = this.#ports;
+    const { kind, pattern, parallel, planOnly } = request;
+    if (kind === 'rollback') return change(() => true);
     await store.update();
     if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('reachable'));
     else await this.refresh('now');
     await within(clock, catalogueTickMs, this.#chores.settle());
-    const missing = this.#missing().filter(({ name }) => matchesGlob(pattern, name));
-    const outcomes = await change().catch((error: unknown) => {
-      if (missing.length === 0 || !isObError(error, 'OBS_SITE_NO_MATCH')) throw error;
+    // The site that issued the credential would stop following as the last of these standbys is promoted.
+    const followed = new Set(store.copies.map(({ incarnation }) => store.entry(incarnation)?.origin));
+    const missing = (): Missing[] => this.#missing(followed).filter(({ name }) => matchesGlob(pattern, name));
+    const before = missing();
+    const looksAgain = !planOnly && kind !== 'resume';
+    // A switchover comes back to the standbys that are being created.
+    const later = new Set(
+      before.flatMap(({ name }) =>
+        looksAgain && kind === 'switchover' && root().rootState.named(name)?.status !== 'NORMAL' ? name : [],
+      ),
+    );
+    const first = await change(name => !later.has(name)).catch((error: unknown) => {
+      if (before.length === 0 || !isObError(error, 'OBS_SITE_NO_MATCH')) throw error;
       return [];
     });
+    const outcomes = looksAgain
+      ? await withNewcomers(this.#ports, this.names, { request, change, missing }, first)
+      : first;
     await this.#tryUpdate();
-    const left = missing.filter(
+    const absent = new Map([...before, ...missing()].map(each => [each.record.incarnation, each]));
+    const left = [...absent.values()].filter(
       ({ record }) => !store.copiesOf(record.incarnation).some(({ isPrimary }) => isPrimary),
     );
     // The standby of a dropped tenant may still have the name.
@@ -449,21 +473,21 @@ export class SiteCatalogue {
     await within(this.#ports.clock, publishWaitMs, sent);
   }
 
-  #hasEnded({ incarnation }: RemoteTenant): boolean {
-    const entry = this.#ports.store.entry(incarnation);
-    return entry !== undefined && endedIn(entry.record) !== null;
-  }
-
-  #missing(): Missing[] {
+  #missing(followed: ReadonlySet<unknown> = new Set()): Missing[] {
     const { store, site } = this.#ports;
     const isHere = (incarnation: string): boolean => store.copiesOf(incarnation).length > 0;
+    const facts = { entries: store.entries, copiesOf: (key: string) => store.copiesOf(key) };
+    const follows = (pairing: Pairing): boolean =>
+      pairing.isFollower || followed.has(pairing.site) || wasReplaced(pairing, facts);
     return site().pairings.flatMap(pairing =>
-      missingAt(pairing, store.entries, isHere).map(record => ({
-        name: record.name,
-        site: pairing.site,
-        record,
-        pairing,
-      })),
+      missingAt({ ...pairing, isFollower: follows(pairing) }, facts.entries, isHere)
+        .filter(({ incarnation }) => !this.names.successorOf(incarnation))
+        .map(record => ({
+          name: record.name,
+          site: pairing.site,
+          record,
+          pairing,
+        })),
     );
   }
 

@@ -5,8 +5,9 @@
  */
 import { z } from 'zod';
 import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from '../../archive/catalogue/records.ts';
+import { coalesced } from '../../base/coalesced.ts';
 import { ObError } from '../../base/errors.ts';
-import { sleep } from '../../platform/clock.ts';
+import { sleep, within } from '../../platform/clock.ts';
 import type { Handovers } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
 import { Attempts } from './attempts.ts';
@@ -45,6 +46,10 @@ export class SiteExchange {
   readonly #heard = new Map<string, Heard>();
   /** The address and credential with which each site was last reached. */
   readonly #reached = new Map<string, string>();
+  /** By site. Concurrent requests for its news share a call. */
+  readonly #asks = new Map<string, (pairing: Pairing) => Promise<void>>();
+  /** The sites whose call has outlasted a request for news, and has not ended. */
+  readonly #overdue = new Set<string>();
   #own = { number: 0, end: 0 };
 
   constructor(ports: CataloguePorts) {
@@ -71,6 +76,25 @@ export class SiteExchange {
       return which === 'all' || this.failure(each.site) === undefined || this.#calls.isDue(each.site);
     });
     await Promise.all(due.map(pairing => this.#calls.run(pairing.site, () => this.#call(pairing))));
+  }
+
+  /**
+   * Returns whether this site now has all changes that the other had made before. It does not wait for a site
+   * that is known to be away.
+   */
+  async ask(pairing: Pairing, waitMs: number): Promise<boolean> {
+    const { site, from, secret } = pairing;
+    if (from === null || secret === null || this.#overdue.has(site) || this.failure(site)) return false;
+    const ask =
+      this.#asks.get(site) ??
+      coalesced(
+        ([latest = pairing]: readonly Pairing[]) => this.#calls.run(site, () => this.#call(latest)),
+        Number.POSITIVE_INFINITY,
+      );
+    this.#asks.set(site, ask);
+    const ended = ask(pairing).then(() => this.#overdue.delete(site));
+    if ((await within(this.#ports.clock, waitMs, ended)) === undefined) this.#overdue.add(site);
+    return !this.#overdue.has(site) && !this.failure(site);
   }
 
   async serve(pairing: Pairing, request: unknown): Promise<Message> {

@@ -64,6 +64,7 @@ export const unreportedRoute = (
     type: type === 'F' ? 'FULL' : 'READONLY',
     lagMs: roundedLagMs(lagMsOf(node)),
   })),
+  ...(tenant.supersedes && { supersedes: tenant.supersedes }),
 });
 
 const routeFields = ['name', 'identity', 'role', 'writable', 'epoch', 'leader', 'term'] as const;

@@ -26,6 +26,8 @@ export interface RemoteTenant {
   readonly isNameReused?: boolean;
   /** It was once primary at this site, so it gets a standby whichever site issued the credential. */
   readonly wasHere?: boolean;
+  /** It has superseded the tenant of its name here, which the catalogue reports. */
+  readonly isSuccessor?: boolean;
   readonly obstacle?: Obstacle | undefined;
   /** The id and the name of the site that reports the obstacle. */
   readonly at?: { readonly id: string; readonly site: string };
@@ -100,7 +102,7 @@ function pairingPlan(
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
   const tasks: Task[] = [];
   const findings: SiteFinding[] = [];
-  for (const { name, incarnation, role, isNameReused, wasHere } of listed.filter(each =>
+  for (const { name, incarnation, role, isNameReused, wasHere, isSuccessor } of listed.filter(each =>
     matchesGlob(pairing.pattern, each.name),
   )) {
     const own = here.get(name);
@@ -114,7 +116,7 @@ function pairingPlan(
           name,
           source: sourceOf(pairing, isNameReused ? incarnation : name),
         });
-    } else if (own.status !== 'NORMAL') continue;
+    } else if (own.status !== 'NORMAL' || isSuccessor) continue;
     else if (!shared.has(own.incarnation)) findings.push(conflict(name, pairing));
     else if (hasRevokedCredential(own, pairing))
       tasks.push({ kind: 'set-source', name, source: sourceOf(pairing, name) });

@@ -62,24 +62,32 @@ export class RoleBatch {
     command: SiteRoleChange,
     progress: Progress,
     decidedAt: WallMicros = this.#options.clock.wall(),
+    selects: (name: string) => boolean = () => true,
   ): Promise<RoleChangeOutcome[]> {
     const request = { ...command, decidedAt };
     // A plan changes nothing, so it neither waits for a role change nor blocks one.
-    if (request.planOnly) return this.#run(request, progress);
+    if (request.planOnly) return this.#run(request, progress, selects);
     if (this.#running !== null) throw new ObError('OBS_SITE_BUSY', { kind: this.#running });
     this.#running = request.kind;
     try {
-      return await this.#run(request, progress);
+      return await this.#run(request, progress, selects);
     } finally {
       this.#running = null;
     }
   }
 
-  async #run(request: Order, progress: Progress): Promise<RoleChangeOutcome[]> {
+  async #run(
+    request: Order,
+    progress: Progress,
+    selects: (name: string) => boolean,
+  ): Promise<RoleChangeOutcome[]> {
     const { store, operations, clock } = this.#options;
     const { kind, pattern, planOnly } = request;
     const all = await operations.tenants();
-    const tenants = selectTenants(all, pattern);
+    const tenants = selectTenants(
+      all.filter(({ name }) => selects(name)),
+      pattern,
+    );
     const stored = await withLease(clock, () => store.roles());
     if (!planOnly && (kind === 'switchover' || kind === 'failover'))
       await this.#begin(request, tenants, stored);

@@ -398,14 +398,21 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   changeRoles(request: SiteRoleChange, progress: Progress = () => {}): Promise<readonly RoleChangeOutcome[]> {
     const decidedAt = this.#options.clock.wall();
-    return this.catalogue.account(request, () => this.#batch.run(request, progress, decidedAt));
+    const { kind, planOnly } = request;
+    const change = (): Promise<readonly RoleChangeOutcome[]> =>
+      this.catalogue.account(request, selects => this.#batch.run(request, progress, decidedAt, selects));
+    const continued = kind === 'resume' ? this.#options.store.state.journal?.request.kind : kind;
+    return continued === 'failover' && !planOnly
+      ? this.catalogue.names.holdDuring('failover', change)
+      : change();
   }
 
   async restoreSite(request: SiteRestoreRequest, progress: Progress = () => {}): Promise<SiteRestoreOutcome> {
     if (this.#isRestoring) throw new ObError('OBS_SITE_BUSY', { kind: 'restore' });
     this.#isRestoring = true;
     try {
-      return await new SiteRestore(this.#options, request, progress).run();
+      const restore = new SiteRestore(this.#options, request, progress);
+      return await this.catalogue.names.holdDuring('restore', () => restore.run());
     } finally {
       this.#isRestoring = false;
       this.#reconciler.restart();

@@ -88,7 +88,10 @@ export class FailoverComponents {
       store,
       operations,
       changeGroup: this.#options.changeGroup,
-      promotions: { run: (...batch) => site().promotions.run(...batch) },
+      promotions: {
+        run: (...batch) =>
+          site().catalogue.names.holdDuring('failover', () => site().promotions.run(...batch)),
+      },
       coldRoles: this.#options.coldRoles,
       leads,
       record,

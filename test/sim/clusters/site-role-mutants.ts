@@ -5,6 +5,8 @@ import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { QuietMarkers } from '../../../src/archive/watermark/quiet-markers.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { lsn } from '../../../src/base/scalars.ts';
+import { Names } from '../../../src/ops/catalogue/names.ts';
+import { SiteCatalogue } from '../../../src/ops/catalogue/site-catalogue.ts';
 import { Vouching } from '../../../src/ops/cold/vouching.ts';
 import { ColdWatermark } from '../../../src/ops/cold/watermark.ts';
 import { ColdWatermarks } from '../../../src/ops/cold/watermarks.ts';
@@ -389,6 +391,45 @@ export const siteRoleMutants: readonly Mutant[] = [
     ],
     caughtBy: /^P1: t1/,
     seed: 24,
+    seedsMax,
+  },
+  {
+    mistake: 'a sign-up does not ask the catalogue for its name',
+    patches: [
+      wrap(
+        Names.prototype,
+        it => it.claim,
+        async () => [],
+      ),
+    ],
+    caughtBy: /^W23: a new tenant/,
+    seed: 25,
+    seedsMax,
+  },
+  {
+    mistake: 'a returning site keeps a superseded tenant open',
+    patches: [
+      wrap(
+        Names.prototype,
+        it => it.successorOf,
+        () => undefined,
+      ),
+    ],
+    caughtBy: /^W23: two tenants/,
+    seed: 25,
+    seedsMax,
+  },
+  {
+    mistake: 'a switchover of all tenants lists them only at its start',
+    patches: [
+      wrap(
+        SiteCatalogue.prototype,
+        it => it.account,
+        (_real, _request, change) => change(() => true),
+      ),
+    ],
+    caughtBy: /^W24/,
+    seed: 26,
     seedsMax,
   },
 ];

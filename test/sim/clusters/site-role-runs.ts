@@ -12,6 +12,7 @@ import { SimRandom } from '../../support/sim/random.ts';
 import { type Cost, totals } from './costs.ts';
 import { damagedPrimaries, damagedStandbys } from './damage-runs.ts';
 import { Violation } from './history.ts';
+import { repeatedSignUps, signUpsDuringSwitchover } from './name-runs.ts';
 import { coldWithoutArchive, coldWithoutSite } from './outage-runs.ts';
 import { paceScratchWork } from './scratch-pace.ts';
 import { absentStandby } from './recycling-runs.ts';
@@ -508,6 +509,8 @@ const scripts = [
   coldWithoutSite,
   coldWithoutArchive,
   damagedStandbys,
+  repeatedSignUps,
+  async (world: SiteRoles) => void (await signUpsDuringSwitchover(world)),
 ];
 
 /** The first seeds run each script once on the fewest servers. Later ones give every second run a cluster. */

@@ -4,6 +4,7 @@ import {
   chooseReader,
   decideRouting,
   findTarget,
+  isSuperseded,
   leaderFor,
   membersOf,
   type Observation,
@@ -176,5 +177,41 @@ describe("the faults of ShardingSphere's discovery", () => {
 
   test('a server that has not answered yet delays no decision', () => {
     expect(writerOf(decide({ 'a:3': primary(1) }))).toBe('a:3');
+  });
+});
+
+describe('a name that two tenants have', () => {
+  /** Sites a and b each have a tenant `acme`, which supersedes these ids. */
+  function tableWith(atA: string[], atB: string[], more = {}): RouteTable {
+    const { sites, tenants } = tableOf(
+      { ...a, tenants: { acme: 'old' } },
+      { ...b, tenants: { acme: 'new' } },
+    );
+    const [old, fresh] = tenants;
+    return {
+      sites,
+      tenants: [
+        { ...old, supersedes: atA },
+        { ...fresh, supersedes: atB, ...more },
+      ],
+    };
+  }
+
+  test.each([
+    [[], ['a'], 'new'],
+    [[], ['old'], 'new'],
+    [['b'], ['a', 'old'], 'new'],
+    [['new'], ['a'], 'old'],
+    [['b'], ['a'], 'ambiguous'],
+    [[], ['third'], 'ambiguous'],
+  ])('superseding %j at a and %j at b, it means %s', (atA, atB, owner) => {
+    const target = findTarget(tableWith(atA, atB), 'acme', null);
+    expect(target.identity ?? target).toBe(owner);
+    expect(isSuperseded(tableWith(atA, atB), 'old')).toBe(owner === 'new');
+  });
+
+  test('the superseded one is still reached by its cluster, and a linked site supersedes nothing', () => {
+    expect(findTarget(tableWith([], ['a']), 'acme', 'a')).toMatchObject({ identity: 'old' });
+    expect(isSuperseded(tableWith([], ['a'], { indirect: true }), 'old')).toBe(false);
   });
 });

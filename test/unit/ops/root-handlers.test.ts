@@ -42,6 +42,7 @@ test.each([
   const job = { tenantId: 7, status: 'INPROGRESS', target: 'F@z1, F@z2', detail: '' };
   const rootState = {
     runningJob: () => (job.status === 'INPROGRESS' ? job : undefined),
+    named: () => undefined,
     tenant: () => ({ id: 7 }),
     seenServers: () => [
       { zone: 'z1', takes: true },
@@ -51,7 +52,8 @@ test.each([
     refreshTenant: () => Promise.resolve(Object.assign(job, { status: 'SUCCESS' })),
   };
   const root = { rootState, tenants: { copyTenant: () => Promise.resolve() } } as unknown as RootService;
-  const handlers = new RootHandlers(root, { clock: nodeClock, random: nodeRandom, pageBytes: 4096 });
+  const site = () => ({ catalogue: { names: { claim: async () => [] } } });
+  const handlers = new RootHandlers(root, { clock: nodeClock, random: nodeRandom, pageBytes: 4096, site });
   await handlers.restore({ name: 'copy', from: 'file:///archive' }, () => {});
   expect(job.status).toBe(status);
 });

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { ObError } from '../../../../src/base/errors.ts';
 import { forEachTenant, reportOutcomes, showProgress } from '../../../../src/cli/batch/batch.ts';
 
 test('an action on many tenants sees the real role of a dormant one', async () => {
@@ -50,4 +51,43 @@ test('a terminal gets every kind of outcome of 1,000 tenants in a few lines, and
   expect(brief.rows.slice(0, 5)).toEqual(['t0', 't1', 't2', 't500', 't900']);
   expect(brief.text).toContain('976 more like these, of which 80 need attention');
   expect([brief.json, brief.code]).toEqual([whole.json, whole.code]);
+});
+
+/** Runs an action on all tenants of a site whose nth listing is `listing(n)`. */
+async function runOnGrowingSite(listing) {
+  let [listings, result] = [0, undefined];
+  const call = async operation => (operation === 'tenant-list' ? listing(listings++) : []);
+  const output = { json: true, result: value => (result = value) };
+  const action = async (_tenant, isNew) => ({ state: 'done', detail: isNew ? 'new' : 'old' });
+  const exitCode = await forEachTenant({ api: { call }, output }, { pattern: 't*', parallel: 1 }, action);
+  return [
+    exitCode,
+    ...result.tenants.map(({ tenant, state, detail }) => `${tenant} ${state === 'done' ? detail : state}`),
+  ];
+}
+
+test('a command on many tenants waits for one that is being created, and takes it on', async () => {
+  const listing = n => [
+    { name: 't0' },
+    ...(n > 0 ? [{ name: 'other' }, { name: 't1', status: n > 1 ? 'NORMAL' : 'CREATING' }] : []),
+  ];
+  expect(await runOnGrowingSite(listing)).toEqual([0, 't0 old', 't1 new']);
+});
+
+test('it names the tenants that keep coming, and exits with 4', async () => {
+  const listing = n => Array.from({ length: n + 1 }, (_, index) => ({ name: `t${index}` }));
+  expect(await runOnGrowingSite(listing)).toEqual([
+    4,
+    't0 old',
+    't1 new',
+    't2 new',
+    't3 new',
+    't4 incomplete',
+  ]);
+});
+
+test('it reports what it has done if the last listing fails', async () => {
+  const refusal = new ObError('OBS_API_UNREACHABLE', { url: 'http://server', why: 'ECONNREFUSED' });
+  const listing = n => (n === 0 ? [{ name: 't0' }] : Promise.reject(refusal));
+  expect(await runOnGrowingSite(listing)).toEqual([4, 't0 old', '(new tenants) failed']);
 });
