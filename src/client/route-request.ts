@@ -1,8 +1,9 @@
-/** One request to a config server. */
+/** One request to a config server: for routes, or for a sign-up that a proxy passes on. */
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import { z } from 'zod';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
+import { signUpPath } from '../base/sign-up-path.ts';
 import { names } from '../platform/name-cache.ts';
 import { connectService } from '../platform/pinned-tls.ts';
 import { pinOfUrl } from './pinned-url.ts';
@@ -56,6 +57,43 @@ function post({ url, path, token, body, signal }: ConfigServerRequest): Promise<
   });
 }
 
+async function textOf(response: IncomingMessage): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of response as AsyncIterable<Uint8Array>) {
+    bytes += chunk.length;
+    if (bytes > responseBytesMax) throw new ObError('OBS_API_ANSWER_TOO_LONG', { bytes: responseBytesMax });
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+const signedUpSchema = z.union([z.object({ kind: z.literal('result'), value: z.unknown() }), refusalSchema]);
+
+/**
+ * Throws the server's error, OBS_API_UNREACHABLE if nothing was sent, or OBS_API_OUTCOME_UNKNOWN. The errors
+ * go to an application, so they omit the server's address.
+ */
+export async function askForSignUp(request: Omit<ConfigServerRequest, 'path'>): Promise<unknown> {
+  let last: z.output<typeof signedUpSchema>;
+  try {
+    const lines = (await textOf(await post({ ...request, path: signUpPath }))).trimEnd();
+    last = signedUpSchema.parse(JSON.parse(lines.slice(lines.lastIndexOf('\n') + 1)));
+  } catch (error) {
+    const { syscall, code: why } = error as NodeJS.ErrnoException;
+    if (syscall !== 'connect' && syscall !== 'getaddrinfo')
+      throw new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: 'tenant-sign-up' }, error);
+    const nextStep = 'No tenant was created. Try again. If that site is lost, fail over first.';
+    throw new ObError('OBS_API_UNREACHABLE', { url: "the template's site", why, nextStep }, error);
+  }
+  if (!('error' in last)) return last.value;
+  // The peer port of a release before 0.6.0 serves only routes.
+  if (last.error.code === 'OBS_API_FORBIDDEN')
+    last.error.details['nextStep'] =
+      "Upgrade the template's site, or sign up at the HTTP port of its servers.";
+  throw reviveError(last.error);
+}
+
 /** Throws the server's error, or OBS_API_UNREACHABLE. */
 export async function askConfigServer<Shape extends z.ZodType>(
   request: ConfigServerRequest,
@@ -64,14 +102,7 @@ export async function askConfigServer<Shape extends z.ZodType>(
   const { url, signal } = request;
   try {
     const response = await post(request);
-    const chunks: Uint8Array[] = [];
-    let bytes = 0;
-    for await (const chunk of response as AsyncIterable<Uint8Array>) {
-      bytes += chunk.length;
-      if (bytes > responseBytesMax) throw new ObError('OBS_API_ANSWER_TOO_LONG', { bytes: responseBytesMax });
-      chunks.push(chunk);
-    }
-    const json: unknown = JSON.parse(Buffer.concat(chunks).toString());
+    const json: unknown = JSON.parse(await textOf(response));
     if (response.statusCode === 200) return shape.parse(json);
     throw reviveError(refusalSchema.parse(json).error);
   } catch (error) {

@@ -185,10 +185,20 @@ export class RouteWatcher implements RouteSource {
   }
 
   /** The config servers of the configured sites, with their tokens. */
-  configServers(): { readonly url: string; readonly token: string; readonly isUp: boolean }[] {
+  configServers(): {
+    readonly site: string | undefined;
+    readonly url: string;
+    readonly token: string;
+    readonly isUp: boolean;
+  }[] {
     return [...this.#watches.values()]
       .filter(({ links }) => links === null)
-      .map(({ url, site, error }) => ({ url, token: site.token, isUp: error === null }));
+      .map(({ url, site, error }) => ({
+        site: site.routes.site?.id,
+        url,
+        token: site.token,
+        isUp: error === null,
+      }));
   }
 
   #changed(): void {

@@ -10,6 +10,7 @@ import type { AddressInfo } from 'node:net';
 import type { NetAddress } from '../base/address.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
+import { signUpPath } from '../base/sign-up-path.ts';
 import { parseTenantToken } from '../base/tenant-token.ts';
 import { hasExpired } from '../base/token-expiry.ts';
 import { outcomeUnknown, unauthorized } from '../mysql/libsql-command.ts';
@@ -39,6 +40,8 @@ export interface LibsqlListenerOptions extends NetAddress {
   readonly bodyBytesMax: number;
   readonly responseBytesMax: number;
   readonly streamIdleMs: number;
+  /** Takes over a request for a sign-up, which has its own token and its own form of response. */
+  readonly signUp: (request: IncomingMessage, response: ServerResponse) => void;
   readonly budget?: ResourceBudget | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -102,7 +105,10 @@ export class LibsqlListener implements StreamHost {
     this.#server = https ?? createServer(settings);
     this.#server.maxConnections = httpConnectionsMax;
     options.budget?.watch(this.#server);
-    this.#server.on('request', (request, response) => void this.#respond(request, response));
+    this.#server.on('request', (request, response) => {
+      if (request.method === 'POST' && request.url === signUpPath) options.signUp(request, response);
+      else void this.#respond(request, response);
+    });
   }
 
   /** Returns the port. */

@@ -9,7 +9,7 @@
  * The listener may start before the server is ready. It then reports that state, and `serve` replaces the
  * backend later.
  */
-import type { Server } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
@@ -23,6 +23,7 @@ import type { SignUpRequest } from '../api/sign-up.ts';
 import { AssertionError } from '../base/assert.ts';
 import type { ErrorCode } from '../base/catalogue.ts';
 import { messageOf, ObError } from '../base/errors.ts';
+import { signUpPath } from '../base/sign-up-path.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
@@ -148,12 +149,17 @@ export class HttpApi {
     return typeof address === 'object' && address !== null ? address.port : port;
   }
 
-  /** Takes a proxy's connection to the peer port. It reaches only the config server. */
+  /** Takes a proxy's connection to the peer port. It reaches only the config server and the sign-up. */
   accept(socket: Socket): void {
     const { server } = this.#app;
     if (!server.listening) return void socket.destroy();
     this.#fromPeerPort.add(socket);
     server.emit(this.#options.tls === undefined ? 'connection' : 'secureConnection', socket);
+  }
+
+  /** Takes a request that the libSQL port has received. */
+  take(request: IncomingMessage, response: ServerResponse): void {
+    this.#app.routing(request, response);
   }
 
   async stop(): Promise<void> {
@@ -162,12 +168,13 @@ export class HttpApi {
 
   #routes(): void {
     this.#app.addHook('onRequest', (request, reply, done) => {
-      if (!this.#fromPeerPort.has(request.socket) || request.routeOptions.url?.startsWith('/api/v1/routes/'))
-        done();
+      const isForProxies =
+        request.url === signUpPath || request.routeOptions.url?.startsWith('/api/v1/routes/');
+      if (isForProxies || !this.#fromPeerPort.has(request.socket)) done();
       else
         this.#refuse(
           reply,
-          new ObError('OBS_API_FORBIDDEN', { why: 'the peer port serves only routes' }),
+          new ObError('OBS_API_FORBIDDEN', { why: 'the peer port serves only routes and sign-ups' }),
           403,
         );
     });

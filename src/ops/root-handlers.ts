@@ -158,6 +158,8 @@ export class RootHandlers
         if (!isObError(error, 'OBS_SERVER_TENANT_EXISTS')) throw error;
         throw new ObError('OBS_SERVER_TENANT_BUSY', { tenant: name }, error);
       });
+    // The exchange also tells the paired sites, so that a failover there can name the new tenant.
+    await names.catchUp();
   }
 
   async createStandbyTenant(

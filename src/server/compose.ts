@@ -518,7 +518,17 @@ async function listenForSql(
   context.addresses.sqlAddress = addressText({ host: reachable(config.sql.host, cluster), port: sqlPort });
   shutdown.add('SQL listener', () => frontEnd.stop());
   const own = { host: config.sql.host, port: sqlPort, requiresTls: false };
-  const libsql = await openLibsqlPort(config.libsql, context.certificates.libsql, own, logger, budget);
+  // The HTTP listener starts after this one. A caller repeats a sign-up whose connection was closed.
+  const signUp: HttpApi['take'] = (request, response) =>
+    context.listeners.http ? context.listeners.http.take(request, response) : void response.destroy();
+  const libsql = await openLibsqlPort(
+    config.libsql,
+    context.certificates.libsql,
+    own,
+    signUp,
+    logger,
+    budget,
+  );
   if (libsql !== null) shutdown.add('libSQL listener', () => libsql.stop());
   return {
     sqlAddress: context.addresses.sqlAddress,

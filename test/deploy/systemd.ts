@@ -4,7 +4,10 @@ import { Machine, ownAddress, startBucket, systemd } from './machine.ts';
 import { blocksOf } from './manual.ts';
 import { password, startWrites } from './writes.ts';
 
-const [setUp, firstTenant, checklist] = blocksOf('docs/operate/deployment.md', 'The production layout');
+const [setUp, firstTenant, checklist, template, signUp] = blocksOf(
+  'docs/operate/deployment.md',
+  'The production layout',
+);
 assert(setUp.match(/\bobstandby /g).length <= 14);
 // The clock and the disk belong to the host, so only these two checks may warn.
 const doctor = `report=$(${checklist}) || [ $? = 4 ]; echo "$report"
@@ -34,6 +37,8 @@ for (const line of [...setUp.split('\n'), firstTenant]) {
   if (line.includes(' init ')) await first.run('obstandby tenant create early');
 }
 for (const server of rome) await server.until(doctor);
+await first.run(template);
+await app.run(signUp);
 const survives = await startWrites();
 const isWhole = 'obstandby cluster status';
 
@@ -67,6 +72,7 @@ await survives('an upgrade', async () => {
 });
 
 await survives('an automatic failover', () => Promise.all(rome.map(server => server.powerOff())));
+await app.until(signUp.replaceAll('acme', 'globex').replace(/^\(umask.*/, 'test -e globex.secret || $&'));
 // The key that came with the invitation opens the archive, and nothing else does.
 await oslo.until('obstandby backup orders');
 const exported = 'obstandby tenant export orders --to /root/orders.db --from s3://backups/rome';

@@ -25,6 +25,7 @@ export async function startLibsql(
     bodyBytesMax: 4_194_304,
     responseBytesMax: 33_554_432,
     streamIdleMs: 600_000,
+    signUp: (_request, response) => response.destroy(),
     clock: nodeClock,
     random: nodeRandom,
     logger: silentLogger,

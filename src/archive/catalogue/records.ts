@@ -197,8 +197,8 @@ export class Catalogue {
   }
 
   /**
-   * Each name's owner at a time in microseconds, or now. In a conflict, the last to take the name wins, unless
-   * it is superseded.
+   * Each name's owner at a time in microseconds, or now. In a conflict, the last to take the name wins,
+   * unless it is superseded.
    */
   ownersAt(time: number | null = null): NameOwner[] {
     const since = ({ periods, drop }: TenantRecord): number | undefined => {

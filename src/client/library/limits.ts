@@ -26,6 +26,3 @@ export const cellsPerStatementMax = 100;
 export const scanPageRowsDefault = 100;
 /** How long a table uses the families that it has read. */
 export const familiesCacheMs = 10_000;
-
-/** How long a sign-up waits for one server before it asks the next. The first server continues meanwhile. */
-export const signUpAttemptMs = 10_000;

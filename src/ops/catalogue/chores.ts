@@ -1,8 +1,10 @@
 /** The work that the catalogue's records leave for this site. It is planned again whenever they change. */
 import type { SiteFinding } from '../../api/site/site-types.ts';
-import { keyOf, type TenantRecord } from '../../archive/catalogue/records.ts';
+import { keyOf, type TenantRecord, type TokenRecord } from '../../archive/catalogue/records.ts';
 import { ObError } from '../../base/errors.ts';
+import { withoutExpiry } from '../../base/token-expiry.ts';
 import { earliestWall } from '../../platform/clock.ts';
+import { signUpScopeOf } from '../sign-up.ts';
 import { Attempts } from './attempts.ts';
 import {
   droppedRecord,
@@ -100,8 +102,11 @@ export class Chores {
     if (entry === undefined || store.returning.has(key) || this.#erasure.commanded.has(key)) return null;
     const { record } = entry;
     const then = (work: Promise<unknown>): Promise<void> => work.then(() => store.update());
-    if (record.kind === 'token')
-      return record.isRevoked && entry.isHeld ? () => then(tokens.revoke(record.name)) : null;
+    if (record.kind === 'token') {
+      if (record.isRevoked) return entry.isHeld ? () => then(tokens.revoke(record.name)) : null;
+      const { name, scope, hash } = record;
+      return this.#followsItsTemplate(record, entry) ? () => then(tokens.add(name, scope, hash)) : null;
+    }
     if (isUnconfirmed(entry)) return null;
     if (entry.revokes !== undefined && entry.isHeld) return () => applyRevocations(this.#ports, key);
     // A copy may have been in the making when its tenant was erased.
@@ -137,6 +142,27 @@ export class Chores {
       store.amend(key, now =>
         now.record === record && !store.returning.has(key) ? { record: expired, cleanup } : {},
       );
+  }
+
+  /**
+   * Whether this site should accept a sign-up token of a paired site now, because it has taken over the
+   * token's template from there. Such a token opens nothing else, so it need not wait for the other tenants.
+   */
+  #followsItsTemplate({ name, hash }: TokenRecord, { origin }: Entry): boolean {
+    const { store, inheritsSettings } = this.#ports;
+    const template = signUpScopeOf(withoutExpiry(hash))?.template;
+    if (template === undefined || origin === null || !inheritsSettings()) return false;
+    const isTakenOver = store.copies.some(
+      copy =>
+        copy.name === template &&
+        copy.isPrimary &&
+        store.entry(copy.incarnation)?.previous?.origin === origin,
+    );
+    // A token that an operator has created here keeps its name.
+    return (
+      isTakenOver &&
+      !store.entries.some(({ record, isHeld }) => isHeld && record.kind === 'token' && record.name === name)
+    );
   }
 
   /**

@@ -354,7 +354,10 @@ export function missingAt(
   // A rebuilt site may be paired under the name of a lost one.
   const living = theirs.filter(each => each.drop === null && each.site === (id ?? each.site));
   // The site that issued the credential follows once the other has taken one of its tenants over.
-  const follows = isFollower || living.some(({ incarnation }) => isHere(incarnation));
+  const follows =
+    isFollower ||
+    living.some(({ incarnation }) => isHere(incarnation)) ||
+    entries.some(({ previous }) => previous?.origin === site);
   const former = new Set(entries.filter(wasPrimaryHere).map(nameOf));
   return living.filter(
     ({ incarnation, name }) =>

@@ -18,5 +18,6 @@ export function continuedArchive(pairing: Pairing, entries: readonly Entry[]): s
 
 export const handoversOf = (pairings: readonly Pairing[], entries: readonly Entry[]): Handovers => ({
   archiveFrom: new Set(pairings.flatMap(each => (continuedArchive(each, entries) === null ? [] : each.site))),
+  tenantsFrom: new Set(entries.flatMap(({ previous }) => previous?.origin ?? [])),
   tenantsTo: new Set(entries.filter(wasPrimaryHere).flatMap(({ origin }) => origin ?? [])),
 });

@@ -1,5 +1,5 @@
 /**
- * Who owns a tenant's name across the paired sites and their archives, and what a new tenant supersedes. Pure.
+ * Who owns a tenant's name across paired sites and their archives, and what a new tenant supersedes. Pure.
  *
  * Must never let a tenant supersede a living one whose site has not been replaced by a failover.
  */
@@ -101,7 +101,7 @@ export function refusalFor({ record, site, state }: Owner, isRepeat: boolean): O
       : {
           responds: `It is a tenant of the paired site ${site}. Use it there, or choose another name.`,
           silent: `It is a tenant of ${site}, which does not respond. If that site is lost: obstandby failover --all. ${giveUp}`,
-          lost: `It is a tenant of the lost site ${site}. Take it from ${record.archives.at(-1)}: obstandby failover --all. ${giveUp}`,
+          lost: `It is a tenant of the lost site ${site}. Take it from its archive: obstandby failover --all. ${giveUp}`,
         }[state];
   return new ObError(isRepeat ? 'OBS_SIGN_UP_NOT_RECOVERED' : 'OBS_SERVER_TENANT_EXISTS', {
     tenant,

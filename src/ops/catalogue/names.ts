@@ -1,5 +1,5 @@
 /**
- * Drives `name-core.ts`: every creation of a primary asks here whether its name is free (W23).
+ * Drives `name-core.ts`: every creation of a primary asks here whether its name is free (W21).
  *
  * Must never make a creation depend on a paired site or an archive, unless a record says that the name is
  * taken there.

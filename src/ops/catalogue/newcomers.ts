@@ -1,5 +1,5 @@
 /**
- * Ends a switchover or failover of many tenants with a look for those that were created while it ran (W24).
+ * Ends a switchover or failover of many tenants with a look for those that were created while it ran (W22).
  *
  * Must never change a tenant that already has an outcome, or begin a round after a failure: the round would
  * replace the journal from which `resume` continues.
@@ -57,10 +57,7 @@ export async function withNewcomers(
   }
 }
 
-/**
- * The reconciler may be too late, and stops following a site whose last tenant has been switched back. A copy
- * that outlasts the wait continues, so that a repeated command finds its standby.
- */
+/** The reconciler of a large site may not look for many seconds. A copy that outlasts the wait continues. */
 async function addStandbys(
   ports: CataloguePorts,
   absent: readonly Absent[],

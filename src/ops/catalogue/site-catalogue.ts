@@ -42,7 +42,6 @@ import {
 import { Erasure } from './erasure.ts';
 import { unconfirmedFindings } from './findings.ts';
 import { catalogueTickMs, publishWaitMs, refreshWaitMs } from './limits.ts';
-import { wasReplaced } from './name-core.ts';
 import { Names } from './names.ts';
 import { type ChangeSome, withNewcomers } from './newcomers.ts';
 import type { CataloguePorts } from './ports.ts';
@@ -328,9 +327,7 @@ export class SiteCatalogue {
     if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('reachable'));
     else await this.refresh('now');
     await within(clock, catalogueTickMs, this.#chores.settle());
-    // The site that issued the credential would stop following as the last of these standbys is promoted.
-    const followed = new Set(store.copies.map(({ incarnation }) => store.entry(incarnation)?.origin));
-    const missing = (): Missing[] => this.#missing(followed).filter(({ name }) => matchesGlob(pattern, name));
+    const missing = (): Missing[] => this.#missing().filter(({ name }) => matchesGlob(pattern, name));
     const before = missing();
     const looksAgain = !planOnly && kind !== 'resume';
     // A switchover comes back to the standbys that are being created.
@@ -473,14 +470,11 @@ export class SiteCatalogue {
     await within(this.#ports.clock, publishWaitMs, sent);
   }
 
-  #missing(followed: ReadonlySet<unknown> = new Set()): Missing[] {
+  #missing(): Missing[] {
     const { store, site } = this.#ports;
     const isHere = (incarnation: string): boolean => store.copiesOf(incarnation).length > 0;
-    const facts = { entries: store.entries, copiesOf: (key: string) => store.copiesOf(key) };
-    const follows = (pairing: Pairing): boolean =>
-      pairing.isFollower || followed.has(pairing.site) || wasReplaced(pairing, facts);
     return site().pairings.flatMap(pairing =>
-      missingAt({ ...pairing, isFollower: follows(pairing) }, facts.entries, isHere)
+      missingAt(pairing, store.entries, isHere)
         .filter(({ incarnation }) => !this.names.successorOf(incarnation))
         .map(record => ({
           name: record.name,

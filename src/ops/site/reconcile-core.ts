@@ -37,6 +37,8 @@ export interface RemoteTenant {
 export interface Handovers {
   /** This site has continued their archive. */
   readonly archiveFrom: ReadonlySet<string>;
+  /** This site has taken over a tenant of theirs. */
+  readonly tenantsFrom: ReadonlySet<string>;
   /** They have taken over a tenant of this site. */
   readonly tenantsTo: ReadonlySet<string>;
 }
@@ -96,8 +98,10 @@ function pairingPlan(
     listed.flatMap(({ incarnation }) => (incarnations.has(incarnation) ? incarnation : [])),
   );
   // The issuing site starts following once a role change makes the other site primary of a shared tenant.
+  // It continues after the roles have returned, because a customer may have just signed up there.
   const follows =
     pairing.isFollower ||
+    handovers?.tenantsFrom.has(pairing.site) ||
     (shared.size === 0 && handovers?.tenantsTo.has(pairing.site)) ||
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
   const tasks: Task[] = [];

@@ -1,5 +1,6 @@
 /** Opens the libSQL port of a server or a proxy, in front of its MySQL port. */
 import { addressText, isWildcardHost } from '../../base/address.ts';
+import type { LibsqlListenerOptions } from '../../libsql/listener.ts';
 import type { SqlPort } from '../../libsql/sql-session.ts';
 import { nodeClock as clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -19,6 +20,7 @@ export async function openLibsqlPort(
   config: LibsqlConfig,
   certificate: ListenerCertificate | null,
   sqlPort: SqlPort,
+  signUp: LibsqlListenerOptions['signUp'],
   logger: Logger,
   budget?: ResourceBudget,
 ): Promise<LibsqlPort | null> {
@@ -31,6 +33,7 @@ export async function openLibsqlPort(
     ...config,
     port,
     sql,
+    signUp,
     tls: certificate?.server,
     budget,
     clock,

@@ -8,6 +8,7 @@ import { addressText, isLocalHost, type NetAddress, netAddress } from '../../bas
 import { askConfigServer } from '../../client/route-request.ts';
 import { nodeClock as clock, sleep } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
+import { SignUpRelay } from '../../proxy/sign-up-relay.ts';
 import { trustOnly } from '../security/authorities.ts';
 import { watchCertificates } from '../security/certificate-watch.ts';
 import {
@@ -77,7 +78,14 @@ export async function runProxy(
     const sqlAddress = await listen('SQL', sql, config.sql);
     // Streams live in this process, so a request reaches its stream whichever worker has the session.
     const sqlPort = { ...netAddress(sqlAddress), requiresTls: config.sql.tlsRequired };
-    libsql = await openLibsqlPort(config.libsql, libsqlCertificate, sqlPort, logger);
+    const relay = new SignUpRelay({ routes: () => runtime.watcher, clock, logger });
+    libsql = await openLibsqlPort(
+      config.libsql,
+      libsqlCertificate,
+      sqlPort,
+      (...call) => void relay.serve(...call),
+      logger,
+    );
     const addresses = {
       sqlAddress,
       httpAddress: await listen('http', http, config.http),

@@ -1,4 +1,4 @@
-/** Scripts in which customers sign up around a site's role change. They check W23 and W24. */
+/** Scripts in which customers sign up around a site's role change. They check W21 and W22. */
 import type { RoleChangeOutcome } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { isObError } from '../../../src/base/errors.ts';
@@ -63,11 +63,11 @@ export async function repeatedSignUps(world: SiteRoles): Promise<void> {
     repeat('lost'),
   ]);
   await world.mustWrite(b, 'archived');
-  check((await world.missing(b, 'archived')).length === 0, 'W23: a new tenant has replaced an archived one');
+  check((await world.missing(b, 'archived')).length === 0, 'W21: a new tenant has replaced an archived one');
   await world.start(a);
   await scheduler.sleep(20_000);
   await world.mustWrite(b, 'lost');
-  check(!(await world.write(a, 'lost')), 'W23: two tenants of one name take writes');
+  check(!(await world.write(a, 'lost')), 'W21: two tenants of one name take writes');
 }
 
 /** Customers sign up until the template has left. */
@@ -94,7 +94,7 @@ export async function signUpsDuringSwitchover(
   for (const { name } of left)
     check(
       outcomes.some(({ tenant, state }) => tenant === name && state !== 'done' && state !== 'skipped'),
-      `W24: the switchover has left ${name} behind without naming it`,
+      `W22: the switchover has left ${name} behind without naming it`,
     );
   return outcomes;
 }

@@ -10,7 +10,15 @@ import {
   signUp,
   signUpsDuringSwitchover,
 } from '../clusters/name-runs.ts';
-import { findings, run, show, succeed, takeStep, untilFollowed } from '../clusters/site-commands.ts';
+import {
+  findings,
+  inheritAt,
+  run,
+  show,
+  succeed,
+  takeStep,
+  untilFollowed,
+} from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
 const play = (options, script) =>
@@ -117,3 +125,21 @@ test.for(['there', 'back'])('a switchover of all tenants %s takes along those th
     await world.mustWrite(to, 'new0');
   }),
 );
+
+test('a sign-up token moves with its template, ahead of the other tokens, and can still be revoked', () =>
+  play({ tenants: 2 }, async world => {
+    const { a, b } = world;
+    inheritAt(b);
+    const tokensAtB = async () => {
+      await world.scheduler.sleep(3_000);
+      return (await world.call(b, 'token-list')).map(({ name }) => name);
+    };
+    await succeed(a, 'token create admin');
+    for (const name of world.names)
+      await succeed(a, `token create of-${name} --scope sign-up --template ${name}`);
+    expect(await tokensAtB()).toEqual([]);
+    await succeed(b, 'switchover t0');
+    expect(await tokensAtB()).toEqual(['of-t0']);
+    await succeed(a, 'token revoke of-t0');
+    expect(await tokensAtB()).toEqual([]);
+  }));

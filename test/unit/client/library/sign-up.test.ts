@@ -38,3 +38,15 @@ test('at the deadline, an unknown outcome is reported even if that server has re
   vi.spyOn(ApiClient.prototype, 'call').mockRejectedValue(standby).mockRejectedValueOnce(lost);
   await expect(signUp({ ...options, timeoutMs: 600 })).rejects.toBe(lost);
 });
+
+test('silent servers do not use up the deadline, and the next call begins where the last one succeeded', async () => {
+  const call = vi.spyOn(ApiClient.prototype, 'call').mockImplementation(function () {
+    return this.url.endsWith(':14') ? Promise.resolve(made) : new Promise(() => {});
+  });
+  const sites = [[11, 12, 13], [14]].map(ports => ({
+    urls: ports.map(port => `http://127.0.0.1:${port}`),
+    token: 'token',
+  }));
+  for (const _ of [1, 2]) expect(await signUp({ ...options, sites, timeoutMs: 4_000 })).toEqual(made);
+  expect(call.mock.contexts.map(({ url }) => url.slice(-2))).toEqual(['11', '14', '14']);
+});

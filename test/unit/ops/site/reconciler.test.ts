@@ -32,7 +32,7 @@ async function atRest() {
     },
     ownRevision: () => sites.own,
     changes: () => 0,
-    handovers: () => ({ archiveFrom: new Set(), tenantsTo: new Set() }),
+    handovers: () => ({ archiveFrom: new Set(), tenantsFrom: new Set(), tenantsTo: new Set() }),
   });
   const during = async (ms: number) => (await clock.run(ms), requests.splice(0));
   reconciler.restart();
