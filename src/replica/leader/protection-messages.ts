@@ -47,7 +47,7 @@ export const protectionReply = stamp.extend({
   /** The tenant's group, which the standby stores like the setting. */
   group: groupDefinition.optional(),
   /** Only with automatic failover. */
-  promise: promise.extend({ floorLsn: whole.nullable() }).optional(),
+  promise: promise.extend({ floorLsn: whole.nullable(), confirmedLsn: whole.optional() }).optional(),
 });
 export type ProtectionReply = z.output<typeof protectionReply>;
 

@@ -10,7 +10,7 @@ import { isObError } from '../../base/errors.ts';
 import { lsn, roleEpoch, scn, wallMicros } from '../../base/scalars.ts';
 import { parseJson } from '../../codec/json-bytes.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import type { Disk } from '../../platform/disk.ts';
+import { codeOf, type Disk } from '../../platform/disk.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { SourceEnd } from '../../standby/sync-status.ts';
 import { contactsSaveMs, contactsSaveMsPerTenant } from '../limits.ts';
@@ -40,6 +40,7 @@ export class SourceContacts {
   readonly #path: string;
   readonly #standbys = new Map<string, Unsaved>();
   #saved = new Map<string, SourceEnd>();
+  #isFailing = false;
   readonly #saves: Periodic;
 
   constructor(host: ContactsHost) {
@@ -102,9 +103,13 @@ export class SourceContacts {
     const rows = [...contacts].map(([key, end]) => [key, end.lsn, end.scn, end.wall, end.epoch]);
     try {
       await this.#host.disk.replaceFile(this.#path, Buffer.from(JSON.stringify(rows)));
+      this.#isFailing = false;
     } catch (error) {
-      if (!isObError(error)) throw error;
-      this.#host.logger.warn({ err: error }, 'failed to save the last contacts of the standbys');
+      // An old file is still true, so a full disk must not end the server.
+      if (!isObError(error) && codeOf(error) === undefined) throw error;
+      if (!this.#isFailing)
+        this.#host.logger.warn({ err: error }, 'failed to save the last contacts of the standbys');
+      this.#isFailing = true;
     }
   }
 }

@@ -1,5 +1,5 @@
 /** The last contacts of quiet standbys survive a crash. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { SourceContacts } from '../../../../src/replica/sites/source-contacts.ts';
 import { VirtualTime } from '../../../support/sim/virtual-time.ts';
 
@@ -35,4 +35,14 @@ test('a damaged file counts as empty', async () => {
   const { contacts } = server(new Map([['/data/source-contacts', Buffer.from('[["shop", 1')]]));
   await contacts.load();
   expect(contacts.latest('shop', stored)).toBe(stored);
+});
+
+test('a full disk is reported once, and does not end the server', async () => {
+  const clock = new VirtualTime();
+  const disk = { replaceFile: () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' })) };
+  const [warn, onFatal] = [vi.fn(), vi.fn()];
+  const contacts = new SourceContacts({ clock, disk, dataDirectory: '/data', logger: { warn }, onFatal });
+  contacts.track('shop', () => ({ ...stored, wall: clock.now() }));
+  await clock.run(60_000);
+  expect([warn.mock.calls.length, onFatal.mock.calls.length]).toEqual([1, 0]);
 });
