@@ -279,7 +279,8 @@ export class PrimaryCore {
     if (promise === undefined || !isSameStandby(standby, promise.standby)) return {};
     const knowsFloor = mayGrant && isSameStandby(standby, this.#record.standby);
     const floorLsn = knowsFloor ? Math.max(this.#waitsSince, this.#progress.acked?.lsn ?? 0) : null;
-    return { promise: { ...promise, floorLsn } };
+    const confirmedLsn = knowsFloor ? this.#progress.acked?.lsn : undefined;
+    return { promise: { ...promise, floorLsn, confirmedLsn } };
   }
 
   get #modeLagMs(): number {

@@ -71,6 +71,8 @@ export interface FailoverPromise {
 /** `floorLsn`: the commits acknowledged before the promise end there. Null if the leader cannot tell. */
 export interface OfferedPromise extends FailoverPromise {
   readonly floorLsn: number | null;
+  /** What this standby has confirmed to the leader. Absent before release 0.6.0. */
+  readonly confirmedLsn?: number | undefined;
 }
 
 export interface ProtectionRecord extends ProtectionSetting {
@@ -232,9 +234,11 @@ export function copyOfReply(
 
 function accepted(
   row: RoleRow,
-  { floorLsn, ...promise }: OfferedPromise,
+  { floorLsn, confirmedLsn = 0, ...promise }: OfferedPromise,
   endLsn: number,
 ): FailoverPromise | undefined {
+  // A disk that has returned to a snapshot has the stored promise, but not the log that was confirmed since.
+  if (endLsn < confirmedLsn) return undefined;
   const hasAll =
     isSamePromise(protectionOf(row).promise, promise) || (floorLsn !== null && endLsn >= floorLsn);
   return hasAll && !isFailingOver(row) ? promise : undefined;

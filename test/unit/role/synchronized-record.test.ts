@@ -41,3 +41,23 @@ test('a failover that truncated the log and was rolled back leaves nothing to st
   expect(protectionOf(standby.row).mode).toBe('maximum-protection');
   expect(judgeProtection(standby.row, standby.observe(), world.now).verdict).toBe('uncertified');
 });
+
+test('a standby that has less log than it confirmed gives up its promise until it has caught up', () => {
+  const { standby } = standbyAfterReply('maximum-protection', 0);
+  const promise = {
+    enrolment: 'e',
+    standby: { site: 'B', tenant: 'shop' },
+    maxLagMs: 0,
+    epoch: 1,
+    version: 1,
+  };
+  const record = { ...protectionOf(standby.row), synchronizedIn: null, promise };
+  const row = { ...standby.row, protection: record };
+  const offered = { ...promise, floorLsn: 300, confirmedLsn: 200 };
+  expect(copyOfReply(row, record, null, 200, offered)).toBeNull();
+  expect(copyOfReply(row, record, null, 100, offered)).toEqual({
+    kind: 'copy',
+    setting: record,
+    synchronizedIn: null,
+  });
+});
