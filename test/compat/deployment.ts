@@ -26,6 +26,12 @@ export const hasObserver = (release: string): boolean => hasOperations(release) 
 /** The releases that have cold tenants, a catalogue, inline manifests and named migrations. */
 export const hasColdTenants = (release: string): boolean => hasObserver(release) && release !== '0.3.0';
 
+/** The releases that have pruned manifests, durable ends and cold debts. */
+export const hasColdDebts = (release: string): boolean => hasColdTenants(release) && release !== '0.4.0';
+
+/** The label of the last row that `outage.tar.gz` has in the log of `notes`. */
+export const lastLabel = 'the last write before the kill';
+
 export const password = 'fixture-password';
 export const clusterServers = ['cluster-1', 'cluster-2', 'cluster-3'];
 export const allServers = ['single', ...clusterServers];
@@ -67,6 +73,8 @@ class ConfiguredProcess extends LocalProcess {
 /** Server NAME has the configuration file `NAME.yaml` and the data directory `NAME`. */
 export class Deployment {
   readonly directory: string;
+  /** How far the time of day of the processes that start next is behind the system's. */
+  behindMs = 0;
   readonly #program: string;
   readonly #processes = new Map<string, LocalProcess>();
 
@@ -82,6 +90,9 @@ export class Deployment {
     const started = new ConfiguredProcess(name, join(logs, `${name}.log`));
     started.program = this.#program;
     started.wrapper = ['env', `--chdir=${this.directory}`];
+    const clock = encodeURIComponent(`const { now } = Date; Date.now = () => now() - ${this.behindMs};`);
+    if (this.behindMs > 0)
+      started.wrapper = [...started.wrapper, `NODE_OPTIONS=--import=data:text/javascript,${clock}`];
     this.#processes.set(name, started);
     await started.start(command);
   }

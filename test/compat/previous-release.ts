@@ -5,7 +5,11 @@ import { join } from 'node:path';
 import { isPresent } from '../support/requirement.ts';
 import { thisCheckout } from './deployment.ts';
 
-export const previousRelease = { version: '0.4.0', commit: 'a9a78a69f7542eaa57971e4a789f2008f579522a' };
+export const previousRelease = {
+  version: '0.5.0',
+  defaults: '0.5',
+  commit: '1d1b4e478915c9387da1c6c83fd7b30370abe7c2',
+};
 
 export const hasPreviousRelease = (): boolean =>
   isPresent(
@@ -13,6 +17,9 @@ export const hasPreviousRelease = (): boolean =>
     [`commit ${previousRelease.commit} (git fetch --unshallow)`],
     () => spawnSync('git', ['cat-file', '-e', previousRelease.commit], { cwd: thisCheckout }).status === 0,
   );
+
+export const previousFile = (path: string): string =>
+  execFileSync('git', ['show', `${previousRelease.commit}:${path}`], { cwd: thisCheckout, encoding: 'utf8' });
 
 /** Returns the path of the release's program, which uses this checkout's dependencies. */
 export function unpackPreviousRelease(directory: string): string {

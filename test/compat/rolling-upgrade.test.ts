@@ -1,9 +1,13 @@
 /**
  * Upgrades a standby, a cluster, an observer and a proxy from the previous release, one process at a time, as
  * `docs/operate/upgrading.md` describes. Clients write throughout, and automatic failover stays enabled.
+ * The servers have the variables of their release's Helm chart. At the end, both sites raise their level.
  */
+import { readFileSync } from 'node:fs';
+import { parseEnv } from 'node:util';
 import { afterAll, expect, test } from 'vitest';
 import manifest from '../../package.json' with { type: 'json' };
+import { newestDefaults } from '../../src/base/defaults-level.ts';
 import { Ledger } from '../../src/lab/ledger.ts';
 import { LocalCluster } from '../../src/lab/local-cluster.ts';
 import { LocalObserver } from '../../src/lab/local-observer.ts';
@@ -17,12 +21,18 @@ import { atEnd, connect, endAll, temporaryDirectory } from '../support/lone-site
 import { settled } from '../support/settled.ts';
 import { retryMs } from '../support/two-sites.ts';
 import { deadlineMs, until } from '../support/wait.ts';
-import { hasPreviousRelease, previousRelease, unpackPreviousRelease } from './previous-release.ts';
+import {
+  hasPreviousRelease,
+  previousFile,
+  previousRelease,
+  unpackPreviousRelease,
+} from './previous-release.ts';
 import { fillCompileCache } from '../support/compile-cache.ts';
 
 const tenantCount = Number(process.env['OBS_UPGRADE_TENANTS'] ?? 3);
 const writers = 2;
 const thinkMs = 100;
+const chartFile = 'deploy/helm/production.env';
 
 afterAll(endAll);
 
@@ -46,8 +56,9 @@ async function startPreviousRelease() {
   const oldProgram = unpackPreviousRelease(temporaryDirectory());
   await fillCompileCache({}, oldProgram);
   const directory = temporaryDirectory();
-  const rome = await LocalCluster.make('rome', directory);
-  const oslo = await LocalCluster.make('oslo', directory, { servers: 1 });
+  const environment = { ...process.env, ...parseEnv(previousFile(chartFile)) };
+  const rome = await LocalCluster.make('rome', directory, { environment });
+  const oslo = await LocalCluster.make('oslo', directory, { servers: 1, environment });
   const observer = new LocalObserver('observer', directory);
   const proxy = new LocalProxy(directory, { workers: 1 });
   const servers = [...rome.servers, ...oslo.servers];
@@ -84,10 +95,22 @@ async function upgrade(running: LocalProcess, start: () => Promise<void>): Promi
   await start();
 }
 
+async function upgradeServer(server: LocalSite): Promise<void> {
+  for (const name of Object.keys(parseEnv(previousFile(chartFile)))) server.setEnvironment(name, null);
+  for (const [name, value] of Object.entries(parseEnv(readFileSync(chartFile, 'utf8'))))
+    server.setEnvironment(name, value);
+  await upgrade(server, () => server.start());
+}
+
+const expectNoRaise = (server: LocalSite, why: string): Promise<void> =>
+  expect
+    .poll(() => server.api.call('cluster-raise-defaults', {}).catch(error => error))
+    .toMatchObject({ code: 'OBS_SITE_DEFAULTS_NOT_RAISED', message: expect.stringContaining(why) });
+
 async function upgradeMember(cluster: LocalCluster, member: LocalSite): Promise<void> {
   const server = cluster.addressOf(member);
   await until(() => cluster.call('cluster-stop-server', { server }));
-  await upgrade(member, () => member.start());
+  await upgradeServer(member);
   await until(() => cluster.call('cluster-start-server', { server }));
   await untilHealthy(member, 'cluster', 'status');
 }
@@ -133,14 +156,17 @@ test.runIf(hasPreviousRelease())(
       }
     };
 
-    await step('upgrade of the standby', () => upgrade(standby, () => standby.start()));
+    await step('upgrade of the standby', () => upgradeServer(standby));
     await expect.poll(() => versionsAt(oslo)).toEqual([current]);
     expect(await versionsAt(rome)).toEqual([old, old, old]);
     await untilHealthy(first, 'status');
+    await expectNoRaise(standby, 'rome runs an earlier release');
     await switchOverAndBack();
 
     await step(`upgrade of ${first.name}`, () => upgradeMember(rome, first));
     await expect.poll(() => versionsAt(rome)).toEqual([old, old, current].sort());
+    await expectNoRaise(first, `runs release ${old}`);
+    await expectNoRaise(standby, 'paired site rome runs');
     const lead = (name: string, server: LocalSite): Promise<unknown> =>
       until(() => rome.call('tenant-transfer-leader', { name, server: rome.addressOf(server) }));
     await step('new leaders of old replicas', async () => {
@@ -157,6 +183,14 @@ test.runIf(hasPreviousRelease())(
     for (const member of others) await step(`upgrade of ${member.name}`, () => upgradeMember(rome, member));
     await step('upgrade of the proxy', () => upgrade(proxy, () => proxy.run()));
     await expect.poll(() => versionsAt(rome)).toEqual([current, current, current]);
+    const levels = () => Promise.all(servers.map(async ({ api }) => (await api.about()).defaults));
+    expect(await levels()).toEqual(servers.map(() => previousRelease.defaults));
+    await untilHealthy(standby, 'cluster', 'raise-defaults');
+    await step('restart of the standby at the new level', () => upgradeServer(standby));
+    await untilHealthy(first, 'cluster', 'raise-defaults');
+    for (const member of rome.servers)
+      await step(`restart of ${member.name} at the new level`, () => upgradeMember(rome, member));
+    expect(await levels()).toEqual(servers.map(() => newestDefaults));
     await untilReady(rome, 1);
     await untilHealthy(first, 'status');
     expect([await decisionsAt(rome), await decisionsAt(oslo)]).toEqual([[], []]);

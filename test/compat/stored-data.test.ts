@@ -15,9 +15,11 @@ import {
   Deployment,
   fixtures,
   groupMembers,
+  hasColdDebts,
   hasColdTenants,
   hasObserver,
   hasOperations,
+  lastLabel,
   releases,
   reserveFixedPorts,
   serveBucket,
@@ -37,6 +39,13 @@ async function open(release: string, name: string, servers: string[]) {
   execFileSync('tar', ['-xzf', join(fixtures, release, `${name}.tar.gz`), '-C', directory]);
   await Promise.all(servers.map(server => sites.start(server)));
   return { sites, expected: JSON.parse(readFileSync(join(directory, 'expected.json'), 'utf8')) };
+}
+
+async function openWithBucket(release: string, name: string) {
+  const opened = await open(release, name, []);
+  const bucket = await serveBucket(opened.expected.objects);
+  onTestFinished(() => bucket.close());
+  return opened;
 }
 
 /** Reads as `reader`, so the stored account and its grant are checked too. */
@@ -207,15 +216,8 @@ describe.each(releases().filter(hasObserver))('release %s', release => {
 });
 
 describe.each(releases().filter(hasColdTenants))('release %s', release => {
-  async function openWithBucket() {
-    const opened = await open(release, 'cold', []);
-    const bucket = await serveBucket(opened.expected.objects);
-    onTestFinished(() => bucket.close());
-    return opened;
-  }
-
   test('cold tenants finish their stored role changes, and keep their migrations and limits', async () => {
-    const { sites, expected } = await openWithBucket();
+    const { sites, expected } = await openWithBucket(release, 'cold');
     await sites.start('remote');
     await sites.start('single');
     for (const name of Object.keys(expected.rows)) {
@@ -229,7 +231,7 @@ describe.each(releases().filter(hasColdTenants))('release %s', release => {
   });
 
   test('a site is rebuilt from the catalogue and the inline manifests of its bucket', async () => {
-    const { sites, expected } = await openWithBucket();
+    const { sites, expected } = await openWithBucket(release, 'cold');
     rmSync(join(sites.directory, 'single'), { recursive: true });
     await sites.start('single');
     const api = sites.api('single');
@@ -239,5 +241,54 @@ describe.each(releases().filter(hasColdTenants))('release %s', release => {
     for (const name of names) await expectRows(sites, ['single'], name, expected.rows[name]);
     await api.call('tenant-undrop', { name: 'gone' });
     await expectRows(sites, ['single'], 'gone', expected.dropped);
+  });
+});
+
+describe.each(releases().filter(hasColdDebts))('release %s', release => {
+  test('a cold tenant pays its debts, and a pruned chain is continued and restored', async () => {
+    const { sites, expected } = await openWithBucket(release, 'outage');
+    await Promise.all([sites.start('remote'), sites.start('single')]);
+    const [single, remote] = [sites.api('single'), sites.api('remote')];
+    // No client wakes `stock`, so only its stored debts can.
+    const debts = () =>
+      sites.sysRows('single', '__obs_cold').filter(({ record }) => record?.includes('"owes"'));
+    await until(async () => debts().length === 0);
+    expected.rows.orders.push(await append(sites, ['single'], 'orders', 9000));
+    for (const name of Object.keys(expected.rows)) {
+      await expectRows(sites, ['remote', 'single'], name, expected.rows[name]);
+      await until(() => single.call('backup', { name }));
+    }
+    await single.call('archive-purge', { name: 'orders', keepMs: 0 });
+    for (const name of ['orders', 'stock']) {
+      await remote.call('restore', { name: `${name}2`, from: `${bucketLocation}&tenant=${name}` });
+      await expectRows(sites, ['remote'], `${name}2`, expected.rows[name]);
+    }
+  });
+
+  test('a pruned chain is restored as the release left it', async () => {
+    const { sites, expected } = await openWithBucket(release, 'outage');
+    rmSync(join(sites.directory, 'single'), { recursive: true });
+    await sites.start('single');
+    await sites.api('single').call('restore', { name: 'copy', from: `${bucketLocation}&tenant=orders` });
+    await expectRows(sites, ['single'], 'copy', expected.rows.orders);
+  });
+
+  test('the stored durable ends reveal damage to the last write before the upgrade', async () => {
+    const { sites } = await openWithBucket(release, 'outage');
+    const [path] = globSync(join(sites.directory, 'single/tenants/*/log/*.clog')).filter(file =>
+      readFileSync(file).includes(lastLabel),
+    );
+    const bytes = readFileSync(path);
+    bytes[bytes.lastIndexOf(lastLabel)] ^= 1;
+    writeFileSync(path, bytes);
+    await sites.start('single');
+    const show = () =>
+      sites
+        .api('single')
+        .call('tenant-show', { name: 'notes' })
+        .catch(error => error.code);
+    await until(async () =>
+      expect(JSON.stringify(await show())).toMatch(/OBS_LOG_\w*(CORRUPT|DAMAGE|LOST|SHORT)/),
+    );
   });
 });

@@ -26,6 +26,11 @@
  * its catalogue and inline manifests. `stock` was handed over to `remote` while it was cold, and `gone` was
  * dropped. `single` was then killed, and `remote` failed over: `notes` woke for that, and `orders` has only a
  * stored order. `orders` also has a named migration and a size limit.
+ *
+ * From 0.5.0 on, `outage.tar.gz` has two paired sites with the settings of `init`, and their bucket. Purges
+ * have pruned the manifests of `orders`. Then `remote` was killed and the bucket went away, and `stock` took
+ * writes and cooled with debts to both. `single` was killed after a write to `notes` that only its durable
+ * ends prove.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -34,6 +39,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import type { TenantInfo } from '../../src/api/tenant-types.ts';
+import { decodeDurableEnds } from '../../src/codec/durable-ends-file.ts';
 import {
   allServers,
   bucketLocation,
@@ -41,9 +47,11 @@ import {
   Deployment,
   fixtures,
   groupMembers,
+  hasColdDebts,
   hasColdTenants,
   hasObserver,
   hasOperations,
+  lastLabel,
   password,
   portOf,
   reserveFixedPorts,
@@ -74,6 +82,19 @@ try {
       tenant: { coolAfterMs: 3_000, closeAfterMs: 1_000 },
       role: { inheritSettings: true },
       archive: { inlineLog: 'new', standbyLagTargetMs: '60s' },
+    });
+  if (hasColdDebts(release))
+    await record('outage', ['single', 'remote'], writeOutage, {
+      archive: {
+        standbyLagTargetMs: '60s',
+        inlineLog: 'new',
+        batchInDirectories: true,
+        pruneManifests: 'new',
+      },
+      jobs: { retentionMs: '14d', restoreTests: true },
+      role: { inheritSettings: true },
+      log: { blockBytes: 262_144, quiesceAfterMs: 1 },
+      tenant: { collation: 'utf8mb4_0900_ai_ci', coolAfterMs: 10_000 },
     });
   writeFileSync(join(output, 'surface.txt'), `${(await surfaceOf(checkout)).join('\n')}\n`);
   cpSync(output, target, { recursive: true });
@@ -273,6 +294,75 @@ async function writeCold(sites: Deployment): Promise<object> {
   } finally {
     await bucket.close();
   }
+}
+
+async function writeOutage(sites: Deployment): Promise<object> {
+  const remote = sites.api('remote');
+  const show = async (name: string) =>
+    (await sites.api('single').call('tenant-show', { name })) as TenantInfo;
+  const names = ['orders', 'stock', 'notes'];
+  const bucket = await serveBucket();
+  const rows: Record<string, unknown[]> = {};
+  const restartAt = async (behindMs: number): Promise<void> => {
+    await sites.kill(['single']);
+    // Otherwise the server takes the change for a step of the clock, and keeps its own time.
+    rmSync(join(sites.directory, 'single/clock.json'), { force: true });
+    sites.behindMs = behindMs;
+    await sites.start('single');
+  };
+  try {
+    // The manifests that a purge retires are deleted ten minutes later, so the purges happen in the past.
+    await sites.kill(['single']);
+    rmSync(join(sites.directory, 'single'), { recursive: true });
+    await restartAt(11 * 60_000);
+    for (const name of names) await createTenant(sites, ['single'], name);
+    await sites.api('single').call('archive-default', { dest: bucketLocation });
+    for (const name of names) await until(async () => assert((await show(name)).archive?.lastBackupTime));
+    for (const base of [100, 200, 300, 400]) {
+      await change(sites, ['single'], 'orders', base);
+      await sites.api('single').call('backup', { name: 'orders' });
+      await sites.api('single').call('archive-purge', { name: 'orders', keepMs: 0 });
+    }
+    await restartAt(0);
+    await change(sites, ['single'], 'orders', 500);
+    await until('pruned manifests', () => [...bucket.objects.keys()].some(key => key.includes('/pruned-')));
+    const { endLsn } = (await show('orders')).log;
+    await until(async () => assert(((await show('orders')).archive?.archivedLsn ?? 0) >= endLsn));
+    await remote.call('archive-default', { dest: bucketLocation });
+    await remote.call(
+      'standby-follow',
+      await sites.api('single').call('standby-credential', { site: 'remote' }),
+    );
+    await untilFollowing({ api: remote }, names.length);
+    rows['orders'] = await settledRows(sites, ['single', 'remote'], 'orders', 500);
+    // A debt to the standby needs a beat that the primary's site remembers.
+    await until(async () => assert((await show('stock')).cold));
+    await sites.kill(['remote']);
+  } finally {
+    await bucket.close();
+  }
+
+  await change(sites, ['single'], 'stock', 100);
+  rows['stock'] = await settledRows(sites, ['single'], 'stock', 100);
+  const { tenantId } = await show('stock');
+  await until(async () => {
+    const records = sites.sysRows('single', '__obs_cold').map(({ record }) => JSON.parse(record));
+    const { owes, isPending } = records.find(record => record?.id === tenantId) ?? {};
+    assert(owes?.standby && owes.archive && !isPending);
+  });
+
+  await sites.write(['single'], 'notes', 'REPLACE INTO items (id, label) VALUES (500, ?)', [lastLabel]);
+  rows['notes'] = await sites.rows('single', 'notes');
+  const notes = await show('notes');
+  await until(async () => {
+    const ends = [0, 1].flatMap(
+      copy =>
+        decodeDurableEnds(readFileSync(join(sites.directory, `single/durable-ends-${copy}`)))?.ends ?? [],
+    );
+    assert(ends.some(([log, , end]) => log.includes(`/${notes.tenantId}/`) && end === notes.log.endLsn));
+  });
+  const objects = [...bucket.objects].map(([key, bytes]) => [key, Buffer.from(bytes).toString('base64')]);
+  return { rows, objects: Object.fromEntries(objects) };
 }
 
 async function writeEncrypted(sites: Deployment): Promise<object> {
