@@ -288,7 +288,7 @@ describe.each(releases().filter(hasColdDebts))('release %s', release => {
         .call('tenant-show', { name: 'notes' })
         .catch(error => error.code);
     await until(async () =>
-      expect(JSON.stringify(await show())).toMatch(/OBS_LOG_\w*(CORRUPT|DAMAGE|LOST|SHORT)/),
+      expect(JSON.stringify(await show())).toMatch(/OBS_LOG_(TAIL_CORRUPT|CORRUPT|INCOMPLETE)/),
     );
   });
 });

@@ -127,7 +127,7 @@ export function invalidConfig(problems: readonly string[], cause?: unknown): ObE
   return new ObError('OBS_CONFIG_INVALID', { count: problems.length, problems: problems.join('; ') }, cause);
 }
 
-/** Every key with its description, range and default. A key is commented out if it would override a level. */
+/** Every key with its description, range and default. A key that would override a level says so. */
 export function sampleText(
   what: string,
   keys: readonly ConfigKey[],
@@ -147,10 +147,10 @@ function sampleLines(key: ConfigKey, isLevelKey: boolean): string[] {
   const indent = '  '.repeat(depth);
   const name = key.path.slice(key.path.lastIndexOf('.') + 1);
   if (key.isSection) return ['', `${indent}# ${key.description}`, `${indent}${name}:`];
-  const notes = [key.type, key.reloadable ? 'reloadable' : '', isLevelKey ? 'set by defaults' : ''].filter(
+  const notes = [key.type, key.reloadable ? 'reloadable' : '', isLevelKey ? 'delete it to let defaults set it' : ''].filter(
     note => note !== 'text' && note !== '',
   );
   const comment = `${indent}# ${key.description}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
   const value = key.sample ?? (key.byDefault === undefined ? './data' : JSON.stringify(key.byDefault));
-  return [comment, `${indent}${isLevelKey ? '# ' : ''}${name}: ${value}`];
+  return [comment, `${indent}${name}: ${value}`];
 }

@@ -13,9 +13,10 @@ const problemsOf = (source: string): string => {
 };
 
 test('the sample file is itself a valid configuration with every default', () => {
-  expect(parseConfig(sampleConfig(), '/etc/obstandby')).toEqual(
-    parseConfig('dataDirectory: ./data', '/etc/obstandby'),
-  );
+  expect(parseConfig(sampleConfig(), '/etc/obstandby')).toEqual({
+    ...parseConfig('dataDirectory: ./data', '/etc/obstandby'),
+    written: expect.anything(),
+  });
 });
 
 test('relative paths are relative to the file', () => {

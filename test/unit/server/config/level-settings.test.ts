@@ -61,8 +61,8 @@ test.each([
   expect(effectiveConfig(parsed(text), recorded)).toMatchObject({ defaults: null, ...valuesOf(parsed('')) });
 });
 
-test('a level in the sample file is not overridden by the rest of it', () => {
-  const text = sampleConfig().replace(/^defaults: null/m, 'defaults: 0.6');
+test('the sample file marks every key that would override a level', () => {
+  const text = sampleConfig().replace(/^defaults: null/m, 'defaults: 0.6').replaceAll(/let defaults set it\)\n.*/g, '');
   expect(valuesOf(parseConfig(text, '/etc/o'))).toEqual(valuesOf(parsed('', ofChart)));
 });
 
