@@ -1,5 +1,6 @@
 /** The operations that change the content of a tenant's database. */
 import { z } from 'zod';
+import { scriptBytesMax } from '../base/limits.ts';
 import { type Scn, scn } from '../base/scalars.ts';
 import { operation } from './operation-row.ts';
 
@@ -72,10 +73,9 @@ export interface DataOperations extends SqlOperations {
 }
 
 const name = z.string().min(1).max(64);
-/** A forwarded call carries the script in one message. */
-const script = z
-  .string()
-  .refine(sql => new TextEncoder().encode(JSON.stringify(sql)).length <= 524_288, 'must be at most 512 KiB');
+export const isScriptTooLong = (sql: string): boolean =>
+  new TextEncoder().encode(JSON.stringify(sql)).length > scriptBytesMax;
+const script = z.string().refine(sql => !isScriptTooLong(sql), 'must be at most 512 KiB');
 const migrationName = z.string().min(1).max(255);
 const migration = migrationName.nullable().default(null);
 

@@ -5,6 +5,10 @@
 
 // --- server ---
 export const configBytesMax = 1_048_576;
+/** Maximum size of an API request body. */
+export const httpBodyBytesMax = 1_048_576;
+/** A script of the API, as JSON. A forwarded call carries it in one message. */
+export const scriptBytesMax = 524_288;
 export const uploadChunkBytesMax = 2_097_152;
 /** One result of the API. The status of a full cluster lists every replica, at under 1 KB each. */
 export const apiLineBytesMax = 268_435_456;

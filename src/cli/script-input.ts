@@ -2,6 +2,8 @@
 import { createReadStream, existsSync, fstatSync, readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
+import { isScriptTooLong } from '../api/data-operations.ts';
+import { scriptBytesMax } from '../base/limits.ts';
 import { decodeScript } from '../sql/scripts/script-decoder.ts';
 import { usageError } from './exit-codes.ts';
 
@@ -29,4 +31,20 @@ export async function* scriptInput(execute: string | undefined): AsyncGenerator<
     await finished(Readable.from(decodeScript(file.iterator({ destroyOnReturn: false }))).resume());
   }
   yield* decodeScript(process.stdin);
+}
+
+/** A script for the API. Stops reading as soon as it is too long. Throws OBS_CLI_USAGE. */
+export async function wholeScript(
+  execute: string | undefined,
+  input: AsyncIterable<Uint8Array> = process.stdin,
+): Promise<string> {
+  let sql = '';
+  for await (const part of execute === undefined ? decodeScript(input) : [undamaged(execute)]) {
+    sql += part;
+    if (sql.length > scriptBytesMax) break;
+  }
+  if (!isScriptTooLong(sql)) return sql;
+  throw usageError(
+    'with --all, a pattern or --migration, a script may have 512 KiB; split it, or give it to one tenant without --migration',
+  );
 }

@@ -28,6 +28,7 @@ export class SqlShell {
   #mode: ScriptMode = { dialect: 'mysql' };
   #reader = new ScriptReader(() => this.#mode);
   #hasUncommittedChanges = false;
+  #statementBytesMax = Infinity;
 
   constructor(connection: Connection, output: Output) {
     this.#connection = connection;
@@ -71,6 +72,10 @@ export class SqlShell {
       if (startsWithQuit(`${sql}\n`)) return false;
       await this.#run(sql);
     }
+    // A quote that is never closed would otherwise take all the input into memory.
+    const { length: bytes } = this.#reader.pending;
+    if (bytes > this.#statementBytesMax)
+      throw new ObError('OBS_SQL_PACKET_TOO_LARGE', { bytes, max: this.#statementBytesMax });
     return !startsWithQuit(this.#reader.pending);
   }
 
@@ -89,9 +94,10 @@ export class SqlShell {
   }
 
   async #readMode(): Promise<void> {
-    const sql = 'SELECT @@ob_sql_dialect, @@sql_mode LIMIT 1';
+    const sql = 'SELECT @@ob_sql_dialect, @@sql_mode, @@max_allowed_packet LIMIT 1';
     const [rows] = await this.#connection.query({ sql, rowsAsArray: true }).catch(throwSqlError);
-    const [[dialect, sqlMode]] = rows as unknown as [[string, string]];
+    const [[dialect, sqlMode, bytesMax]] = rows as unknown as [[string, string, number | string]];
+    this.#statementBytesMax = Number(bytesMax);
     this.#mode = {
       dialect: parseSessionDialect(dialect),
       noBackslashEscapes: /\bNO_BACKSLASH_ESCAPES\b/i.test(sqlMode),

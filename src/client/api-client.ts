@@ -12,7 +12,7 @@ import type {
 } from '../api/status/overview-types.ts';
 import type { Progress, StepReport } from '../api/tenant-types.ts';
 import { isObError, ObError, reviveError } from '../base/errors.ts';
-import { apiLineBytesMax } from '../base/limits.ts';
+import { apiLineBytesMax, httpBodyBytesMax } from '../base/limits.ts';
 import type { Resources } from '../base/resource-plan.ts';
 
 export interface ApiTarget {
@@ -80,6 +80,11 @@ async function expectsTls(url: string): Promise<boolean> {
     (error: unknown) => isUntrusted(causeOf(error)),
   );
 }
+
+/** A gateway's own JSON may have an `error` too. */
+const isOwnError = (error: ApiLine['error']): error is NonNullable<ApiLine['error']> =>
+  typeof error?.code === 'string' && error.code.startsWith('OBS_');
+const foreignLengthMax = 200;
 
 const outcomeUnknown = (path: string, cause?: unknown): ObError =>
   new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: path.slice(path.lastIndexOf('/') + 1) }, cause);
@@ -199,9 +204,12 @@ export class ApiClient {
     return (await (await this.#request(path, { method: 'GET' })).json()) as Value;
   }
 
-  #post(path: string, body: unknown): Promise<Response> {
-    const headers = { 'content-type': 'application/json' };
-    return this.#request(path, { method: 'POST', headers, body: JSON.stringify(body) });
+  async #post(path: string, value: unknown): Promise<Response> {
+    const body = JSON.stringify(value);
+    // The server would hang up in the middle of it, which looks like an unknown outcome.
+    if (body.length > httpBodyBytesMax || new TextEncoder().encode(body).length > httpBodyBytesMax)
+      throw new ObError('OBS_API_BAD_REQUEST', { what: `it is larger than ${httpBodyBytesMax} bytes` });
+    return this.#request(path, { method: 'POST', headers: { 'content-type': 'application/json' }, body });
   }
 
   async #request(path: string, init: RequestInit): Promise<Response> {
@@ -228,11 +236,15 @@ export class ApiClient {
     }
     if (!response.ok) {
       const body = (await response.json().catch(() => null)) as ApiLine | null;
-      if (body?.error !== undefined) throw reviveError(body.error);
+      if (isOwnError(body?.error)) throw reviveError(body.error);
       // The response is from something else, such as a reverse proxy, which may have forwarded the request.
-      if (init.method === 'GET' || response.status < 500)
-        throw new ObError('OBS_API_UNREACHABLE', { url: this.#target.url, why: `status ${response.status}` });
-      throw outcomeUnknown(path);
+      const said =
+        body === null
+          ? ''
+          : ` from something other than obstandby: ${JSON.stringify(body).slice(0, foreignLengthMax)}`;
+      const details = { url: this.#target.url, why: `status ${response.status}${said}` };
+      if (init.method === 'GET' || response.status < 500) throw new ObError('OBS_API_UNREACHABLE', details);
+      throw body === null ? outcomeUnknown(path) : new ObError('OBS_API_GATEWAY', details);
     }
     return response;
   }

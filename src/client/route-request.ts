@@ -13,7 +13,8 @@ const handshakeMs = 10_000;
 const idleMs = 5_000;
 const refusalSchema = z.object({
   error: z.object({
-    code: z.string(),
+    // A gateway's own JSON may have an `error` too.
+    code: z.string().startsWith('OBS_'),
     message: z.string(),
     details: z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()])).default({}),
   }),

@@ -35,3 +35,5 @@ export const transferMs = 60_000;
 export const keepAliveMs = 75_000;
 /** How long open streams may continue when the listener stops. */
 export const drainMs = 5_000;
+/** How long a refused WebSocket stays open, so that its client can read the reason. */
+export const refusedSocketMs = 2_000;

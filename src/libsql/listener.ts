@@ -33,6 +33,7 @@ import { bodiesByPath, parseBody, type RequestBody, startsWithRollback } from '.
 import { type Login, loginOf, SessionPool } from './session-pool.ts';
 import { Failure, failureOf, type SqlPort } from './sql-session.ts';
 import { type Hold, Stream, type StreamHost } from './stream.ts';
+import { addGrpcError, isOfReplica, isWebSocket, refuseWebSocket } from './unsupported.ts';
 
 export interface LibsqlListenerOptions extends NetAddress {
   readonly tls: ServerTls | undefined;
@@ -61,6 +62,7 @@ const statuses: ReadonlyMap<string, number> = new Map<
   ['OBS_LIBSQL_STREAM_EXPIRED', 400],
   [unauthorized, 401],
   ['OBS_LIBSQL_NO_ROUTE', 404],
+  ['OBS_LIBSQL_REPLICA', 404],
   ['OBS_LIBSQL_BODY_TOO_LARGE', 413],
   [outcomeUnknown, 500],
 ]);
@@ -98,11 +100,14 @@ export class LibsqlListener implements StreamHost {
       requestTimeout: transferMs,
       headersTimeout: transferMs,
       keepAliveTimeout: keepAliveMs,
+      // Any other upgrade, such as to HTTP/2, is an ordinary request.
+      shouldUpgradeCallback: isWebSocket,
     };
     const keys = (): object => ({ cert: tls?.certificate, key: tls?.key });
     const https = tls && createHttpsServer({ ...settings, ...keys(), handshakeTimeout: transferMs });
     tls?.onRenewed?.(() => https?.setSecureContext(keys()));
     this.#server = https ?? createServer(settings);
+    this.#server.on('upgrade', refuseWebSocket);
     this.#server.maxConnections = httpConnectionsMax;
     options.budget?.watch(this.#server);
     this.#server.on('request', (request, response) => {
@@ -154,6 +159,7 @@ export class LibsqlListener implements StreamHost {
       const { code } = failureOf(error);
       const { message } = failureOf(code === unauthorized ? new ObError('OBS_LIBSQL_TOKEN') : error);
       status = statuses.get(code) ?? (error instanceof StatementFailure ? 400 : 503);
+      if (code === 'OBS_LIBSQL_REPLICA') addGrpcError(request, response, message);
       // The Go client reads only `error`.
       text = JSON.stringify({ message, code, error: message });
     }
@@ -172,7 +178,7 @@ export class LibsqlListener implements StreamHost {
       request.method !== (path.includes('/') ? 'POST' : 'GET') ||
       request.headers.upgrade === 'websocket'
     )
-      throw new ObError('OBS_LIBSQL_NO_ROUTE');
+      throw new ObError(isOfReplica(request) ? 'OBS_LIBSQL_REPLICA' : 'OBS_LIBSQL_NO_ROUTE');
     const schema = bodiesByPath[path];
     if (schema === undefined) return '{}';
     const token = parseTenantToken(/^Bearer +(.*)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '');

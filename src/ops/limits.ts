@@ -2,8 +2,6 @@
 
 /** Interval at which a server compares its copy of the API tokens with the sys tenant. */
 export const tokenPollMs = 2_000;
-/** Maximum size of an API request body. */
-export const httpBodyBytesMax = 1_048_576;
 /** Time that a client has to complete a TLS handshake, and to send a request. */
 export const httpHandshakeMs = 5_000;
 export const httpRequestMs = 60_000;

@@ -492,6 +492,7 @@ async function listenForSql(
     address: { host: config.sql.host, port: config.sql.port },
     ...(sql === null ? {} : { tls: sql.server }),
     directory: tenants,
+    defaults: config.defaults,
     proxyKey: parts.proxyKey,
     proxyTokens: {
       hashes: () => parts.tokens.current.map(({ hash }) => hash),

@@ -5,6 +5,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
+import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { Caller } from '../api/cluster/event-types.ts';
 import type { ServerOperations } from '../api/operations.ts';
 import { must } from '../base/assert.ts';
@@ -47,6 +48,7 @@ export interface MysqlFrontEndOptions extends ServicePorts {
   readonly budget?: ResourceBudget | undefined;
   readonly observer?: SqlObserver;
   readonly hasOlderServer?: () => boolean;
+  readonly defaults?: DefaultsLevel | null;
   /** No proxy can log in without this key. */
   readonly proxyKey?: string;
   readonly proxyTokens?: ProxyTokens;
@@ -70,6 +72,7 @@ export class MysqlFrontEnd implements ConnectionHost {
   readonly logger: Logger;
   readonly observer: SqlObserver | undefined;
   readonly hasOlderServer: (() => boolean) | undefined;
+  readonly defaults: DefaultsLevel | null | undefined;
   /** Changed as a whole when the certificate is renewed; a login keeps what it began with. */
   login: LoginOptions;
   readonly writer = new PacketWriter();
@@ -98,6 +101,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.logger = options.logger;
     this.observer = options.observer;
     this.hasOlderServer = options.hasOlderServer;
+    this.defaults = options.defaults;
     this.#budget = options.budget;
     this.#address = options.address;
     this.#onFatal = options.onFatal;

@@ -187,6 +187,7 @@ export class SessionState implements DialectContext {
     if (name === wholeDoublesVariable) return this.wholeDoubles;
     if (name === `global.${wholeDoublesVariable}`) return this.#tenantWholeDoubles;
     if (name === `global.${dialectVariable}`) return this.tenantDialect;
+    if (name.endsWith('max_allowed_packet')) return this.#limits.statementBytesMax;
     if (name === 'sqlite.total_changes') return this.totalChanges;
     if (name === 'pragma.busy_timeout') return this.settings.lockWaitMs ?? this.#limits.lockWaitMs;
     const msMax = this.#limits.statementMsMax;

@@ -6,6 +6,7 @@
 import { ObError } from '../base/errors.ts';
 import { type TypeViolation, typeViolationIn } from '../base/stored-schema.ts';
 import { isOutOfDescriptors } from '../platform/resource-gauge.ts';
+import { libsqlAdditionIn } from './libsql-additions.ts';
 import { firstWord } from './statement-guard.ts';
 
 interface SqliteError extends Error {
@@ -22,8 +23,10 @@ export const isSqliteError = (error: unknown, code?: string): error is SqliteErr
 /** Returns the error for the client. An error that is not about the statement is returned unchanged. */
 export function statementError(error: unknown, sql: string): unknown {
   if (isSqliteError(error)) {
-    const { code, details } = fromSqlite(error, sql);
-    return new ObError(code, { ...details, sqliteCode: error.code, sqliteMessage: error.message }, error);
+    const addition = libsqlAdditionIn(sql, error.message);
+    const { code, details } = addition ?? fromSqlite(error, sql);
+    const sqliteMessage = addition === undefined ? error.message : `${error.message}: ${addition.message}`;
+    return new ObError(code, { ...details, sqliteCode: error.code, sqliteMessage }, error);
   }
   if (error instanceof RangeError || error instanceof TypeError) return fromBinding(error);
   return error;

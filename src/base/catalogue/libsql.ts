@@ -19,6 +19,26 @@ export const libsqlErrors = {
     message: 'this port serves only versions 1 to 3 of the libSQL protocol, over HTTP with JSON',
     hint: 'Use an http:// or https:// URL in the client, or POST to /v2/pipeline.',
   },
+  OBS_LIBSQL_WEBSOCKET: {
+    message: 'WebSockets (ws:// and wss://) are not supported',
+    hint: 'Use an http:// or https:// URL with the same host and port.',
+  },
+  OBS_LIBSQL_REPLICA: {
+    message: 'embedded replicas (syncUrl) are not supported',
+    hint: 'Remove syncUrl, and give this http:// or https:// address as the url. For a local copy, run obstandby tenant export.',
+  },
+  OBS_SQL_LIBSQL_VECTOR: {
+    message:
+      "{name} belongs to libSQL's vector search, which is not supported; store vectors as blobs, and compare them in the application",
+    hint: 'Tenants run SQLite without extensions.',
+    mysql: { number: 1305, sqlState: '42000' },
+  },
+  OBS_SQL_LIBSQL_ALTER: {
+    message:
+      "libSQL's ALTER COLUMN ... TO is not supported; rebuild the table instead, as drizzle-kit does with the dialect 'sqlite' in place of 'turso'",
+    hint: 'Run the rebuild with obstandby sql --migration, which keeps the rows that refer to the table.',
+    mysql: { number: 1064, sqlState: '42000' },
+  },
   OBS_LIBSQL_REQUEST: {
     message: 'invalid request: {what}',
     hint: 'Send a request of the Hrana protocol, version 1, 2 or 3.',

@@ -227,6 +227,11 @@ export const serverErrors = {
     message: 'the connection was lost while {verb} was running',
     hint: 'The operation may have continued on the server. Run obstandby status, then obstandby resume.',
   },
+  OBS_API_GATEWAY: {
+    kind: 'unknown',
+    message: '{url} returned {why}',
+    hint: 'Check the gateway or load balancer in front of the server. It may have passed the request on, so run obstandby status before you repeat a change.',
+  },
   OBS_API_ANSWER_TOO_LONG: {
     message: 'the server sent a line longer than {bytes} bytes',
     hint: 'Check the address: the server is not obstandby, or is a much newer release.',

@@ -1,12 +1,11 @@
 /** `obstandby sql --all` and `--migration`: runs a script through the API, with a result for each tenant. */
-import { text as wholeText } from 'node:stream/consumers';
 import type { ScriptOutcome, ScriptRequest } from '../../api/data-operations.ts';
 import { isObError, type ObError } from '../../base/errors.ts';
 import { forEachTenant, type ManyTenants, type Selection } from './batch.ts';
 import type { CommandContext } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { type Output, table } from '../output.ts';
-import { scriptInput } from '../script-input.ts';
+import { wholeScript } from '../script-input.ts';
 import { isRestoredCopy, sendScript, surveyTenants } from './script-survey.ts';
 
 export interface ScriptOptions {
@@ -98,7 +97,7 @@ const readOnlyErrors: ReadonlySet<ObError['code']> = new Set([
 const noStatements = (): ObError => usageError('give the statements with --execute or on standard input');
 
 const textOf = async (execute: string | undefined): Promise<string> =>
-  execute !== undefined || !process.stdin.isTTY ? wholeText(scriptInput(execute)) : '';
+  execute !== undefined || !process.stdin.isTTY ? wholeScript(execute) : '';
 
 async function requestOf({
   execute,

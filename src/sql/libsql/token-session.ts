@@ -36,13 +36,16 @@ import { isReadOnlyToken } from './tokens.ts';
 const noText: NumberedText = { sql: '', names: [], uses: [] };
 
 export class TokenSession {
+  /** The server's level, which decides the code of a constraint's error. */
+  readonly defaults: SessionHost['defaults'];
   readonly #session: Session;
   readonly #clock: Clock;
   /** As it was at login, like the connection's. */
   readonly #commandBytesMax: number;
   #checkedAt: number;
 
-  constructor(session: Session, { clock, limits }: SessionHost) {
+  constructor(session: Session, { clock, limits, defaults }: SessionHost) {
+    this.defaults = defaults;
     this.#session = session;
     this.#clock = clock;
     this.#commandBytesMax = limits.statementBytesMax;

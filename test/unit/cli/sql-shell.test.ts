@@ -1,8 +1,8 @@
 /** The shell and the API read a script alike. */
 import { createConnection } from 'mysql2/promise';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { createOutput } from '../../../src/cli/output.ts';
-import { scriptInput } from '../../../src/cli/script-input.ts';
+import { scriptInput, wholeScript } from '../../../src/cli/script-input.ts';
 import { SqlShell } from '../../../src/cli/sql-shell.ts';
 import { runScript } from '../../../src/sql/scripts/run-script.ts';
 import { rootPassword } from '../../support/front-end.ts';
@@ -14,7 +14,7 @@ const api = (sql: string) => runScript(server.frontEnd, server.tenant, { sql, mi
 const stored = async () => (await api('SELECT body FROM note')).results[0].rows.flat();
 const insert = (value: string) => `INSERT INTO note VALUES (${value});`;
 
-async function shell(sql: string): Promise<void> {
+async function shell(sql: string | AsyncIterable<string>): Promise<void> {
   const connection = await createConnection({
     host: '127.0.0.1',
     port: server.port,
@@ -23,7 +23,9 @@ async function shell(sql: string): Promise<void> {
     connectAttributes: { _client_name: 'obstandby' },
   });
   try {
-    await new SqlShell(connection, { ...createOutput(true), result: () => {} }).runScript(scriptInput(sql));
+    await new SqlShell(connection, { ...createOutput(true), result: () => {} }).runScript(
+      typeof sql === 'string' ? scriptInput(sql) : sql,
+    );
   } finally {
     connection.destroy();
   }
@@ -70,4 +72,17 @@ test.each(['quit\n', '.exit;', '# done\r\nexit\r\n'])('%j ends the shell', async
 
 test('an argument whose bytes Node has replaced is refused', async () => {
   expect([await outcomeOf(shell(insert("'Z\uFFFDrich'"))), await stored()]).toEqual(['OBS_CLI_USAGE', []]);
+});
+
+async function* endless<Part>(part: Part): AsyncGenerator<Part> {
+  for (;;) yield part;
+}
+
+test('an endless script is refused when it passes its limit', async () => {
+  const part = 'x'.repeat(65_536);
+  await expect(wholeScript(undefined, endless(Buffer.from(part)))).rejects.toThrow('may have 512 KiB');
+  const { limits } = server.frontEnd;
+  server.frontEnd.changeLimits({ ...limits, statementBytesMax: 100_000 });
+  onTestFinished(() => server.frontEnd.changeLimits(limits));
+  await expect(shell(endless(part))).rejects.toThrow('131072 of 100000');
 });

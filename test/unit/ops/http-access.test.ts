@@ -5,7 +5,7 @@ import { ObError } from '../../../src/base/errors.ts';
 import { ApiClient } from '../../../src/client/api-client.ts';
 import { hashToken } from '../../../src/ops/api-tokens.ts';
 import { HttpApi } from '../../../src/ops/http-api.ts';
-import { httpBodyBytesMax } from '../../../src/ops/limits.ts';
+import { httpBodyBytesMax } from '../../../src/base/limits.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import { filesBelow, readSource } from '../../house/source-tree.ts';
 import { ManualClock } from '../../support/manual-clock.ts';

@@ -134,6 +134,7 @@ class Alteration {
       if (/^(index|check|constraint)$/.test(cursor.word()))
         throw notSupported(`ALTER TABLE … ALTER ${cursor.word().toUpperCase()}`);
       cursor.take('column');
+      if (cursor.word(1) === 'to') throw new ObError('OBS_SQL_LIBSQL_ALTER');
       alterDefault(this.#draft, cursor);
     } else await this.#options(cursor, verb === 'convert');
     cursor.expectEnd();

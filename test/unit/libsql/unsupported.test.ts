@@ -1,0 +1,71 @@
+/** What real clients show for the parts of libSQL that the port lacks, and for a constraint. */
+import { createClient } from '@libsql/client';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { runScript } from '../../../src/sql/scripts/run-script.ts';
+import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-port.ts';
+import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
+
+let server: WholeFrontEnd;
+let port: TestLibsql;
+let client: ReturnType<typeof createClient>;
+
+beforeAll(async () => {
+  server = await startWholeFrontEnd({ defaults: '0.6' });
+  port = await startLibsql(server.port);
+  client = createClient({ url: port.url, authToken: await createToken(server, 'app') });
+  await client.executeMultiple('CREATE TABLE t (a UNIQUE NOT NULL); INSERT INTO t VALUES (1)');
+});
+afterAll(async () => {
+  client.close();
+  await port.stop();
+  await server.stop();
+});
+
+test('a WebSocket URL is refused with the URL to use', async () => {
+  const other = createClient({ url: port.url.replace('http', 'ws') });
+  await expect(other.execute('SELECT 1')).rejects.toThrow(/WebSockets .* not supported.*http:/);
+  other.close();
+});
+
+test('an embedded replica is refused in the headers of gRPC', async () => {
+  const headers = { 'content-type': 'application/grpc-web' };
+  const response = await fetch(`${port.url}/wal_log.ReplicationLog/Hello`, { method: 'POST', headers });
+  expect(decodeURIComponent(response.headers.get('grpc-message'))).toMatch(
+    /embedded replicas .* Remove syncUrl/,
+  );
+  expect(await response.json()).toMatchObject({ code: 'OBS_LIBSQL_REPLICA' });
+});
+
+const alterColumn = 'ALTER TABLE `t` ALTER COLUMN "a" TO "a" text NOT NULL';
+
+test.each([
+  ["SELECT vector32('[1]')", /vector search.* blobs/],
+  ['SELECT vector_distance_cos(a, a) FROM t', /vector search/],
+  ["SELECT * FROM vector_top_k('i', '[1]', 3)", /vector search/],
+  ['CREATE INDEX i ON t (libsql_vector_idx(a))', /vector search/],
+  ['SELECT * FROM vector', /no such table: vector$/],
+  [alterColumn, /drizzle-kit .* 'sqlite'/],
+])('%s fails with %s', (sql, message) =>
+  expect(client.execute(sql)).rejects.toMatchObject({
+    code: 'SQLITE_ERROR',
+    message: expect.stringMatching(message),
+  }),
+);
+
+test.each(['sqlite', 'mysql'] as const)(
+  "a migration in the dialect %s names libSQL's ALTER COLUMN",
+  dialect =>
+    expect(
+      runScript(server.frontEnd, server.tenant, { sql: alterColumn, migration: 'tier', dialect }),
+    ).rejects.toMatchObject({ code: 'OBS_SQL_LIBSQL_ALTER' }),
+);
+
+test.each(['1', 'NULL'])("at the level 0.6, inserting %s has libSQL's code", async value => {
+  const sql = `INSERT INTO t VALUES (${value})`;
+  for (const run of [
+    () => client.execute(sql),
+    () => client.batch([sql], 'write'),
+    () => client.executeMultiple(sql),
+  ])
+    await expect(run()).rejects.toMatchObject({ code: 'SQLITE_CONSTRAINT' });
+});
