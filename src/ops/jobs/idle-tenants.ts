@@ -111,7 +111,9 @@ function whyUnchecked(tenant: TenantInfo, kind: JobKind, job: JobRecord, now: nu
 
 /** A tenant that is woken while its archive or its other site is away must wake again when that returns. */
 function whyPutOff({ archive, followers, standby }: TenantInfo, kind: JobKind, now: number): string | null {
-  if (archive?.fault === 'unavailable') return 'put off while the archive is unavailable';
+  // A cold tenant reports only the message of OBS_ARCHIVE_FULL, and retention is what ends that fault.
+  const makesRoom = kind === 'retention' && archive?.comment.includes('has no space left') === true;
+  if (archive?.fault === 'unavailable' && !makesRoom) return 'put off while the archive is unavailable';
   const silent = followers.find(({ connected }) => !connected);
   if (silent === undefined && (standby === null || standby.syncStatus === 'NORMAL')) return null;
   // The site may never return, and the primary must not go without backups and retention for ever.

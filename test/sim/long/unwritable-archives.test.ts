@@ -1,0 +1,95 @@
+/** What two whole sites can still do while their archive is full or read-only. */
+// @module-tag shard3
+import { afterAll, expect, test } from 'vitest';
+import type { HalfFailure } from '../clusters/store-views.ts';
+import { shareWorkers } from '../clusters/sites.ts';
+import { ClientSites } from '../half-failures/sites.ts';
+
+class World extends ClientSites {
+  readonly #store: 'directory' | 'bucket';
+  readonly #story: (world: World) => Promise<void>;
+
+  constructor(store: 'directory' | 'bucket', story: (world: World) => Promise<void>) {
+    super(1);
+    this.#store = store;
+    this.#story = story;
+  }
+
+  protected override async play(): Promise<Record<string, number>> {
+    if (this.#store === 'bucket') await this.scheduler.io(this.archive.useBucket());
+    await this.install(this.a, this.archive.location);
+    await this.#story(this);
+    return this.counts;
+  }
+
+  async succeed(line: string, site = this.a) {
+    const report = await this.type(site, line);
+    expect(report.exitCode, report.output).toBe(0);
+    return report;
+  }
+
+  async backedUp(name: string): Promise<void> {
+    await this.signUp(name);
+    await this.eventually(async () => ((await this.type(this.a, `backup ${name}`)).exitCode ? 'no backup' : null));
+  }
+
+  untilAllCold(): Promise<void> {
+    return this.eventually(async () => ((await this.list(this.a)).every(({ cold }) => cold) ? null : 'warm'));
+  }
+
+  async restartWith(state: HalfFailure): Promise<void> {
+    await this.kill(this.a);
+    this.archive.fail(state, [this.a]);
+    await this.scheduler.sleep(11_000);
+    await this.start(this.a);
+  }
+
+  mustTakeWrite(name: string): Promise<void> {
+    return this.eventually(async () => (await this.insert(this.a, name))?.message ?? null);
+  }
+}
+
+afterAll(shareWorkers());
+
+test.for([
+  ['directory', 'full'],
+  ['bucket', 'read-only'],
+] as const)('warm and cold tenants of a lone site open beside a %s that is %s', ([store, state]) =>
+  new World(store, async world => {
+    await world.backedUp('cold');
+    await world.untilAllCold();
+    await world.backedUp('warm');
+    await world.restartWith(state);
+    for (const name of world.names) await world.mustTakeWrite(name);
+    await world.succeed(`restore copy --from ${world.archive.location}?tenant=cold`);
+    await world.succeed('archive verify cold');
+  }).run(),
+);
+
+test('a primary that cannot write to its archive still finds the claim of a failover there', () =>
+  new World('directory', async world => {
+    const { a, b } = world;
+    await world.backedUp('shop');
+    await world.install(b);
+    await world.succeed(`standby create shop --location ${world.archive.location}?tenant=shop`, b);
+    await world.restartWith('read-only');
+    await world.mustTakeWrite('shop');
+    await world.succeed('failover shop --force', b);
+    await world.scheduler.sleep(20_000);
+    expect((await world.insert(a, 'shop'))?.message).toMatch(/fenced|epoch 2/);
+  }).run());
+
+test.for(['directory', 'bucket'] as const)('a full %s is purged and erased after a restart', store =>
+  new World(store, async world => {
+    for (const name of ['purged', 'erased']) await world.backedUp(name);
+    await world.mustTakeWrite('purged');
+    await world.succeed('backup purged');
+    await world.restartWith('full');
+    await world.mustTakeWrite('purged');
+    expect((await world.succeed('archive purge purged --keep 1s')).output).toContain('"wasFull":true');
+    await world.succeed('archive verify purged');
+    await world.restartWith('full');
+    await world.mustTakeWrite('erased');
+    await world.succeed('tenant erase erased --yes');
+  }).run(),
+);
