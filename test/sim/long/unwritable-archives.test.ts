@@ -66,7 +66,7 @@ test.for([
   }).run(),
 );
 
-test('a primary that cannot write to its archive still finds the claim of a failover there', () =>
+test('a warm primary that cannot write to its archive still finds the claim of a failover there', () =>
   new World('directory', async world => {
     const { a, b } = world;
     await world.backedUp('shop');
@@ -75,7 +75,11 @@ test('a primary that cannot write to its archive still finds the claim of a fail
     await world.restartWith('read-only');
     await world.mustTakeWrite('shop');
     await world.succeed('failover shop --force', b);
-    await world.scheduler.sleep(20_000);
+    // Reads keep the tenant warm.
+    for (let second = 0; second < 20; second += 1) {
+      await world.select(a, 'shop');
+      await world.scheduler.sleep(1_000);
+    }
     expect((await world.insert(a, 'shop'))?.message).toMatch(/fenced|epoch 2/);
   }).run());
 
