@@ -30,7 +30,9 @@ class World extends ClientSites {
 
   async backedUp(name: string): Promise<void> {
     await this.signUp(name);
-    await this.eventually(async () => ((await this.type(this.a, `backup ${name}`)).exitCode ? 'no backup' : null));
+    await this.eventually(async () =>
+      (await this.type(this.a, `backup ${name}`)).exitCode ? 'no backup' : null,
+    );
   }
 
   untilAllCold(): Promise<void> {
@@ -80,7 +82,7 @@ test('a warm primary that cannot write to its archive still finds the claim of a
       await world.select(a, 'shop');
       await world.scheduler.sleep(1_000);
     }
-    expect((await world.insert(a, 'shop'))?.message).toMatch(/fenced|epoch 2/);
+    expect((await world.insert(a, 'shop'))?.message).toContain('is a standby');
   }).run());
 
 test.for(['directory', 'bucket'] as const)('a full %s is purged and erased after a restart', store =>
