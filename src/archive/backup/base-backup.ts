@@ -112,8 +112,8 @@ async function storePieces(
 }
 
 /**
- * Lists the complete backups that LIST shows, oldest first. Skips records in cold storage, and corrupt ones if
- * given `onDamaged`.
+ * Lists the complete backups that LIST shows, oldest first. Skips records in cold storage, and corrupt ones
+ * if given `onDamaged`.
  */
 export async function listBaseBackups(
   store: ObjectStore,

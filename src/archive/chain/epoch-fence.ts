@@ -61,7 +61,7 @@ export class EpochFence {
     return headOf(tenant, (this.#recent.within(store, ageMsMax) ?? (await this.#read())).state);
   }
 
-  /** For a chain that `head` cannot fold. The result has only the newest epoch and log (`readable-end.ts`). */
+  /** For a chain that `head` cannot fold. It has only the newest epoch and log (`readable-end.ts`). */
   async readableEnd(): Promise<ArchiveHead> {
     return headOf(this.#options.tenant, (await readableEnd(this.#chain)).state);
   }
