@@ -5,6 +5,11 @@ const watch = (name: string, event: string, id: string, condition = 'true'): str
   `CREATE TRIGGER IF NOT EXISTS __obs_watch_${name} ${event} WHEN ${condition}
    BEGIN INSERT OR REPLACE INTO __obs_catalogue_change (tenant_id) VALUES (${id}); END`;
 
+/** An archiver adds this event when it finds an older copy of its archive. */
+export const putBackEvent = 'ARCHIVE_PUT_BACK';
+/** Stands for that event among the changed tenants. No tenant has this id, so earlier releases ignore it. */
+export const putBackId = -1;
+
 const jobSetting = (row: string): string => `json_extract(${row}, '$.schedule', '$.paused')`;
 
 export const catalogueSchema: readonly string[] = [
@@ -25,6 +30,7 @@ export const catalogueSchema: readonly string[] = [
   watch('parameter', 'AFTER INSERT ON __obs_parameter', 'new.tenant_id'),
   watch('token', 'AFTER INSERT ON __obs_api_token', '0'),
   watch('revocation', 'AFTER DELETE ON __obs_api_token', '0'),
+  watch('put_back', 'AFTER INSERT ON __obs_event', String(putBackId), `new.event = '${putBackEvent}'`),
   // Every run of a job replaces its row.
   watch(
     'schedule',

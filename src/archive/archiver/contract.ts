@@ -46,6 +46,8 @@ export interface ArchiverOptions extends ArchiveAccess {
   readonly logger: Logger;
   /** Called when a higher epoch owns the archive, which means that this site is no longer the primary. */
   readonly onFenced: (error: ObError) => void;
+  /** Called when the archive turns out to be an older copy, which may lack other objects too. */
+  readonly onPutBack?: () => void;
   /** Called when an invariant is violated. The process must exit. */
   readonly onFatal: (error: Error) => void;
 }

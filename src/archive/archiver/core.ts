@@ -41,7 +41,7 @@ import {
   takesRun,
   withRun,
 } from './batch-core.ts';
-import { type ChainHead, headEpochOf, openRoundOf, ownerOf } from '../chain/chain-core.ts';
+import { type ChainHead, hasLostManifests, headEpochOf, openRoundOf, ownerOf } from '../chain/chain-core.ts';
 import { Compaction, type Merge } from './compaction-core.ts';
 import { Flight } from './flight-core.ts';
 import { heldFrom } from './hold-core.ts';
@@ -349,7 +349,7 @@ export class ArchiveCore {
 
   #onLoaded(head: ChainHead): void {
     const known = this.#head;
-    if (known !== null && head.state.number <= known.state.number && head.hash !== known.hash) {
+    if (known !== null && hasLostManifests(head, known)) {
       // Archiving continues from the older end. Log that is recycled by now becomes a gap between two rounds.
       this.#effects.push({ kind: 'putBack', from: known.state.number, to: head.state.number });
       this.#integrity = new Integrity();

@@ -325,6 +325,7 @@ export class Archiver {
         );
         this.#hold?.release();
         this.#hold = this.#options.log.hold('archive', lsn(0));
+        this.#options.onPutBack?.();
         return;
       case 'readRun':
         return this.#work(effect.generation, () => this.#readRun(effect));

@@ -309,3 +309,8 @@ function applyPurge(
   const retired = [...dropped].filter(key => !known.has(key)).map(key => ({ key, wall }));
   return goOn({ ...state, segments, forked, retired: [...state.retired, ...retired] });
 }
+
+/** A chain only grows, and so do its epochs. A longer chain without the known claim is another copy. */
+export const hasLostManifests = ({ state, hash }: ChainHead, known: ChainHead): boolean =>
+  (state.number <= known.state.number && hash !== known.hash) ||
+  headEpochOf(state) < headEpochOf(known.state);

@@ -150,7 +150,10 @@ export class ArchiveExchange {
 
   #plan(): void {
     const { store, clock } = this.#ports;
-    if (clock.now() - this.#auditedAt >= auditMs) {
+    // A write in progress would mark its location as complete again.
+    const isSuspect = store.wasArchivePutBack && this.writes.running.size === 0;
+    if (isSuspect || clock.now() - this.#auditedAt >= auditMs) {
+      store.wasArchivePutBack &&= !isSuspect;
       this.#auditedAt = clock.now();
       this.#written.clear();
     }

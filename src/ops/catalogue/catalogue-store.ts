@@ -18,7 +18,7 @@ import type { Logger } from '../../platform/logger.ts';
 import { originOf, type ProtectionSetting, wantedOf } from '../../role/protection/record.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
-import { catalogueSchema } from '../../sys/catalogue-schema.ts';
+import { catalogueSchema, putBackId } from '../../sys/catalogue-schema.ts';
 import type { SysRow, SysSession } from '../../sys/sys-session.ts';
 import { readTokens } from '../../sys/token-table.ts';
 import type { SiteState } from '../site/site-store.ts';
@@ -99,6 +99,8 @@ export class CatalogueStore {
   revision = 0;
   /** The sys tenant may have lost changes: `cluster recover` has run, or an archive shows later ones. */
   wasRecovered = false;
+  /** An archiver has found an older copy of its archive since the catalogues were last compared. */
+  wasArchivePutBack = false;
   readonly #options: CatalogueStoreOptions;
   readonly #turns = new SerialQueue();
   readonly #entries = new Map<string, StoredEntry>();
@@ -255,6 +257,7 @@ export class CatalogueStore {
       this.#scanned ?? 0,
     );
     let ids = parsed<number[]>(changes, 'ids');
+    this.wasArchivePutBack ||= ids.includes(putBackId);
     if (isFirst) {
       await this.#load();
       const [all] = await session.query('SELECT json_group_array(id) AS ids FROM __obs_tenant');

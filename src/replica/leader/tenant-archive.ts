@@ -28,12 +28,14 @@ import {
   storePreflightMs,
 } from '../../base/limits.ts';
 import type { LogHold, LogPosition, ReplicatedLog } from '../../base/log-access.ts';
-import { type Lsn, lsn, type RoleEpoch, type WallMicros } from '../../base/scalars.ts';
+import { type Lsn, lsn, type RoleEpoch, sysTenantId, type WallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import type { Timer } from '../../platform/clock.ts';
 import type { ArchiveFence, ChainHead, EpochClaim } from '../../role/ports.ts';
 import type { EpochStart, SealRecord } from '../../role/row.ts';
+import { putBackEvent } from '../../sys/catalogue-schema.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
+import { FailureLog } from '../cold/failure-log.ts';
 import type { TenantHost } from '../host.ts';
 import { ArchiveMedia } from './archive-media.ts';
 import { OptionalArchive } from './optional-archive.ts';
@@ -445,6 +447,7 @@ export class TenantArchive implements ArchiveFence {
       random,
       logger: host.logger.child({ tenant: tenant.name }),
       onFenced: () => void this.#tellFenced(),
+      onPutBack: () => void this.#tellPutBack().catch(host.onFatal),
       onFatal: host.onFatal,
     });
     this.#archiver.start();
@@ -497,6 +500,14 @@ export class TenantArchive implements ArchiveFence {
     if (head.owner === null || this.#media.closed) return;
     const { epoch, siteId: site, operationId } = head.owner;
     this.#options.onFenced({ epoch, site, operationId }, openingsOf(head));
+  }
+
+  /** The root service then writes the catalogue's records again. Otherwise its daily audit does. */
+  async #tellPutBack(): Promise<void> {
+    const { host, tenant } = this.#options;
+    const event = { time: host.clock.wall(), module: 'ARCHIVE', event: putBackEvent };
+    const adding = host.store.addEvent(sysTenantId, { ...event, detail: { tenant: tenant.name } });
+    await new FailureLog(host, tenant.name).attempt('report an older copy of its archive', adding);
   }
 
   async #tellFenced(): Promise<void> {

@@ -9,7 +9,7 @@ export const states: readonly State[] = [...archiveStates];
 const stride = 4;
 
 /** Pairs that once found a fault. CI runs each on sites of its own. */
-const kept: readonly string[] = [];
+const kept: readonly string[] = ['older archive at both, failover, directory'];
 
 /** Pairs that still fail, with their failure. Each runs on sites of its own, and must not pass. */
 export const expectedFailures: Readonly<Record<string, RegExp>> = {};
