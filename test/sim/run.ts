@@ -21,6 +21,7 @@
  * `pruning` is paused writers of an archive whose old manifests are deleted (`pruning/world.ts`).
  * `cold` is tenants that cool and wake under faults (`clusters/cold.ts`).
  * `survivor` is the last server of a cluster (`clusters/survivor.ts`).
+ * `half-failures` is events while an archive or a disk has half failed (`half-failures/swarm.ts`).
  * `stalls` is a switchover that must end without another command (`role/stalls.ts`).
  * `absent` is a role change that a standby or a member of a group missed (`role/absent.ts`).
  * `mistaken` is messages that seem to come from another site, or to name a rival (`role/mistaken.ts`).

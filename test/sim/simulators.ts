@@ -84,6 +84,9 @@ export const simulators = {
   /** Needs a process of its own, like `clusters`. */
   'two-of-three': async (seed, { trace } = {}) =>
     (await import('./clusters/two-of-three.ts')).runTwoOfThree(seed, trace),
+  /** Needs a process of its own, like `clusters`. */
+  'half-failures': async (seed, { trace } = {}) =>
+    (await import('./half-failures/swarm.ts')).runHalfFailures(seed, trace),
   'site-roles': async (seed, { trace } = {}) =>
     (await import('./clusters/site-role-runs.ts')).runSiteRoles(seed, trace),
 } satisfies Record<string, Simulator>;

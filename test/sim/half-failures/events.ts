@@ -4,12 +4,11 @@ import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { Violation } from '../clusters/history.ts';
 import type { Site } from '../clusters/server.ts';
+import { heldBackMs } from './sites.ts';
 import type { Event, HalfWorld } from './world.ts';
 
 /** A restarted site has this long until its `status` must be right. It exceeds the timeout of a request. */
 const startMs = 20_000;
-/** By then an archiver has tried to store the log that it held back. Other events come before that. */
-const heldBackMs = 65_000;
 /** A purge deletes its objects after ten minutes. */
 const purgedMs = 660_000;
 
@@ -96,7 +95,7 @@ async function restore(world: HalfWorld): Promise<void> {
 export const events: readonly Event[] = [
   { name: 'restart', happen: world => restart(world, world.sites) },
   { name: 'restart alone', mayClose: true, happen: world => restart(world, world.sites, [world.a]) },
-  // The judge's clients wake the cold tenant.
+  // The judge's clients wake the cold tenant. Only this event outlasts the time for which log is held back.
   { name: 'wake', happen: ({ scheduler }) => scheduler.sleep(heldBackMs) },
   { name: 'rewind', happen: rewind },
   { name: 'restore', happen: restore },

@@ -4,7 +4,7 @@ import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { Violation } from '../clusters/history.ts';
 import type { Site } from '../clusters/server.ts';
-import { ClientSites, type Status } from './sites.ts';
+import { ClientSites, heldBackMs, type Status } from './sites.ts';
 
 /** A client retries for this long. */
 const patienceMs = 30_000;
@@ -91,20 +91,38 @@ export abstract class Judge extends ClientSites {
   async checkExports(): Promise<void> {
     for (const ledger of this.ledgers.values()) {
       if (ledger.name === 'busy') continue;
-      const refusal = await this.exportFrom(ledger.last?.site === 'a' ? this.a : this.b, ledger);
-      if (refusal !== null)
-        throw new Violation(`lost commit: the archive cannot restore ${ledger.name}: ${refusal}`);
+      await this.#withinLag(async () => {
+        const refusal = await this.exportFrom(ledger.last?.site === 'a' ? this.a : this.b, ledger);
+        if (refusal !== null)
+          throw new Violation(`lost commit: the archive cannot restore ${ledger.name}: ${refusal}`);
+      });
     }
   }
 
   /** A new site restores every row from the real archive. */
   async checkRestore(): Promise<void> {
     const site = this.addSite('c');
-    await this.install(site);
-    // A restore ends the time for which the archivers hold log back.
-    const { exitCode, output } = await this.type(site, `restore --all --from ${this.archive.location}`);
-    if (exitCode !== 0) throw new Violation(`lost commit: the archive cannot be restored: ${output}`);
-    for (const name of this.names) await this.#mustGetAll(site, name, patienceMs);
+    await this.#withinLag(async () => {
+      await this.install(site);
+      const { exitCode, output } = await this.type(site, `restore --all --from ${this.archive.location}`);
+      if (exitCode !== 0) throw new Violation(`lost commit: the archive cannot be restored: ${output}`);
+      for (const name of this.names) await this.#mustGetAll(site, name, 5_000);
+    });
+  }
+
+  /**
+   * An archive may lag by the time for which log is held back. A reader usually ends that time, but cannot if
+   * the archiver's beacon went to another copy of the archive.
+   */
+  async #withinLag(check: () => Promise<void>): Promise<void> {
+    try {
+      await check();
+    } catch (error) {
+      if (!(error instanceof Violation)) throw error;
+      this.tell(`the archive may still lag: ${error.message}`);
+      await this.scheduler.sleep(heldBackMs);
+      await check();
+    }
   }
 
   async #mustGetAll(site: Site, name: string, withinMs: number): Promise<void> {

@@ -24,6 +24,8 @@ export interface Status {
   readonly findings: readonly Finding[];
 }
 
+/** By then an archiver has tried to store the log that it held back. */
+export const heldBackMs = 65_000;
 const clientPauseMs = 2_000;
 /** A client gives up on one statement after this long. */
 const statementMs = 30_000;
