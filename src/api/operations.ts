@@ -24,6 +24,7 @@ import { fleetOperations } from './proxy/fleet-operations.ts';
 import { autoFailoverOperations } from './site/auto-failover-types.ts';
 import { groupOperations } from './site/group-types.ts';
 import { defaultsOperations } from './site/defaults-operations.ts';
+import { openOperations } from './site/open-types.ts';
 import { invitationOperations } from './site/invitation-operations.ts';
 import { type JobFilter, type JobPage, jobInputs } from './cluster/job-types.ts';
 import { parameterNames } from './cluster/parameters.ts';
@@ -705,6 +706,7 @@ export const operations = {
   ...autoFailoverOperations,
   ...fleetOperations,
   ...groupOperations,
+  ...openOperations,
   ...catalogueOperations,
   ...dataOperations,
   ...signUpOperations,

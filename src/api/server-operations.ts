@@ -39,6 +39,7 @@ import type { ParameterName } from './cluster/parameters.ts';
 import type { Inheritance } from '../role/protection/policy.ts';
 import type { ProtectionInfo, ProtectionOrder } from './site/protection-types.ts';
 import type { AutoFailoverOperations } from './site/auto-failover-types.ts';
+import type { OpenOperations } from './site/open-types.ts';
 import type { SiteOperations } from './site/site-types.ts';
 import type { DrillOutcome, ReinstateOutcome } from './site/rejoin-types.ts';
 import type {
@@ -68,6 +69,7 @@ export interface ServerOperations
     SignUpOperations,
     CatalogueOperations,
     FleetOperations,
+    OpenOperations,
     AutoFailoverOperations,
     GroupOperations {
   tenants(): Promise<readonly TenantInfo[]>;

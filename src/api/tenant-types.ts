@@ -59,6 +59,17 @@ export interface TenantInfo {
   readonly fenced?: true;
   /** Why this primary refuses writes, or null. */
   readonly writesRefused: string | null;
+  /**
+   * Present at a primary that is closed, or would be if it woke, only because these witnesses of its restart
+   * check do not respond: its archive, and standby sites by id. `isPending`: no request has failed yet.
+   */
+  readonly awaited?: {
+    readonly archive: string | null;
+    readonly sites: readonly string[];
+    readonly isPending?: true;
+  };
+  /** What a witness has shown against opening this primary. No decision of the site opens it. */
+  readonly objection?: string;
   /** Present at a primary stopped only because its server lacks the site's automatic failover lease. */
   readonly lacksLease?: true;
   /** Present while the tenant's SCNs are ahead of the clock of the server that reports it. */

@@ -7,8 +7,10 @@ import type { TenantInfo } from '../api/tenant-types.ts';
 
 const pollMs = 200;
 
-const isTransient = ({ settling, nextStep, standby }: TenantInfo): boolean =>
-  settling || (nextStep === null ? standby?.syncStatus === 'NOT AVAILABLE' : nextStep.startsWith('Wait'));
+const isTransient = ({ settling, nextStep, standby, awaited }: TenantInfo): boolean =>
+  settling ||
+  awaited?.isPending === true ||
+  (nextStep === null ? standby?.syncStatus === 'NOT AVAILABLE' : nextStep.startsWith('Wait'));
 
 /** An archiver that fails or hangs leaves these states for `INTERRUPTED`. */
 const isStartingArchiver = ({ role, cold, writesRefused, archive }: TenantInfo): boolean =>

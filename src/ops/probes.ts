@@ -66,8 +66,12 @@ export function servingRole(registry: TenantRegistry, name: string, cold?: ColdR
   const id = registry.replica(name)?.id;
   const coldInfo = id === undefined ? undefined : cold?.info(id, true);
   // A cold tenant serves its first client, so a probe need not wake it.
-  if (coldInfo !== undefined)
-    return coldInfo.role === 'PRIMARY' && coldInfo.writesRefused === null ? 'primary' : 'replica';
+  if (coldInfo !== undefined) {
+    const { role, writesRefused, awaited } = coldInfo;
+    return role === 'PRIMARY' && (writesRefused === null || awaited?.isPending === true)
+      ? 'primary'
+      : 'replica';
+  }
   // A load balancer sends no client until this passes. It may probe every tenant, so it ranks below clients.
   registry.want(name, 'peer');
   const tenant = registry.find(name);

@@ -40,6 +40,7 @@ import type { Claim } from './catalogue/names.ts';
 import type { GroupControl } from './group/group-control.ts';
 import type { Scheduler } from './jobs/scheduler.ts';
 import { copyPollMs } from './limits.ts';
+import type { SiteOpening } from './opening/site-opening.ts';
 import type { SiteControl } from './site/site-control.ts';
 
 export interface RootHandlersOptions {
@@ -50,6 +51,7 @@ export interface RootHandlersOptions {
   readonly collation?: string | undefined;
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteControl;
+  readonly opening: () => SiteOpening;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
   readonly stageTemplate: SignUpCalls['stageTemplate'];
@@ -384,12 +386,15 @@ export class RootHandlers
   readonly site: SiteOperations['site'] = async () => {
     const copies = [...this.#root.tenants.copies].map(([tenant, report]) => ({ ...report, tenant }));
     const control = this.#options.site();
+    const openDecisions = this.#options.opening().standing;
     return {
       ...(await control.site()),
+      ...(openDecisions.length > 0 && { openDecisions }),
       advice: control.catalogue.advice,
       ...(copies.length > 0 && { copies }),
     };
   };
+  readonly openSite: SiteOpening['openSite'] = request => this.#options.opening().openSite(request);
   readonly issueCredential: SiteOperations['issueCredential'] = (...all) =>
     this.#options.site().issueCredential(...all);
   readonly follow: SiteOperations['follow'] = (...all) => this.#options.site().follow(...all);

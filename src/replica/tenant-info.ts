@@ -123,7 +123,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       isStandby && row.fenced === null && !isUnanswered(role.view())
         ? null
         : refusalText(leadership, writesRefused?.message ?? stuckText(state)),
-    ...(row.fenced === null ? {} : { fenced: true }),
+    ...(row.fenced === null ? leadership.excused.info(role.view()) : { fenced: true }),
     ...(row.group && { group: { name: row.group.name, members: row.group.members.map(({ name }) => name) } }),
     nextStep: step === null ? null : forGroup(step, row),
     ...(isAhead && { aheadSeconds: aheadMs / 1_000 }),

@@ -5,6 +5,7 @@ import type { ColdProtection } from '../role/protection/cold.ts';
 import type { ColdStandby } from '../role/protection/primary-core.ts';
 import type { HeldLease } from '../role/protection/verdict.ts';
 import type { RoleRow } from '../role/row.ts';
+import type { OpenDecision } from './open-decisions.ts';
 
 /** The archive that holds the tenant. Both sites store this, because either may be its primary later. */
 export interface ColdBackup {
@@ -75,16 +76,26 @@ interface ColdRole {
   readonly givenTo?: string | undefined;
   /** The address of the site from which this one has taken it. */
   readonly takenFrom?: string | undefined;
+  /** The run in which this site has taken it over. Until that run ends, it opens without its archive. */
+  readonly takenIn?: number | undefined;
 }
 
 /** A standby with a decided order counts as the primary that it becomes when it wakes. */
 export function coldRoleOf(row: RoleRow): ColdRole {
   const { role, epoch, order, handover, unfollowed: givenTo } = row;
   const takenFrom = row.unopened?.address ?? undefined;
+  const takenIn = (order ?? row.unopened)?.run;
   if (order === undefined)
-    return { role, epoch, givenTo, takenFrom, isOrdered: false, asks: handover ? 'handover' : null };
+    return { role, epoch, givenTo, takenFrom, takenIn, isOrdered: false, asks: handover ? 'handover' : null };
   if (order.isDecided)
-    return { role: 'PRIMARY', epoch: order.epoch, isOrdered: true, asks: 'decided', isLevel: order.isLevel };
+    return {
+      role: 'PRIMARY',
+      epoch: order.epoch,
+      isOrdered: true,
+      asks: 'decided',
+      isLevel: order.isLevel,
+      takenIn,
+    };
   return { role, epoch, givenTo, isOrdered: true, asks: 'undecided' };
 }
 
@@ -130,6 +141,8 @@ export interface ColdHead extends ColdSite {
   /** No tenant whose record stands will ever have a further entry at or below this SCN (Z5). */
   readonly scn: Scn;
   readonly archives: Readonly<Record<string, ColdArchive>>;
+  /** Absent unless the site has decided to open without some witnesses. */
+  readonly decisions?: readonly OpenDecision[];
 }
 
 /** The changes after a cursor. `head` comes with the last page. */

@@ -27,6 +27,7 @@ import {
   type Thaw,
 } from './cold-record.ts';
 import { clearanceMs } from './limits.ts';
+import { OpenDecisions } from './open-decisions.ts';
 import type { PolledQueries } from './polled-queries.ts';
 import { replaceRoles } from './role-store.ts';
 import type { Draft } from './sys-plan.ts';
@@ -57,6 +58,8 @@ interface Woken extends ColdClearance {
 type Removed = Stored & { readonly note?: Woken | null };
 
 export class ColdTable {
+  /** They travel with the records, because they decide whether a cold tenant could open. */
+  readonly decisions: OpenDecisions;
   /** The root service keeps this current. It is not stored. */
   readonly archives: Record<string, ColdArchive> = {};
   /** The lease that each paired site's last heartbeat gave a cold standby. The root service updates this. */
@@ -77,6 +80,7 @@ export class ColdTable {
   #closedScn = scn(0);
 
   constructor(session: SysSession, clock: Clock, polled: Pick<PolledQueries, 'query'> = session) {
+    this.decisions = new OpenDecisions(session);
     this.#session = session;
     this.#polled = polled;
     this.#clock = clock;
@@ -86,6 +90,7 @@ export class ColdTable {
 
   /** Call this first. Begins a new run, unless the previous leader is known to have served just now. */
   async load(continuesRun: boolean): Promise<void> {
+    await this.decisions.load();
     const [first] = await this.#session.query('SELECT * FROM __obs_cold ORDER BY tenant_id LIMIT 1');
     if (first === undefined) return;
     if (Number(first['tenant_id']) === siteRow) this.#site = parsed<ColdSite>(first, 'note') ?? this.#site;
@@ -109,7 +114,13 @@ export class ColdTable {
   /** The head is read first. The query succeeds only within the lease, so its cold tenants were cold then. */
   async changes(after: number, peer: string | null = null): Promise<ColdPage> {
     if (peer !== null) this.#askedAt.set(peer, this.#clock.now());
-    const head = { ...this.#site, scn: this.#close(), archives: { ...this.archives } };
+    const { all: decisions } = this.decisions;
+    const head = {
+      ...this.#site,
+      scn: this.#close(),
+      archives: { ...this.archives },
+      ...(decisions.length > 0 && { decisions }),
+    };
     const sql = `${withRoles} WHERE change > ? ORDER BY change LIMIT ?`;
     const rows = await this.#polled.query(sql, after, pageChangesMax);
     const entries: ColdEntry[] = [];

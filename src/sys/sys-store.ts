@@ -16,6 +16,7 @@ import type { ArchiveDest } from './archive-dest.ts';
 import type { ArchiveUsers, StoredArchiveId } from './archive-id-table.ts';
 import type { Thaw } from './cold-record.ts';
 import type { HistoryQuery, NewHistoryEvent, StoredHistoryEvent } from './history-table.ts';
+import type { TenantExcuses } from './open-decisions.ts';
 import type { PeerRoute } from './peer-route.ts';
 import type { StoredToken } from './token-table.ts';
 
@@ -90,6 +91,7 @@ export interface TenantStartState {
   readonly isMember?: true;
   readonly isCold?: true;
   readonly thaw?: Thaw;
+  readonly excused?: TenantExcuses | undefined;
 }
 
 /** What a server needs to know of a tenant whose replica it has not opened. */

@@ -32,6 +32,7 @@ import {
   type StoredHistoryEvent,
 } from './history-table.ts';
 import { followerRoutes, isSameLogin, routeFromJson, routeToJson } from './peer-route.ts';
+import { excusedFor } from './open-decisions.ts';
 import { PolledQueries } from './polled-queries.ts';
 import { markGroups, SysRoleStore, unmarkGroups } from './role-store.ts';
 import type { Draft } from './sys-plan.ts';
@@ -282,6 +283,7 @@ export class SysTables implements SysStore {
       ...(isEnrolled ? { needsLease: true } : {}),
       ...(row.group === undefined ? {} : { isMember: true }),
       ...(thaw && { thaw }),
+      excused: excusedFor(this.cold.decisions.all, id),
       ...(!leads && (await this.cold.has(id)) && { isCold: true }),
       epoch: row.epoch,
       recoveryUntilScn: row.recoveryUntilScn,

@@ -5,6 +5,7 @@ import { localityLengthMax } from '../../base/limits.ts';
 import type { FailoverOverride } from '../../role/row.ts';
 import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import type { InvitationOperations } from './invitation-types.ts';
+import type { OpenDecisionInfo } from './open-types.ts';
 import { protectionInput } from './protection-types.ts';
 import type { UnreadyTenant } from '../status/readiness.ts';
 import { batchParallelDefault, batchParallelMax, type TenantOutcome } from '../tenant-batch.ts';
@@ -105,6 +106,8 @@ export interface ArchivePromiseInfo {
 interface PairingInfo extends ArchivePromiseInfo {
   /** The other site's name, or the archive. */
   readonly site: string;
+  /** The other site's id, once it has been reached. Absent before release 0.6.0. */
+  readonly id?: string | undefined;
   /** The other site's peer addresses. Null for an archive-only pairing, and until a credential is used. */
   readonly from: string | null;
   readonly pattern: string;
@@ -137,6 +140,8 @@ export interface SiteInfo {
   readonly advice?: readonly SiteFinding[];
   /** As of the last comparison with the paired sites. Absent before release 0.4.0. */
   readonly unready?: readonly UnreadyTenant[];
+  /** The decisions to open without some witnesses that stand. Absent if there is none. */
+  readonly openDecisions?: readonly OpenDecisionInfo[];
   /** A bulk role change that was interrupted. */
   readonly interrupted: { readonly kind: SiteRoleChange['kind']; readonly tenants: number } | null;
   /** Absent unless automatic failover is enabled. */

@@ -21,6 +21,7 @@ import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
 import { attention } from './tenant-attention.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { decisionProblem, unansweredProblem } from './witnesses.ts';
 
 /** `advice` can wait, or concerns protection that an operator may have declined. It sets no exit code. */
 const severities = ['critical', 'warning', 'advice'] as const;
@@ -78,6 +79,7 @@ export function assessSite(facts: SiteFacts): {
       return problem === null ? [] : newFinding('warning', 'job', problem, job.tenant);
     }),
     ...(site ? siteProblems(site) : []).map(each => newFinding('warning', 'site', each)),
+    ...(site?.openDecisions ?? []).map(each => newFinding('advice', 'site', decisionProblem(each))),
     ...(site?.advice ?? []).map(each => newFinding('advice', 'site', ofSubject(each))),
     ...tenants.flatMap(info => tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
     ...limitFindings(facts),
@@ -95,10 +97,13 @@ export function healthOf(findings: readonly Finding[]): Health {
 
 function alarms(facts: SiteFacts, autoFailover: AutoFailoverSummary | undefined): Finding[] {
   const lease = leaseAlarm(autoFailover, facts.tenants);
+  // No decision opens a tenant while its site has no lease.
+  const unanswered = lease === null ? unansweredProblem(facts.tenants) : null;
   const alarm = (problem: string, nextStep: string, tenant?: string): Finding =>
     newFinding('critical', 'alarm', { problem, nextStep }, tenant);
   return [
     ...(lease === null ? [] : [alarm(lease.headline.replace(/\.$/, ''), lease.step)]),
+    ...(unanswered === null ? [] : [newFinding('critical', 'alarm', unanswered)]),
     ...[...new Set(facts.twoPrimaries)].map(name =>
       alarm(
         `A proxy sees two sites that claim to be primary for ${name}`,

@@ -13,6 +13,10 @@ export const roleErrors = {
       'tenant {tenant} does not accept writes yet: it has not confirmed that no newer primary exists (waiting for {waiting})',
     hint: 'Start the listed sites or the archive. If a site is permanently gone, run obstandby standby forget TENANT --site SITE here and at each site it is listed as following. If you are sure that no standby was promoted, run obstandby tenant open TENANT.',
   },
+  OBS_ROLE_DECISIONS_FULL: {
+    message: '{max} decisions to open tenants without their standby or archive stand already',
+    hint: 'Replace them with one for all tenants: obstandby tenant open --all',
+  },
   OBS_ROLE_SEAL_UNCONFIRMED: {
     kind: 'unavailable',
     message:

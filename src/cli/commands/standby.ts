@@ -1,10 +1,12 @@
 /** `obstandby standby create|source|recover|forget`: manages standby tenants. */
 import type { TenantPlacement } from '../../api/cluster/cluster-types.ts';
-import { siteIdOf } from '../../client/site-names.ts';
+import { type SelectionOptions, selectionOf, withSelection } from '../batch/batch.ts';
+import { onEachTenant } from '../batch/each-tenant.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { type CommonOptions, type ServerCommand, withTarget } from '../command.ts';
 import { usageError } from '../exit-codes.ts';
 import { placementOf, withPlacement } from '../options/placement.ts';
+import { knownSiteId, learnSiteNames, siteIdIn } from '../options/site-option.ts';
 import { type SourceGiven, sourceText } from '../options/source-text.ts';
 import { type UntilOptions, untilReport, untilScnOf } from '../options/times.ts';
 
@@ -91,20 +93,26 @@ export function addStandby(program: CliCommand): void {
       },
     );
 
-  withTarget(standby.command('forget'))
-    .argument('<tenant>', 'the tenant that the standby followed')
+  withSelection(withTarget(standby.command('forget')))
     .requiredOption('--site <id>', 'id of the standby site, or its name if that is unique')
     .description('Unregister a standby site that is permanently gone, so that restarts no longer wait for it')
-    .addHelpText(
-      'after',
-      '\nExample:\n  obstandby standby forget orders --site site-b --config site-a.yaml\n  obstandby standby forget orders --site 8f6c1f0e-0000-4000-8000-000000000001 --config site-a.yaml',
+    .examples(
+      'standby forget --all --site site-b --config site-a.yaml',
+      'standby forget orders --site 8f6c1f0e-0000-4000-8000-000000000001 --config site-a.yaml',
     )
-    .runOnServer(async ({ api, output }, name: string, options: { site: string }) => {
-      const site = siteIdOf(await api.about(), options.site);
-      await api.call('standby-forget', { name, site });
-      output.result(
-        { ok: true, tenant: name, site },
-        `Site ${options.site} unregistered from tenant ${name}`,
+    .runOnServer(async (context, given: string | undefined, options: SelectionOptions & { site: string }) => {
+      const idOf = selectionOf(given, options).kind === 'one' ? siteIdIn : knownSiteId;
+      const site = idOf(await learnSiteNames(context), options.site);
+      const forget = onEachTenant(
+        async ({ api, output }, name) => {
+          await api.call('standby-forget', { name, site });
+          output.result(
+            { ok: true, tenant: name, site },
+            `Site ${options.site} unregistered from tenant ${name}`,
+          );
+        },
+        { skips: ['OBS_SERVER_NO_SUCH_FOLLOWER'] },
       );
+      return forget(context, given, options);
     });
 }

@@ -33,6 +33,7 @@ import { type Output, table } from '../output.ts';
 import { settledTenants } from '../settled-tenants.ts';
 import { survivalCell, survivalColumn, survivalLines } from '../text/survival-lines.ts';
 import { watchStatus } from '../text/status-watch.ts';
+import { withPairings } from '../options/site-option.ts';
 import { connectTarget } from '../options/target.ts';
 import { durationMs } from '../options/times.ts';
 
@@ -80,6 +81,7 @@ export function addStatus(program: CliCommand): void {
           jobReport(api, tenant ?? null),
         ]);
         const { siteNames, twoPrimaries = [] } = waitMs === 0 ? server : await api.about();
+        output.nameSites(withPairings({ siteNames }, site));
         const facts = { tenants: infos, clusterProblems: clusterProblems(cluster), site, jobs };
         const { findings, autoFailover } = assessSite({
           ...facts,
@@ -217,13 +219,13 @@ function pendingModeLines(output: Output, tenants: readonly TenantInfo[]): strin
 
 /**
  * The cluster's steps give more detail for a replica that is damaged or failed to open. A missing lease is
- * reported once.
+ * reported once, and so are witnesses that do not respond.
  */
 function tenantSteps(tenants: readonly TenantInfo[], findings: readonly Finding[]): string[] {
   const found = byTenant(findings);
-  return tenants.flatMap(({ name, nextStep, failure, damage, lacksLease }) => {
+  return tenants.flatMap(({ name, nextStep, failure, damage, lacksLease, awaited }) => {
     const finding = found.get(name);
-    if (!finding?.nextStep || failure !== null || damage !== undefined || lacksLease) return [];
+    if (!finding?.nextStep || failure !== null || damage !== undefined || lacksLease || awaited) return [];
     // The three answers already give the general advice.
     return needsAction(finding) || nextStep !== null ? `${name}: ${finding.nextStep}` : [];
   });

@@ -24,6 +24,7 @@ import { readSecretFile } from '../options/target.ts';
 import { addTenantData } from './tenant-data.ts';
 import { addExport, adoptFiles } from './tenant-files.ts';
 import { addTenantMigrations } from './tenant-migrations.ts';
+import { addOpen } from './tenant-open.ts';
 import { addRemoval, listDropped } from './tenant-removal.ts';
 
 interface CreateOptions extends CommonOptions, TenantPlacement {
@@ -235,16 +236,7 @@ export function addTenant(program: CliCommand): void {
 
   addRemoval(tenant);
 
-  withTarget(tenant.command('open'))
-    .argument('<name>')
-    .description(
-      'Retry a tenant that failed to open, or skip the restart check of a primary (only if you are sure that no other site was promoted)',
-    )
-    .examples('tenant open orders --config site-a.yaml')
-    .runOnServer(async ({ api, output }, name: string) => {
-      await api.call('tenant-open', { name });
-      output.result({ ok: true, tenant: name }, `Tenant ${name} is open`);
-    });
+  addOpen(tenant);
 
   withTarget(tenant.command('checkpoint'))
     .argument('<name>')

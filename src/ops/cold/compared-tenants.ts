@@ -5,7 +5,7 @@
  */
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { TenantId } from '../../base/scalars.ts';
-import { owesStandbyCheck } from '../../replica/cold/report.ts';
+import { owesStandbyCheck } from '../../replica/cold/restart-forecast.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { ColdEntry } from '../../sys/cold-record.ts';
 import type { StandbyArchives } from './standby-archives.ts';

@@ -3,13 +3,8 @@ import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
-import {
-  asFollower,
-  type ColdStanding,
-  coldInfo,
-  isHeard,
-  owesStandbyCheck,
-} from '../../replica/cold/report.ts';
+import { asFollower, type ColdStanding, coldInfo, isHeard } from '../../replica/cold/report.ts';
+import { forecastRestartCheck, passingCheck } from '../../replica/cold/restart-forecast.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { ColdReports, TenantHost } from '../../replica/host.ts';
 import { withLease } from '../../replica/tenant-info.ts';
@@ -46,10 +41,18 @@ export class LocalColdTenants implements ColdReports {
     const [{ head }, topology] = [view, this.#options.topology()];
     const speaker = topology && speakerOf(topology, id);
     if (head === null || speaker === null) return null;
-    const isAssured = entry.isDoubted !== true && host.siteLease.held?.isAssured === true;
-    const isUnconfirmed =
-      host.settings.restartFencing === 'strict' && !isAssured && owesStandbyCheck(entry, head);
-    return { entry, head, speaker, isUnconfirmed, isHeard: isHeard(head, entry.peer, host.clock.wall()) };
+    const forecast =
+      host.settings.restartFencing === 'strict'
+        ? forecastRestartCheck(entry, head, host.siteLease.held)
+        : passingCheck;
+    return {
+      entry,
+      head,
+      speaker,
+      forecast,
+      isUnconfirmed: forecast.site !== null,
+      isHeard: isHeard(head, entry.peer, host.clock.wall()),
+    };
   }
 
   info(id: TenantId, withFollowers: boolean): TenantInfo | undefined {
@@ -92,6 +95,7 @@ export class LocalColdTenants implements ColdReports {
           isHeard(head, peer, host.clock.wall()),
         ]),
       head?.run,
+      head?.decisions?.map(({ time, sites }) => [time, sites]),
       host.siteLease.held?.isAssured,
     ]);
     const ids = conditions === this.#conditions ? changed : registry.ids();

@@ -237,6 +237,7 @@ export class SiteControl extends Invitations implements SiteOperations {
           const inheritedArchive = defaultArchive === null ? withoutKeys(archive ?? reportedArchive) : null;
           return {
             site,
+            id,
             ...(protection && { protection }),
             ...(pin !== undefined && isPinned(secret) && { pin }),
             from,

@@ -12,10 +12,11 @@ import {
   type ColdHead,
   type ColdRecord,
   type ColdSite,
-  clearanceOf,
   watermarkKeyOf,
 } from '../../sys/cold-record.ts';
+import { withheldText } from '../leader/awaited-witnesses.ts';
 import { beatSilenceMs } from './limits.ts';
+import type { RestartForecast } from './restart-forecast.ts';
 
 /** What each replica keeps from the moment at which it closed. */
 export interface ColdSnapshot {
@@ -30,17 +31,9 @@ export interface ColdStanding {
   readonly speaker: NodeId;
   /** A primary that would not open, because its standby has not responded since the site restarted. */
   readonly isUnconfirmed: boolean;
+  readonly forecast: RestartForecast;
   /** The paired site's beats arrive. */
   readonly isHeard: boolean;
-}
-
-export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
-  // The restart check does not wait for the primary that this site has replaced.
-  if (entry.owes?.fence) return false;
-  const { hasServed, confirmedBy } = clearanceOf(entry, head);
-  return (
-    entry.role === 'PRIMARY' && !entry.isOrdered && entry.peer !== null && !hasServed && confirmedBy === null
-  );
 }
 
 export const isHeard = ({ contacts }: ColdSite, peer: string | null, now: WallMicros): boolean =>
@@ -108,7 +101,12 @@ function protectionOf(last: TenantInfo, { entry, isHeard }: ColdStanding): { pro
 }
 
 /** The other replicas report what followers do, so that a sum over servers counts the tenant once. */
-export const asFollower = ({ protection: _protection, ...info }: TenantInfo): TenantInfo => ({
+export const asFollower = ({
+  protection: _protection,
+  awaited: _awaited,
+  objection: _objection,
+  ...info
+}: TenantInfo): TenantInfo => ({
   ...info,
   roleEpoch: roleEpoch(0),
   logMode: 'NOARCHIVELOG',
@@ -150,10 +148,31 @@ function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
       checkpointScn: advanced(last.archive.checkpointScn, entry, isCovered ? watermark.scn : 0),
       ...(problem !== null && { state: 'INTERRUPTED', comment: problem, fault: 'unavailable' }),
     },
-    ...(isUnconfirmed && {
-      writesRefused: `the restart check waits for site ${peer}`,
-      nextStep: `Bring that site back. If it is lost and was not promoted: obstandby tenant open ${last.name}`,
-    }),
+    ...restartCheckInfo(last.name, standing),
+  };
+}
+
+function restartCheckInfo(name: string, { entry, forecast }: ColdStanding): Partial<TenantInfo> {
+  const { site, archive, isPending, isWithheld } = forecast;
+  if (site === null && archive === null) return {};
+  const waiting = [
+    ...(site === null ? [] : [`site ${site}`]),
+    ...(archive === null ? [] : [`archive ${archive}`]),
+  ];
+  const open = `obstandby tenant open ${name}`;
+  const refusal = {
+    writesRefused: `the restart check waits for ${waiting.join(' and ')}`,
+    nextStep:
+      site === null
+        ? `Make the archive readable again. If you are sure that no other site was promoted: ${open}`
+        : `Bring that site back. If it is lost and was not promoted: ${open}`,
+  };
+  if (entry.isDoubted === true)
+    return { ...refusal, objection: `site ${entry.peer} has reported that it is primary or being promoted` };
+  if (isWithheld) return { ...refusal, objection: withheldText };
+  return {
+    ...refusal,
+    awaited: { archive, sites: site === null ? [] : [site], ...(isPending && { isPending }) },
   };
 }
 

@@ -21,6 +21,8 @@ import { ageMs, type Moment, momentOf } from '../moment.ts';
 import { userLogStream } from '../storage/replica-log.ts';
 import type { ForkState } from '../rejoin/fork-state.ts';
 import type { TenantReplica } from '../tenant-replica.ts';
+import { ExcusableArchive } from './excusable-archive.ts';
+import { ExcusedWitnesses } from './excused-witnesses.ts';
 import { SiteArchives } from './known-archives.ts';
 import { LoginDeadlines } from './login-deadlines.ts';
 import { MemberReleases } from './member-releases.ts';
@@ -33,7 +35,7 @@ import { SharedProbe } from './shared-probe.ts';
 import { StandbyCall } from './standby-call.ts';
 import { StandbyProtection } from './standby-protection.ts';
 import { StandbyPull } from './standby-pull.ts';
-import { openingsOf, TenantArchive } from './tenant-archive.ts';
+import { openingsOf, type TenantArchive } from './tenant-archive.ts';
 
 export interface TenantLeaderOptions {
   readonly host: TenantHost;
@@ -54,6 +56,7 @@ export abstract class LeaderServices {
   readonly loginDeadlines: LoginDeadlines;
   readonly retries: RetryTimer;
   readonly standbyCall: StandbyCall;
+  readonly excused: ExcusedWitnesses;
   readonly #thawed: { readonly clearance: ColdClearance; readonly moment: Moment } | null;
   readonly coldRun: number | undefined;
   readonly #options: TenantLeaderOptions;
@@ -104,7 +107,14 @@ export abstract class LeaderServices {
     });
     const pull = this.#createPull();
     this.pull = pull;
-    this.archive = new TenantArchive({
+    this.excused = new ExcusedWitnesses({
+      host,
+      id: record.id,
+      first: stored.excused,
+      dest: () => this.archive.dest,
+      view: () => this.#role?.view(),
+    });
+    this.archive = new ExcusableArchive(this.excused, {
       host,
       tenant: { name, incarnation, stream: userLogStream },
       log: replica.log,
@@ -151,7 +161,8 @@ export abstract class LeaderServices {
 
   async startRole(onChange: (view: RoleView) => void): Promise<void> {
     const { host, record, replica, term } = this.#options;
-    const { pull, archive, local, retries: timer } = this;
+    const { pull, archive, local, retries, excused } = this;
+    const timer = { sleep: (ms: number) => retries.sleep(ms).then(() => excused.refresh()) };
     const roles = host.store.roleStore(record.id, step => host.reached(`role:${step}`));
     const store: RoleStore = {
       load: () => term.race(roles.load()),
@@ -298,6 +309,9 @@ const roleSettings = (host: TenantHost, replica: TenantReplica, services: Leader
   coldRun: services.coldRun,
   get usesArchivePromise() {
     return hasDefaults(host.settings.defaults, '0.6');
+  },
+  get excused() {
+    return services.excused.current;
   },
   get awaitsSource() {
     return services.pull.awaitsSource;

@@ -34,12 +34,12 @@ export interface ArchiveSurvey {
 
 /**
  * The failover of this cold tenant's site has already found it level with the archive (Z9). After a restart,
- * the site must have read that archive once, as for any restart check.
+ * the site must have read that archive once or have excused it, as for any restart check.
  */
 export function isArchiveOptional(context: RoleContext): boolean {
   const { order } = context.row();
-  const { coldRun, isUnclaimed = false } = context.settings;
-  return order?.isLevel === true && (order.run === coldRun || isUnclaimed);
+  const { coldRun, isUnclaimed = false, excused } = context.settings;
+  return order?.isLevel === true && (order.run === coldRun || isUnclaimed || excused?.archive === true);
 }
 
 /**

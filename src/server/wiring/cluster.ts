@@ -7,6 +7,7 @@ import { wakeStages } from '../../api/operation-row.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { LimitWarning } from '../../api/status/limit-warnings.ts';
 import type { AutoFailoverOperations } from '../../api/site/auto-failover-types.ts';
+import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import { ClusterNode, type ClusterNodeOptions } from '../../cluster/cluster-node.ts';
@@ -33,11 +34,13 @@ import {
   finishOrderSchema,
   type Provisioner,
 } from '../../replica/creation/provisioner.ts';
+import { SiteOpening } from '../../ops/opening/site-opening.ts';
+import type { WitnessProbes } from '../../ops/opening/witness-probes.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody, tenantShape } from '../../rpc/node-body.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
-import type { SysStore } from '../../sys/sys-store.ts';
+import type { SysTables } from '../../sys/sys-tables.ts';
 import type { TenantEngine } from '../../tenant/engine.ts';
 import { createFleetService } from './fleet.ts';
 
@@ -52,6 +55,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly raiseDefaults: ServerOperations['raiseDefaults'];
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
+  readonly probes: WitnessProbes;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
   readonly sysIncarnation: string;
@@ -91,6 +95,8 @@ export class ClusterComponents {
   limits: (() => readonly LimitWarning[]) | undefined;
   readonly #conditions: ServerConditions;
   readonly #options: ClusterComponentsOptions;
+  /** That of this server's latest leadership of the root service. */
+  #opening: SiteOpening | null = null;
 
   constructor(options: ClusterComponentsOptions) {
     const { self, calls, replicas } = options;
@@ -112,6 +118,7 @@ export class ClusterComponents {
           new RootHandlers(this.node.root(), {
             ...options,
             scheduler: () => this.jobs.scheduler(),
+            opening: () => must(this.#opening, 'the opening of a root service'),
             stageTemplate: this.operations.stageTemplate,
           }),
           { ...this.fleets.operations, ...options.site().catalogue.operations },
@@ -154,7 +161,7 @@ export class ClusterComponents {
   /** The sys tenant leads here, its tables are open. `stop` before they close. */
   async onLead(parts: {
     readonly engine: TenantEngine;
-    readonly store: SysStore;
+    readonly store: SysTables;
     /** The proposal id of this leader term. */
     readonly epoch: number;
   }): Promise<{ stop(): Promise<void> }> {
@@ -200,15 +207,23 @@ export class ClusterComponents {
       await store.close();
       throw error;
     });
+    const opening = new SiteOpening({
+      ...this.#options,
+      decisions: parts.store.cold.decisions,
+      tenants: () => this.operations.tenants(),
+    });
+    this.#opening = opening;
     this.node.lead(root);
     const stopJobs = await this.jobs.lead(
       () => new SysSession(parts.engine),
       () => root.rootState.tenants,
     );
+    opening.start();
     const stopFleets = this.fleets.lead(new SysSession(parts.engine));
     return {
       stop: async () => {
         this.node.lead(null);
+        opening.stop();
         await stopFleets();
         await stopJobs();
         await store.close();

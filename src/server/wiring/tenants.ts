@@ -70,6 +70,7 @@ import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterIdentity } from '../directory/cluster-identity.ts';
 import { catalogueCalls } from './catalogue.ts';
 import { ClusterComponents } from './cluster.ts';
+import { WitnessProbes } from '../../ops/opening/witness-probes.ts';
 import { ColdComponents } from './cold.ts';
 import { FailoverComponents } from './failover.ts';
 import { GroupComponents } from './groups.ts';
@@ -430,6 +431,7 @@ export class TenantComponents {
       raiseDefaults: planOnly => this.site.defaults.raise(planOnly),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),
+      probes: new WitnessProbes(this.host),
       tokens: this.tokens,
       events: this.events,
       sysIncarnation: `sys-${directory.siteId}`,

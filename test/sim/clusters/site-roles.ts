@@ -25,6 +25,8 @@ export interface SiteRolesOptions {
   readonly sizes?: readonly [number, number];
   readonly cools?: boolean;
   readonly hasArchive?: boolean;
+  /** Site B runs, but is not paired with site A. */
+  readonly isLone?: boolean;
   readonly hasRoutes?: boolean;
   readonly seed?: number;
   readonly trace?: ((line: string) => void) | undefined;
@@ -42,6 +44,7 @@ export class SiteRoles extends SimSites {
   /** The acknowledged rows of each tenant. */
   readonly #written = new Map<string, number[]>();
   readonly #hasArchive: boolean;
+  readonly #isLone: boolean;
   #lastId = 0;
 
   constructor(options: SiteRolesOptions, script: (world: SiteRoles) => Promise<void>) {
@@ -49,6 +52,7 @@ export class SiteRoles extends SimSites {
     this.names = Array.from({ length: options.tenants }, (_, index) => `t${index}`);
     this.#script = script;
     this.#hasArchive = options.hasArchive ?? true;
+    this.#isLone = options.isLone ?? false;
     for (const { config } of this.servers)
       Object.assign(config.tenant, { coolAfterMs: options.cools ? 3_000 : 0 });
   }
@@ -64,9 +68,10 @@ export class SiteRoles extends SimSites {
       await this.#execute(a, name, createTable);
       await this.mustWrite(a, name);
     }
-    await this.call(b, 'standby-follow', await this.call<object>(a, 'standby-credential', { site: 'b' }));
+    if (!this.#isLone)
+      await this.call(b, 'standby-follow', await this.call<object>(a, 'standby-credential', { site: 'b' }));
     if (this.#hasArchive) await this.untilAll(a, 'are archived', ({ logMode }) => logMode === 'ARCHIVELOG');
-    await this.untilAll(b, 'follow', ({ standby }) => standby?.syncStatus === 'NORMAL');
+    if (!this.#isLone) await this.untilAll(b, 'follow', ({ standby }) => standby?.syncStatus === 'NORMAL');
     await this.#script(this);
     return {};
   }
@@ -118,8 +123,8 @@ export class SiteRoles extends SimSites {
   }
 
   /** Claims epoch 2 in the archive, as a site that knows of no handover would. `via` only lends its store. */
-  async claimAsThirdSite(via: Site, name: string): Promise<EpochFence> {
-    const { incarnation } = await this.call<TenantInfo>(via, 'tenant-show', { name });
+  async claimAsThirdSite(via: Site, name: string, owner = via): Promise<EpochFence> {
+    const { incarnation } = await this.call<TenantInfo>(owner, 'tenant-show', { name });
     const { host } = must(via.servers[0]?.serving, 'a server').parts;
     const store = await openHostStore(host, this.archive.location, 'write');
     const tenant = { name, incarnation, stream: userLogStream };

@@ -1,0 +1,42 @@
+/** What a site reports when the witnesses of its restart checks, standbys and archives, are away. Pure. */
+import { momentText } from '../../base/moment.ts';
+import { countText } from '../../base/quantities.ts';
+import type { OpenDecisionInfo, Witnesses } from '../site/open-types.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+import type { Problem } from './problem.ts';
+
+const namedMax = 3;
+
+export function witnessesText({ sites, archives }: Witnesses): string {
+  const all = [...sites.map(site => `site ${site}`), ...archives.map(archive => `archive ${archive}`)];
+  const more = all.length > namedMax ? [`${all.length - namedMax} more`] : [];
+  return [...all.slice(0, namedMax), ...more].join(' and ');
+}
+
+const awaitedBy = (tenants: readonly Pick<TenantInfo, 'awaited'>[]): Witnesses => ({
+  sites: [...new Set(tenants.flatMap(({ awaited }) => awaited?.sites ?? []))],
+  archives: [...new Set(tenants.flatMap(({ awaited }) => awaited?.archive ?? []))],
+});
+
+/** One problem for all the tenants that a decision of the site would open, or null if there is none. */
+export function unansweredProblem(tenants: readonly TenantInfo[]): Problem | null {
+  const closed = tenants.filter(({ awaited, waking }) => awaited !== undefined && waking !== true);
+  if (closed.length === 0) return null;
+  return {
+    problem: `${countText(closed.length, 'tenant')} cannot open: the restart check has no response from ${witnessesText(awaitedBy(closed))}`,
+    nextStep:
+      'End that outage, and they open by themselves. If you are sure that no other site was promoted, run: obstandby tenant open --all',
+  };
+}
+
+export function decisionProblem(decision: OpenDecisionInfo): Problem {
+  const { time, tenants, sites } = decision;
+  const whom = tenants === null ? 'all tenants' : countText(tenants, 'tenant');
+  const forget = sites.map(
+    site => ` If site ${site} is permanently gone, run: obstandby standby forget --all --site ${site}.`,
+  );
+  return {
+    problem: `The decision of ${momentText(time)} to open ${whom} without ${witnessesText(decision)} stands`,
+    nextStep: `It ends by itself for each that responds again. Until then, promote no other site.${forget.join('')}`,
+  };
+}

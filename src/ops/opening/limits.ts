@@ -1,0 +1,14 @@
+/** Fixed limits and intervals of a site's decision to open. */
+
+/** A witness that takes longer than this counts as away. */
+export const witnessMs = 5_000;
+export const witnessesAtOnceMax = 64;
+/** The pause between two rounds of probes while a decision stands. */
+export const witnessPollMs = 1_000;
+/** The tenants whose witnesses are read from the sys tenant at once. */
+export const witnessReadsMax = 500;
+/** Every server polls the decisions that stand. */
+export const decisionsMax = 16;
+export const openingPollMs = 500;
+/** The command stops waiting for tenants once none has opened for this long. */
+export const openingStallMs = 20_000;

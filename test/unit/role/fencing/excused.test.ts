@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import { areExcused, ExcuseGuard } from '../../../../src/role/fencing/excused.ts';
+
+const doubt = (site: string, code: string | null) => ({
+  site,
+  address: `${site}:2882`,
+  knownTo: 'A',
+  problem: code === null ? null : { code, message: '' },
+});
+const away = doubt('B', 'OBS_PEER_UNREACHABLE');
+const both = { sites: ['B'], archive: true };
+
+test.each([
+  ['both witnesses', both, true, [away], true],
+  ['no decision', undefined, true, [], false],
+  ['an archive that the decision does not name', { ...both, archive: false }, true, [away], false],
+  ['a site that it does not name', both, false, [away, doubt('C', 'OBS_PEER_TIMEOUT')], false],
+  ['a site that refuses the login', both, false, [doubt('B', 'OBS_PEER_ACCESS_DENIED')], false],
+  ['a site that is being promoted', both, false, [doubt('B', null)], false],
+])('excusing %s', (_, excused, awaitsArchive, sites, expected) => {
+  expect(areExcused(excused, awaitsArchive, sites)).toBe(expected);
+});
+
+test('a site that was being promoted objects while it is away, until it confirms', () => {
+  const guard = new ExcuseGuard();
+  expect(guard.objection(false, [away])).toBeUndefined();
+  expect(guard.objection(false, [doubt('B', null)])).toContain('site B');
+  expect(guard.objection(false, [away])).toContain('site B');
+  expect(guard.objection(false, [])).toBeUndefined();
+  expect(guard.objection(false, [away])).toBeUndefined();
+  expect(guard.objection(true, [])).toContain('older copy');
+});
