@@ -41,7 +41,7 @@ export interface ScriptOutcome {
 
 interface AppliedMigrations {
   readonly migrations: readonly string[];
-  /** Of each migration's text, or null for a mark that stands for any. Leaders before 0.6.0 leave this out. */
+  /** Of each text, or null for a mark that stands for any. Leaders before 0.6.0 leave this out. */
   readonly digests?: readonly (string | null)[];
   readonly dialect: 'mysql' | 'sqlite';
 }

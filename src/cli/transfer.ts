@@ -133,7 +133,10 @@ export function makeFolder(path: string): void {
   }
 }
 
-/** Makes a plain database of the tenant that `copy` writes, and returns warnings. It appears only when whole. */
+/**
+ * Makes a plain database of the tenant that `copy` writes, and returns warnings. The file appears only when
+ * it is complete.
+ */
 export async function writeExport(to: string, copy: (path: string) => Promise<void>): Promise<string[]> {
   try {
     const taken = [to, `${to}-wal`, `${to}-journal`].find(path => existsSync(path));

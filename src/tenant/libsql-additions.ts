@@ -1,4 +1,4 @@
-/** Recognizes libSQL's additions to SQL in a statement that SQLite has refused, to say what to use instead. */
+/** Recognizes libSQL's additions to SQL in a statement that SQLite has refused, to say what to use. */
 import { ObError } from '../base/errors.ts';
 import { sqliteTokens } from '../base/sqlite-script.ts';
 

@@ -37,7 +37,8 @@ export async function surveyTenants(
   const known = new Map<string, ScriptOutcome | ObError>();
   const tenantOfDialect = new Map<string, string>();
   const outcomes = await runBatch(
-    selectTenants(await api.call('tenant-list', {}), pattern),
+    // A tenant that is being created cannot answer yet, and its turn comes when it can.
+    selectTenants(await api.call('tenant-list', {}), pattern).filter(({ status }) => status !== 'CREATING'),
     async tenant => {
       const { name } = tenant;
       if (isRestoredCopy(await awakeTenant(api, name, tenant))) return { state: 'skipped', detail: '' };
