@@ -143,6 +143,8 @@ export interface ColdHead extends ColdSite {
   readonly archives: Readonly<Record<string, ColdArchive>>;
   /** Absent unless the site has decided to open without some witnesses. */
   readonly decisions?: readonly OpenDecision[];
+  /** The archive, without keys, that each site has promised to claim its failovers in. By site id. */
+  readonly promised?: Readonly<Record<string, string>>;
 }
 
 /** The changes after a cursor. `head` comes with the last page. */

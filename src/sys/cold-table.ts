@@ -10,8 +10,10 @@
 import { closedScnMarginMs } from '../base/limits.ts';
 import { type Scn, scn, type TenantId, tenantId } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
+import { locationsPromisedBy } from '../role/fencing/archive-promise.ts';
 import type { HeldLease } from '../role/protection/verdict.ts';
 import type { RoleRow } from '../role/row.ts';
+import { ArchivePromiseTable } from './archive-promise-table.ts';
 import {
   type ColdArchive,
   type ColdClearance,
@@ -60,6 +62,7 @@ type Removed = Stored & { readonly note?: Woken | null };
 export class ColdTable {
   /** They travel with the records, because they decide whether a cold tenant could open. */
   readonly decisions: OpenDecisions;
+  readonly promises: ArchivePromiseTable;
   /** The root service keeps this current. It is not stored. */
   readonly archives: Record<string, ColdArchive> = {};
   /** The lease that each paired site's last heartbeat gave a cold standby. The root service updates this. */
@@ -81,6 +84,7 @@ export class ColdTable {
 
   constructor(session: SysSession, clock: Clock, polled: Pick<PolledQueries, 'query'> = session) {
     this.decisions = new OpenDecisions(session);
+    this.promises = new ArchivePromiseTable(session);
     this.#session = session;
     this.#polled = polled;
     this.#clock = clock;
@@ -91,6 +95,7 @@ export class ColdTable {
   /** Call this first. Begins a new run, unless the previous leader is known to have served just now. */
   async load(continuesRun: boolean): Promise<void> {
     await this.decisions.load();
+    await this.promises.load();
     const [first] = await this.#session.query('SELECT * FROM __obs_cold ORDER BY tenant_id LIMIT 1');
     if (first === undefined) return;
     if (Number(first['tenant_id']) === siteRow) this.#site = parsed<ColdSite>(first, 'note') ?? this.#site;
@@ -120,6 +125,7 @@ export class ColdTable {
       scn: this.#close(),
       archives: { ...this.archives },
       ...(decisions.length > 0 && { decisions }),
+      ...(this.promises.all.length > 0 && { promised: locationsPromisedBy(this.promises.all) }),
     };
     const sql = `${withRoles} WHERE change > ? ORDER BY change LIMIT ?`;
     const rows = await this.#polled.query(sql, after, pageChangesMax);

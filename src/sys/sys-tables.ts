@@ -21,7 +21,6 @@ import {
   type TenantDestination,
 } from './archive-id-table.ts';
 import type { ArchivePromises } from '../role/fencing/archive-promise.ts';
-import { ArchivePromiseTable } from './archive-promise-table.ts';
 import { ColdTable } from './cold-table.ts';
 import {
   type HistoryQuery,
@@ -65,7 +64,6 @@ const sourceEndsPerWriteMax = 500;
 
 export class SysTables implements SysStore {
   readonly cold: ColdTable;
-  readonly promises: ArchivePromiseTable;
   readonly #archiveIds: ArchiveIdTable;
   readonly #session: SysSession;
   readonly #polled: PolledQueries;
@@ -105,7 +103,6 @@ export class SysTables implements SysStore {
     this.#archiveIds = new ArchiveIdTable(session, clock, () => this.#destinations());
     this.#polled = polled;
     this.cold = cold;
-    this.promises = new ArchivePromiseTable(session);
     this.#followerReads = new SysSession(engine);
     this.#sourceEnds = new SysSession(engine);
     this.#session = session;
@@ -147,7 +144,6 @@ export class SysTables implements SysStore {
     const cold = new ColdTable(session, clock, polled);
     await cold.load(continuesRun);
     const tables = new SysTables(session, engine, box, cold, polled, clock);
-    await tables.promises.load();
     await tables.#archiveIds.load();
     return tables;
   }
@@ -296,7 +292,7 @@ export class SysTables implements SysStore {
   // --- sources, destinations, followers ---
 
   archivePromises(): Promise<readonly ArchivePromises[]> {
-    return Promise.resolve(this.promises.all);
+    return Promise.resolve(this.cold.promises.all);
   }
 
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void> {

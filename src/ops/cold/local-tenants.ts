@@ -4,7 +4,7 @@ import type { TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { asFollower, type ColdStanding, coldInfo, isHeard } from '../../replica/cold/report.ts';
-import { forecastRestartCheck, passingCheck } from '../../replica/cold/restart-forecast.ts';
+import { forecastRestartCheck, isArchiveRead, passingCheck } from '../../replica/cold/restart-forecast.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { ColdReports, TenantHost } from '../../replica/host.ts';
 import { withLease } from '../../replica/tenant-info.ts';
@@ -95,6 +95,8 @@ export class LocalColdTenants implements ColdReports {
           isHeard(head, peer, host.clock.wall()),
         ]),
       head?.run,
+      // With an archive promise, reading the archive is what lets a restarted primary accept writes.
+      head?.promised && [head.promised, head.checked, Object.values(head.archives).map(isArchiveRead)],
       head?.decisions?.map(({ time, sites }) => [time, sites]),
       host.siteLease.held?.isAssured,
     ]);

@@ -30,7 +30,7 @@ import { type ColdStandby, pagesOf } from './cold-standby.ts';
 
 export interface ColdArchivesOptions {
   readonly siteId: string;
-  readonly store: Pick<SysTables, 'cold' | 'promises' | 'archiveDest' | 'addArchiveDests'>;
+  readonly store: Pick<SysTables, 'cold' | 'archiveDest' | 'addArchiveDests'>;
   /** Where this site archives the tenants that it takes over from `peer`. */
   readonly defaultArchive: (peer: string | null) => string | null;
   readonly openStore: (location: string, access: StoreAccess) => Promise<ObjectStore>;
@@ -149,7 +149,7 @@ export class ColdArchives {
     const { store } = this.#options;
     const isFree = async ({ record, row }: ColdStandby): Promise<boolean> =>
       row.order?.overrides.includes('archive') === true ||
-      (locationPromisedTo(store.promises.all, record.peer) === null &&
+      (locationPromisedTo(store.cold.promises.all, record.peer) === null &&
         (await store.archiveDest(record.id)) === null);
     const verdicts: boolean[] = [];
     for (const page of pagesOf(standbys)) verdicts.push(...(await Promise.all(page.map(isFree))));

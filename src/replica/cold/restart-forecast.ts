@@ -3,7 +3,13 @@
  * follows `role/fencing/restart-check.ts`, from what the root service has heard on the tenant's behalf.
  */
 import type { ServerGrant } from '../../role/observer/lease-share.ts';
-import { type ColdEntry, type ColdHead, clearanceOf, watermarkKeyOf } from '../../sys/cold-record.ts';
+import {
+  type ColdArchive,
+  type ColdEntry,
+  type ColdHead,
+  clearanceOf,
+  watermarkKeyOf,
+} from '../../sys/cold-record.ts';
 import { excusedFor } from '../../sys/open-decisions.ts';
 
 /** What the check would wait for if the tenant woke now. It would pass if both are null. */
@@ -34,13 +40,15 @@ export function owesStandbyCheck(entry: ColdEntry, head: ColdHead): boolean {
   );
 }
 
+export const isArchiveRead = ({ problem, upTo }: ColdArchive): boolean => problem === null && upTo > 0;
+
 /** `lease` is the site's lease, while this server holds it. */
 export function forecastRestartCheck(
   entry: ColdEntry,
   head: ColdHead,
   lease: Pick<ServerGrant, 'peer' | 'isAssured'> | null,
 ): RestartForecast {
-  const { hasServed, isUnclaimed } = clearanceOf(entry, head);
+  const { hasServed, isUnclaimed, confirmedBy } = clearanceOf(entry, head);
   if (entry.role !== 'PRIMARY' || hasServed) return passingCheck;
   const { id, peer, isDoubted = false } = entry;
 
@@ -50,16 +58,20 @@ export function forecastRestartCheck(
   const watermark = head.archives[watermarkKeyOf(entry) ?? ''];
   const problem = watermark?.problem ?? null;
   // A tenant that the watermark cannot clear reads the archive itself, which works where the watermark does.
-  const isReadable = problem === null && (watermark?.upTo ?? 0) > 0;
+  const isReadable = watermark !== undefined && isArchiveRead(watermark);
   const isLeased = peer !== null && lease?.peer === peer;
   const awaitsArchive = !isUnclaimed && !isReadable && !isLeased && entry.takenIn !== head.run;
   const archive = awaitsArchive ? (entry.archived?.location ?? null) : null;
+
+  const isPromised =
+    peer !== null && !isDoubted && head.promised?.[peer] === (entry.archived?.location ?? null);
+  if (isPromised && (confirmedBy !== null || isUnclaimed || isReadable)) return passingCheck;
 
   const excused = excusedFor(head.decisions ?? [], id);
   return {
     site: site !== null && !isDoubted && excused?.sites.includes(site) === true ? null : site,
     archive: archive !== null && excused?.archives.includes(archive) === true ? null : archive,
-    isPending: site === null && problem === null,
+    isPending: (site === null || isPromised) && problem === null,
     isWithheld: excused?.isWithheld === true,
   };
 }

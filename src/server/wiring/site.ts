@@ -190,7 +190,7 @@ export class SiteComponents {
     const catalogue = leadCatalogue(this.#options, engine, store, (from, secret, body) =>
       client.ask({ from, secret }, { op: siteOps.catalogue, body, timeoutMs: siteCallMs }),
     );
-    const promises = leadPromises(this.#options, tables.promises);
+    const promises = leadPromises(this.#options, tables.cold.promises);
     const archives = new ArchiveKeeper({
       ...host,
       site: store,
