@@ -155,3 +155,6 @@ export const wakingMsMax = 10_000;
 export const sameFailureLoggedMs = 600_000;
 /** `status` takes a restart check that has run this long for one that gets no response. */
 export const slowRestartCheckMs = 3_000;
+
+/** How long a standby's status relies on one read of its site's archive promises. */
+export const promisesKeptMs = 10_000;

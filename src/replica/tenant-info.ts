@@ -6,6 +6,7 @@ import { scnAheadMsMax } from '../base/limits.ts';
 import type { LogState } from '../base/log-access.ts';
 import { momentText } from '../base/moment.ts';
 import { lsn, roleEpoch, type Scn, scn, scnUnlimited, wallMicros } from '../base/scalars.ts';
+import { primarySiteOf } from '../role/failover/primary-watch.ts';
 import { forGroup } from '../role/group/membership.ts';
 import { archiveToFence } from '../role/fencing/late-fence.ts';
 import { isUnfinished, type RoleRow } from '../role/row.ts';
@@ -23,6 +24,7 @@ import {
   unarchivedSince,
 } from './leader/next-step.ts';
 import type { TenantLeader } from './leader/tenant-leader.ts';
+import { promisedArchiveFailure } from './sites/promised-archives.ts';
 import type { ReplicaFile } from './storage/replica-file.ts';
 import type { UserTenant } from './user-tenant.ts';
 
@@ -181,8 +183,10 @@ function failoverObstacle(host: TenantHost, { replica }: UserTenant, leader: Ten
   const location = pull.source?.location ?? (archive.dest?.enabled === true ? archive.dest.location : null);
   const probed = location === null || pull.source === null ? null : host.archiveProbes.failureOf(location);
   // A standby that follows only its archive notices a failed read by itself.
-  if (!probed || (probed.access === 'read' && !pull.source?.service)) return null;
-  return { kind: 'refused', problem: probed.error.message };
+  const isNoticed = probed?.access === 'read' && !pull.source?.service;
+  const primarySite = pull.source?.service ? primarySiteOf(leader.role.view().row) : null;
+  const error = (isNoticed ? null : probed?.error) ?? promisedArchiveFailure(host, primarySite);
+  return error === null ? null : { kind: 'refused', problem: error.message };
 }
 
 const stallStep = ({ group }: RoleRow, member: string | null): string | null =>

@@ -129,7 +129,7 @@ export interface SysStore {
   setRestoreSource(id: TenantId, source: StoredRestoreSource | null): Promise<void>;
   setSourceEnd(id: TenantId, end: StoredSourceEnd): Promise<void>;
   setArchiveDest(id: TenantId, dest: StoredArchiveDest | null): Promise<void>;
-  /** `place` is the `placeOf` a location. A leader before 0.6.0 throws OBS_NODE_BAD_REQUEST for these four. */
+  /** `place` is the `placeOf` a location. Before 0.6.0, these four throw OBS_NODE_BAD_REQUEST. */
   archiveId(place: string): Promise<StoredArchiveId | null>;
   /** A bounded number of rows for a paired site: those of these places, and then the oldest. */
   archiveIds(first: readonly string[]): Promise<readonly StoredArchiveId[]>;

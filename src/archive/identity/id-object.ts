@@ -6,7 +6,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 
 export const archiveIdKey = 'archive-id';
 
-/** A second object has the id in its name, which a bucket shows even for an object in a cold storage class. */
+/** A second object has the id in its name, which a bucket shows even in a cold storage class. */
 export const idNamePrefix = `${archiveIdKey}.`;
 
 export const isCold = (error: unknown): boolean => isObError(error, 'OBS_ARCHIVE_COLD_STORAGE');

@@ -8,6 +8,7 @@ import type { TenantId } from '../../base/scalars.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { locationKeptMs } from '../../replica/cold/limits.ts';
 import type { TenantHost } from '../../replica/host.ts';
+import { promisedArchiveFailure } from '../../replica/sites/promised-archives.ts';
 import type { ColdEntry } from '../../sys/cold-record.ts';
 
 interface Lookup {
@@ -27,18 +28,20 @@ export class StandbyArchives {
   }
 
   /** Uses the last check, without waiting. */
-  withObstacle(info: TenantInfo, { id, archived, givenTo }: ColdEntry): TenantInfo {
+  withObstacle(info: TenantInfo, { id, archived, givenTo, peer }: ColdEntry): TenantInfo {
     if (info.standby === null) return info;
     const { obstacle: _whenCooled, ...standby } = info.standby;
     const places = [archived?.location, info.archive?.dest, standby.source?.match(/LOCATION=[^?\s]*/)?.[0]];
-    if (places.every(place => place === undefined)) return info;
-    const location = this.#locationOf(id, JSON.stringify([places, info.logMode, givenTo]));
-    if (location === undefined || location === null) return info;
-    const problem = this.#host.archiveProbes.failureOf(location)?.error.message;
-    return {
-      ...info,
-      standby: problem === undefined ? standby : { ...standby, obstacle: { kind: 'refused', problem } },
-    };
+    const location = places.every(place => place === undefined)
+      ? null
+      : this.#locationOf(id, JSON.stringify([places, info.logMode, givenTo]));
+    const own =
+      typeof location === 'string' ? this.#host.archiveProbes.failureOf(location)?.error : undefined;
+    const problem = (own ?? promisedArchiveFailure(this.#host, peer))?.message;
+    if (problem !== undefined)
+      return { ...info, standby: { ...standby, obstacle: { kind: 'refused', problem } } };
+    // An obstacle from when the tenant cooled stands until its location has been read.
+    return location === undefined ? info : { ...info, standby };
   }
 
   #locationOf(id: TenantId, settings: string): Lookup['location'] {

@@ -24,7 +24,7 @@ export function storeOpener(host: StoreHost, location: string, timing?: StoreTim
     observer.store(openObjectStore(location, { ...environment, access, expectedId }));
 }
 
-/** Throws what `openObjectStore` throws, also if the location does not hold the archive that the site knows. */
+/** Throws what `openObjectStore` throws, also if the location lacks the archive that the site knows. */
 export function openHostStore(
   host: StoreHost,
   location: string,

@@ -5,7 +5,11 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import type { StoreAccess } from '../../../src/archive/store/location.ts';
 import { must } from '../../../src/base/assert.ts';
+import { newestDefaults } from '../../../src/base/defaults-level.ts';
+import { ArchiveProbes } from '../../../src/replica/sites/archive-probes.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { runCommand } from './cli.ts';
 import { createTable } from './clients.ts';
@@ -29,6 +33,7 @@ class IdentitySites extends ColdSites {
   constructor(seed: number, script: Script, fault: Fault, isBucket: boolean, trace?: (line: string) => void) {
     super([1, 1], new SimRandom(seed), trace);
     [this.#script, this.#fault, this.#isBucket] = [script, fault, isBucket];
+    for (const { config } of this.servers) Object.assign(config, { defaults: newestDefaults });
   }
 
   protected override async play(): Promise<Record<string, number>> {
@@ -63,6 +68,29 @@ class IdentitySites extends ColdSites {
     for (const { name, survival } of JSON.parse(output).tenants)
       if (name !== 'sys' && survival.mistake.verdict === 'yes')
         throw new Violation(`H9: status says that ${name} survives a DELETE`);
+  }
+
+  /** With a warm and a cold standby. Simulated servers do not check their archives by themselves. */
+  async mustNotExpectFailover(): Promise<void> {
+    const { a, b, archive, scheduler } = this;
+    const serving = must(servingAt(b)[0], 'a server');
+    const { host } = serving.parts;
+    const check = async (location: string, access: StoreAccess) =>
+      (await openHostStore(host, location, access)).close();
+    Object.assign(host, { archiveProbes: new ArchiveProbes({ ...host, check }) });
+    for (const isExpected of [false, true]) {
+      if (isExpected) archive.heal();
+      else archive.fail(this.#fault, [b]);
+      let verdicts: string[] = [];
+      for (let round = 0; round < 12; round += 1) {
+        await this.mustCommit(a, 't0');
+        await scheduler.sleep(2_000);
+        const { tenants } = JSON.parse((await runCommand(serving, ['status', '--json'])).output);
+        verdicts = tenants.map(({ survival }) => survival.site.verdict);
+      }
+      if (verdicts.some(verdict => (verdict === 'yes') !== isExpected))
+        throw new Violation(`H9: ${isExpected ? 'with' : 'without'} the archive, status says ${verdicts}`);
+    }
   }
 
   /** Every tenant's log reaches the location that the site sees now, and has no gap there. */
@@ -114,6 +142,7 @@ const underThePrimary: Script = async world => {
 /** The standby's site has never written to the archive, and knows its id only from the pairing. */
 const atTheStandby: Script = async world => {
   const { a, b, scheduler } = world;
+  await world.mustNotExpectFailover();
   for (const server of [...a.servers, ...b.servers]) server.kill();
   await world.exchange(b);
   await scheduler.sleep(15_000);

@@ -38,7 +38,13 @@ async function newSite() {
   Object.assign(host, { dataDirectory: null });
   const location = `file://${path}`;
   return {
-    ...{ root, path, location, sys, ids, host, ports },
+    root,
+    path,
+    location,
+    sys,
+    ids,
+    host,
+    ports,
     open: (access: StoreAccess) => openHostStore(host, location, access),
     unmount() {
       renameSync(path, join(root, 'volume'));
@@ -164,7 +170,9 @@ test('a bucket shares one read of its id among writes, and knows it in a cold st
   let isCold = false;
   const put = async (key: string, value: Uint8Array) => (objects.set(key, value), 'created');
   const bucket = {
-    ...{ name: 's3://bucket', put, putIfAbsent: put },
+    name: 's3://bucket',
+    put,
+    putIfAbsent: put,
     list: async (prefix: string) => [...objects.keys()].filter(key => key.startsWith(prefix)),
     async get(key: string) {
       reads.push(key);
