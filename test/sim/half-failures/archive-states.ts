@@ -8,6 +8,7 @@ export const archiveStates: readonly State[] = halfFailures.flatMap(failure =>
   Object.entries(places).map(
     ([place, indexes]): State => ({
       name: `${failure} archive at ${place}`,
+      isInCi: place === 'both',
       ...(failure === 'cold-storage' && { store: 'bucket' }),
       async prepare(world) {
         if (failure === 'foreign' && world.begun.length === 0) await world.foundForeignArchive();

@@ -12,7 +12,10 @@ const stride = 4;
 const kept: readonly string[] = ['older archive at both, failover, directory'];
 
 /** Pairs that still fail, with their failure. Each runs on sites of its own, and must not pass. */
-export const expectedFailures: Readonly<Record<string, RegExp>> = {};
+export const expectedFailures: Readonly<Record<string, RegExp>> = {
+  // The claim and the restart check use different copies. docs/start/guarantees.md lists this case.
+  'older archive at primary, failover, bucket': /^two primaries/,
+};
 
 /** As a regular expression, the name selects the series. */
 export function nameOf({ state, store, events: chosen }: Series): string {
@@ -29,7 +32,7 @@ export function selectSeries(selection: string | undefined): Series[] {
       const isChosen = (event: Event, column: number): boolean => {
         if (selection === 'all') return turn === 0;
         if (selection !== undefined) return new RegExp(selection).test(pairName(event));
-        return turn === 0 && (row * events.length + column) % stride === 0;
+        return turn === 0 && (state.isInCi ?? (row * events.length + column) % stride === 0);
       };
       const standsAlone = (event: Event): boolean =>
         pairName(event) in expectedFailures || (selection === undefined && kept.includes(pairName(event)));
