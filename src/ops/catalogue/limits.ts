@@ -21,7 +21,8 @@ export const refreshValidMs = 2_000;
 /** How long the creation of a tenant waits for the news of a paired site, and for a running failover. */
 export const askWaitMs = 1_500;
 export const takeoverWaitMs = 20_000;
-/** How long a switchover of many tenants waits for the standbys of new ones. */
+/** How long a switchover of many tenants waits for news of new ones, and then for their standbys. */
+export const lastLookWaitMs = 15_000;
 export const newStandbyWaitMs = 20_000;
 export const newStandbyPollMs = 250;
 /** How long a drop waits for its record to be stored elsewhere, and an erase for the paired sites. */

@@ -93,7 +93,7 @@ export class Names {
   }
 
   /** Learns the last changes of each paired site from that site, or else from its archive. */
-  async catchUp(): Promise<PairedSite[]> {
+  async catchUp(waitMs: number = askWaitMs): Promise<PairedSite[]> {
     const { site, store, failures } = this.#ports;
     const { pairings } = site();
     // A full disk stops the catalogue, and the creation reports that itself.
@@ -102,7 +102,7 @@ export class Names {
     return Promise.all(
       pairings.map(async (pairing): Promise<PairedSite> => {
         const known = { ...pairing, id: pairing.id ?? store.links.get(pairing.site)?.id };
-        if (await this.#sites.ask(pairing, askWaitMs)) return { ...known, state: 'responds' };
+        if (await this.#sites.ask(pairing, waitMs)) return { ...known, state: 'responds' };
         await this.#archives.refresh(pairing);
         return { ...known, state: wasReplaced(pairing, this.#facts([])) ? 'lost' : 'silent' };
       }),

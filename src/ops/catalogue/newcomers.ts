@@ -11,7 +11,7 @@ import { TaskLimiter } from '../../base/task-limiter.ts';
 import { sleep, within } from '../../platform/clock.ts';
 import { sourceOf } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { newStandbyPollMs, newStandbyWaitMs } from './limits.ts';
+import { askWaitMs, lastLookWaitMs, newStandbyPollMs, newStandbyWaitMs } from './limits.ts';
 import type { Names } from './names.ts';
 import type { CataloguePorts } from './ports.ts';
 
@@ -40,7 +40,8 @@ export async function withNewcomers(
   const outcomes = [...first];
   for (let round = 0; ; round += 1) {
     const seen = new Set(outcomes.map(({ tenant }) => tenant));
-    const responding = (await names.catchUp()).flatMap(each => (each.state === 'responds' ? each.site : []));
+    const sites = await names.catchUp(request.kind === 'switchover' ? lastLookWaitMs : askWaitMs);
+    const responding = sites.flatMap(each => (each.state === 'responds' ? each.site : []));
     const absent = missing().filter(
       ({ name, pairing }) => !seen.has(name) && responding.includes(pairing.site),
     );

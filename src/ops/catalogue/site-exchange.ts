@@ -48,8 +48,8 @@ export class SiteExchange {
   readonly #reached = new Map<string, string>();
   /** By site. Concurrent requests for its news share a call. */
   readonly #asks = new Map<string, (pairing: Pairing) => Promise<void>>();
-  /** The sites whose call has outlasted a request for news, and has not ended. */
-  readonly #overdue = new Set<string>();
+  /** By site: the wait that its running call has already outlasted. */
+  readonly #overdue = new Map<string, number>();
   #own = { number: 0, end: 0 };
 
   constructor(ports: CataloguePorts) {
@@ -84,7 +84,8 @@ export class SiteExchange {
    */
   async ask(pairing: Pairing, waitMs: number): Promise<boolean> {
     const { site, from, secret } = pairing;
-    if (from === null || secret === null || this.#overdue.has(site) || this.failure(site)) return false;
+    if (from === null || secret === null || this.failure(site)) return false;
+    if ((this.#overdue.get(site) ?? 0) >= waitMs) return false;
     const ask =
       this.#asks.get(site) ??
       coalesced(
@@ -92,9 +93,14 @@ export class SiteExchange {
         Number.POSITIVE_INFINITY,
       );
     this.#asks.set(site, ask);
-    const ended = ask(pairing).then(() => this.#overdue.delete(site));
-    if ((await within(this.#ports.clock, waitMs, ended)) === undefined) this.#overdue.add(site);
-    return !this.#overdue.has(site) && !this.failure(site);
+    let hasEnded = false;
+    const ended = ask(pairing).then(() => {
+      hasEnded = true;
+      this.#overdue.delete(site);
+    }, this.#ports.onFatal);
+    await within(this.#ports.clock, waitMs, ended);
+    if (!hasEnded) this.#overdue.set(site, waitMs);
+    return hasEnded && !this.failure(site);
   }
 
   async serve(pairing: Pairing, request: unknown): Promise<Message> {

@@ -10,12 +10,16 @@ function check(holds: boolean, what: string): void {
   if (!holds) throw new Violation(what);
 }
 
-/** The template is t0. */
-export function signUp(world: SiteRoles, site: Site, name: string): Promise<{ token: string }> {
+export function signUp(
+  world: SiteRoles,
+  site: Site,
+  name: string,
+  template = 't0',
+): Promise<{ token: string }> {
   world.scheduler.waitsForFiles = true;
   return world.call(site, 'tenant-sign-up', {
     name,
-    template: 't0',
+    template,
     secret: `the secret of the customer ${name}`,
   });
 }
@@ -70,22 +74,21 @@ export async function repeatedSignUps(world: SiteRoles): Promise<void> {
   check(!(await world.write(a, 'lost')), 'W21: two tenants of one name take writes');
 }
 
-/** Customers sign up until the template has left. */
+/** Customers sign up from the templates that have not left yet. */
 export async function signUpsDuringSwitchover(
   world: SiteRoles,
   a = world.a,
   b = world.b,
 ): Promise<RoleChangeOutcome[]> {
-  // The tenants that were written last go first.
-  for (const name of world.names) await world.mustWrite(a, name);
   world.network.siteLatencyMs = 100;
   const switchover = world.changeRoles(b, { kind: 'switchover', parallel: 1 });
-  await world.scheduler.sleep(1_500);
+  await world.scheduler.sleep(1_200);
   const names: string[] = [];
-  while (names.length < 3 && (await codeOf(signUp(world, a, `new${names.length}`))) === 'done') {
-    names.push(`new${names.length}`);
-    await world.scheduler.sleep(400);
-  }
+  const join = async (template: string): Promise<void> => {
+    const name = `of-${template}`;
+    if ((await codeOf(signUp(world, a, name, template))) === 'done') names.push(name);
+  };
+  await Promise.all(world.names.map(join));
   const outcomes = await switchover;
   check(names.length > 0, 'nobody has signed up during the switchover');
   const left = (await world.call<TenantInfo[]>(a, 'tenant-list')).filter(

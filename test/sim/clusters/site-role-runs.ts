@@ -484,6 +484,8 @@ const ownAddress: Script = async world => {
   await mustServeAll(world, b, 'Z2');
 };
 
+const lateSignUps: Script = async world => void (await signUpsDuringSwitchover(world));
+
 const scripts = [
   untouched,
   handovers,
@@ -510,7 +512,7 @@ const scripts = [
   coldWithoutArchive,
   damagedStandbys,
   repeatedSignUps,
-  async (world: SiteRoles) => void (await signUpsDuringSwitchover(world)),
+  lateSignUps,
 ];
 
 /** The first seeds run each script once on the fewest servers. Later ones give every second run a cluster. */
@@ -530,7 +532,7 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
     hasArchive,
     tenants: 4,
     sizes: [script === passedCluster ? 3 : size(), size()] as const,
-    cools: script !== longQueue && script !== damagedStandbys,
+    cools: script !== longQueue && script !== lateSignUps && script !== damagedStandbys,
     seed,
     trace,
   };

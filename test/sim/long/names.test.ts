@@ -122,7 +122,7 @@ test.for(['there', 'back'])('a switchover of all tenants %s takes along those th
     const [from, to] = way === 'back' ? [world.b, world.a] : [world.a, world.b];
     const outcomes = await signUpsDuringSwitchover(world, from, to);
     expect(outcomes.filter(({ state }) => state !== 'done')).toEqual([]);
-    await world.mustWrite(to, 'new0');
+    await world.mustWrite(to, outcomes.find(({ tenant }) => tenant.startsWith('of-')).tenant);
   }),
 );
 
@@ -140,6 +140,6 @@ test('a sign-up token moves with its template, ahead of the other tokens, and ca
     expect(await tokensAtB()).toEqual([]);
     await succeed(b, 'switchover t0');
     expect(await tokensAtB()).toEqual(['of-t0']);
-    await succeed(a, 'token revoke of-t0');
+    await world.call(a, 'token-revoke', { name: 'of-t0' });
     expect(await tokensAtB()).toEqual([]);
   }));
