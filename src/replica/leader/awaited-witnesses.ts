@@ -40,7 +40,8 @@ function byRefusal({ view, archive, termMs }: CheckSituation): WitnessInfo {
       ? { awaited: { archive, sites: [] } }
       : {};
   const { sites, isRefusing, archive: unread } = details;
-  if (typeof sites !== 'string' || isRefusing === true) return {};
+  // An interrupted failover has a better next step: to repeat it.
+  if (typeof sites !== 'string' || isRefusing === true || row.operation?.kind === 'activate') return {};
   return {
     awaited: {
       archive: typeof unread === 'string' ? unread : null,

@@ -70,7 +70,10 @@ async function holdsUntilTheArchiveIsBack(world: SiteRoles, cools: boolean): Pro
     );
     root.kill();
     await world.mustWrite(a, 't2');
-    expect(await decisionsOf(world)).toHaveLength(1);
+    await world.eventually(
+      'another server has the decision',
+      async () => (await decisionsOf(world)).length === 1,
+    );
     await world.start(a);
   }
 
