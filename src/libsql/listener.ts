@@ -33,7 +33,13 @@ import { bodiesByPath, parseBody, type RequestBody, startsWithRollback } from '.
 import { type Login, loginOf, SessionPool } from './session-pool.ts';
 import { Failure, failureOf, type SqlPort } from './sql-session.ts';
 import { type Hold, Stream, type StreamHost } from './stream.ts';
-import { addGrpcError, isOfReplica, isWebSocket, refuseWebSocket } from './unsupported.ts';
+import {
+  isOfReplica,
+  isReplicaProbe,
+  isWebSocket,
+  refuseWebSocket,
+  replicaProbeAnswer,
+} from './unsupported.ts';
 
 export interface LibsqlListenerOptions extends NetAddress {
   readonly tls: ServerTls | undefined;
@@ -159,7 +165,6 @@ export class LibsqlListener implements StreamHost {
       const { code } = failureOf(error);
       const { message } = failureOf(code === unauthorized ? new ObError('OBS_LIBSQL_TOKEN') : error);
       status = statuses.get(code) ?? (error instanceof StatementFailure ? 400 : 503);
-      if (code === 'OBS_LIBSQL_REPLICA') addGrpcError(request, response, message);
       // The Go client reads only `error`.
       text = JSON.stringify({ message, code, error: message });
     }
@@ -172,6 +177,7 @@ export class LibsqlListener implements StreamHost {
   }
 
   async #serve(request: IncomingMessage, closed: Promise<void>, hold: Hold): Promise<string> {
+    if (isReplicaProbe(request)) return replicaProbeAnswer;
     const [, tenant, path] = route.exec(request.url ?? '') ?? [];
     if (
       path === undefined ||

@@ -3,7 +3,7 @@
  * Those clients report only the status of an ordinary HTTP error.
  */
 import { hash } from 'node:crypto';
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ObError } from '../base/errors.ts';
 import { libsqlErrorOf } from '../mysql/libsql-command.ts';
@@ -41,14 +41,12 @@ export function refuseWebSocket({ headers }: IncomingMessage, socket: Duplex): v
   socket.end(frame(closeFrame, Buffer.from([policyViolation >> 8, policyViolation & 0xff])));
 }
 
-/** An embedded replica probes `/info`, and then uses gRPC or the routes for copies of the log. */
-const replicaRoute = /^(\/[^/]+)?\/(wal_log\.|proxy\.Proxy\/|info$|(sync|export)\/\d)/;
+/**
+ * An embedded replica first asks for `/info`. If that fails, it falls back to gRPC, where it reports every
+ * error as a timeout. So the probe succeeds, and the next request is refused, whose body the client shows.
+ */
+export const isReplicaProbe = ({ url = '' }: IncomingMessage): boolean => /^(\/[^/]+)?\/info$/.test(url);
+export const replicaProbeAnswer = '{"current_generation":1}';
 
-export const isOfReplica = ({ url = '' }: IncomingMessage): boolean => replicaRoute.test(url);
-
-/** A gRPC client reads its error from these headers. */
-export function addGrpcError({ headers }: IncomingMessage, response: ServerResponse, message: string): void {
-  if (headers['content-type']?.startsWith('application/grpc') !== true) return;
-  const unimplemented = '12';
-  response.setHeader('grpc-status', unimplemented).setHeader('grpc-message', encodeURIComponent(message));
-}
+export const isOfReplica = ({ url = '' }: IncomingMessage): boolean =>
+  /^(\/[^/]+)?\/(wal_log\.|proxy\.Proxy\/|(sync|export)\/\d)/.test(url);

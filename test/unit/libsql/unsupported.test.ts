@@ -1,6 +1,11 @@
 /** What real clients show for the parts of libSQL that the port lacks, and for a constraint. */
+import { execFile } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { createClient } from '@libsql/client';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { runScript } from '../../../src/sql/scripts/run-script.ts';
 import { createToken, startLibsql, type TestLibsql } from '../../support/libsql-port.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -27,13 +32,15 @@ test('a WebSocket URL is refused with the URL to use', async () => {
   other.close();
 });
 
-test('an embedded replica is refused in the headers of gRPC', async () => {
-  const headers = { 'content-type': 'application/grpc-web' };
-  const response = await fetch(`${port.url}/wal_log.ReplicationLog/Hello`, { method: 'POST', headers });
-  expect(decodeURIComponent(response.headers.get('grpc-message'))).toMatch(
+test('an embedded replica is refused with the reason', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'obstandby-replica-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  // The client blocks its thread while it syncs.
+  const config = JSON.stringify({ url: `file:${directory}/copy.db`, syncUrl: port.url, authToken: 'any' });
+  const script = `require('@libsql/client').createClient(${config}).sync()`;
+  await expect(promisify(execFile)(process.execPath, ['-e', script])).rejects.toThrow(
     /embedded replicas .* Remove syncUrl/,
   );
-  expect(await response.json()).toMatchObject({ code: 'OBS_LIBSQL_REPLICA' });
 });
 
 const alterColumn = 'ALTER TABLE `t` ALTER COLUMN "a" TO "a" text NOT NULL';
