@@ -4,7 +4,7 @@
  * it.
  */
 import { execFileSync } from 'node:child_process';
-import { renameSync, rmSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, statSync } from 'node:fs';
 import { basename, relative } from 'node:path';
 import { must } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
@@ -27,6 +27,19 @@ const latest = new Map<string, SimProcess>();
 
 /** The latest process of a server. */
 export const processNamed = (host: string): SimProcess => must(latest.get(host), `a process at ${host}`);
+
+/** The data directories on whose disks no file can be created or extended. SQLite's own writes still pass. */
+export const fullDisks = new Set<string>();
+
+/** Whether a call of a disk, or of its file at `path`, needs another block. */
+function needsRoom(name: string, path: string, [position, second]: readonly unknown[]): boolean {
+  if (name === 'replaceFile') return true;
+  if (name === 'makeDirectory') return !existsSync(path);
+  if (name !== 'write' && name !== 'writeDurable') return false;
+  const bytes = [second as Uint8Array | Uint8Array[]].flat().reduce((sum, part) => sum + part.length, 0);
+  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+  return Number(position) + bytes > Math.ceil(size / 4_096) * 4_096;
+}
 
 export class SimProcess {
   readonly host: string;
@@ -55,7 +68,7 @@ export class SimProcess {
     this.disk = {
       ...this.#guarded(nodeDisk),
       open: (path, options) => this.io(() => this.#open(path, options)),
-      freeBytes: () => this.io(() => Promise.resolve(2 ** 40)),
+      freeBytes: () => this.io(() => Promise.resolve(fullDisks.has(directory) ? 0 : 2 ** 40)),
     };
     const attach: WorkerPool['attach'] = (...listeners) => this.#attach(workers, ...listeners);
     this.pool = { attach, longReads: workers.longReads } as WorkerPool;
@@ -136,10 +149,15 @@ export class SimProcess {
     const guard = (name: string) => [
       name,
       (...parameters: unknown[]) => {
+        const file = String('path' in target ? target.path : parameters[0]);
         if (durableCalls.test(name)) {
-          const path = relative(this.#directory, String('path' in target ? target.path : parameters[0]));
+          const path = relative(this.#directory, file);
           if (/^tenants\/(?!1\b)/.test(path)) this.count('flush', `${name} ${path}`);
         }
+        if (fullDisks.has(this.#directory) && needsRoom(name, file, parameters))
+          return this.io(() =>
+            Promise.reject(Object.assign(new Error(`ENOSPC: ${file}`), { code: 'ENOSPC' })),
+          );
         return this.io(() => must((target as Methods)[name], name).apply(target, parameters));
       },
     ];

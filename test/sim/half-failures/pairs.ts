@@ -1,5 +1,6 @@
 /** The table of all pairs of a state and an event, and the part of it that a run selects. */
 import { archiveStates } from './archive-states.ts';
+import { diskStates } from './disk-states.ts';
 import { events } from './events.ts';
 import type { Event, Series, State, Store } from './world.ts';
 
@@ -9,7 +10,10 @@ export const states: readonly State[] = [...archiveStates];
 const stride = 4;
 
 /** Pairs that once found a fault. CI runs each on sites of its own. */
-const kept: readonly string[] = ['older archive at both, failover, directory'];
+const kept: readonly string[] = [
+  'full disk at standby, restart, directory',
+  'older archive at both, failover, directory',
+];
 
 /** Pairs that still fail, with their failure. Each runs on sites of its own, and must not pass. */
 export const expectedFailures: Readonly<Record<string, RegExp>> = {
@@ -25,7 +29,7 @@ export function nameOf({ state, store, events: chosen }: Series): string {
 
 /** `selection` is `all` for each pair once, a regular expression for names, or undefined for CI's part. */
 export function selectSeries(selection: string | undefined): Series[] {
-  return states.flatMap((state, row) => {
+  return [...states, ...diskStates].flatMap((state, row) => {
     const turns: Store[] = row % 2 === 0 ? ['directory', 'bucket'] : ['bucket', 'directory'];
     return (state.store === undefined ? turns : [state.store]).flatMap((store, turn) => {
       const pairName = (event: Event): string => nameOf({ state, store, events: [event] });
