@@ -9,6 +9,9 @@ import { defineConfig } from 'vitest/config';
 import { shardOptions } from './test/support/shards.ts';
 import { deadlineMs } from './test/support/wait.ts';
 
+// Without keys, the AWS SDK would ask the instance metadata service. No test may leave this machine.
+process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+
 /** Generous: a slow machine must not fail a test, only a hang. */
 const timeouts = { testTimeout: 300_000, hookTimeout: 300_000, expect: { poll: { timeout: deadlineMs } } };
 

@@ -169,9 +169,8 @@ export interface ColdClearance {
 export function clearanceOf(record: ColdRecord, { run, contacts, checked = [] }: ColdSite): ColdClearance {
   const { end, number, peer, owes, isDoubted = false, isPending = false } = record;
   const hasServed = !isDoubted && number > run;
-  // Without a marker it gets no notice of a claim. So once the archive is back, it looks before it writes.
-  if (hasServed && owes?.archive && record.isDue === true)
-    return { end, hasServed: false, confirmedBy: peer, isUnclaimed: true };
+  // Without a marker it gets no notice of a claim. The archive may only refuse writes, so it looks first.
+  if (hasServed && owes?.archive) return { end, hasServed: false, confirmedBy: peer, isUnclaimed: true };
   const isTrusted = !isDoubted && !isPending;
   const isConfirmed = isTrusted && !owes?.standby && peer !== null && contacts[peer]?.run === run;
   const isChecked = checked.includes(record.archive ?? record.standbyArchive ?? '');

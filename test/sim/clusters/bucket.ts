@@ -26,6 +26,9 @@ type Objects = Map<string, Uint8Array>;
 const refusal = (httpStatusCode: number, name: string): Error =>
   new S3ServiceException({ name, message: name, $fault: 'client', $metadata: { httpStatusCode } });
 
+// A command that opens a bucket without keys must not ask the instance metadata service for them.
+process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
+
 export class SimBucket {
   readonly location = 's3://archive';
   readonly objects: Objects = new Map();

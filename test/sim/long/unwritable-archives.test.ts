@@ -85,6 +85,20 @@ test('a warm primary that cannot write to its archive still finds the claim of a
     expect((await world.insert(a, 'shop'))?.message).toContain('is a standby');
   }).run());
 
+test('a primary that has cooled beside a read-only archive finds a claim there before its next write', () =>
+  new World('directory', async world => {
+    const { a, b } = world;
+    await world.backedUp('shop');
+    await world.install(b);
+    await world.succeed(`standby create shop --location ${world.archive.location}?tenant=shop`, b);
+    world.archive.fail('read-only', [a]);
+    await world.mustTakeWrite('shop');
+    await world.untilAllCold();
+    await world.succeed('failover shop --force', b);
+    await world.scheduler.sleep(20_000);
+    expect(await world.insert(a, 'shop')).toMatchObject({ code: expect.stringMatching(/^OBS_/) });
+  }).run());
+
 test.for(['directory', 'bucket'] as const)('a full %s is purged and erased after a restart', store =>
   new World(store, async world => {
     for (const name of ['purged', 'erased']) await world.backedUp(name);
