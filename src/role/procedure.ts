@@ -57,7 +57,7 @@ export interface EpochSign {
   readonly openings: readonly EpochStart[];
 }
 
-/** The standby sites, by id, that a tenant's restart check need not hear from, and whether its archive too. */
+/** The witnesses that a tenant's restart check need not hear from. Sites are named by id. */
 export interface Excused {
   readonly sites: readonly string[];
   readonly archive: boolean;

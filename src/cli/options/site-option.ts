@@ -1,4 +1,4 @@
-/** Names of other sites. A server learns them at logins, so after a restart only a pairing names one that is away. */
+/** Names of other sites. After a restart, only its pairing names a site that has not logged in since. */
 import type { SiteInfo } from '../../api/site/site-types.ts';
 import { type NamesOf, siteIdOf } from '../../client/site-names.ts';
 import { type CommandContext, nullOnObError } from '../command.ts';
