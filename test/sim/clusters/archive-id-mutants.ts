@@ -30,7 +30,7 @@ export const archiveIdMutants: readonly Mutant[] = [
   ),
   mutant(
     'a site does not learn the id of its archive from the pairing',
-    2,
+    14,
     wrap(
       ArchiveKeeper.prototype,
       it => it.learn,

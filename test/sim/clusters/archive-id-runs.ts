@@ -25,6 +25,8 @@ type Script = (world: IdentitySites) => Promise<void>;
 const noticeMs = 6_000;
 
 class IdentitySites extends ColdSites {
+  /** The sites verify the archive for their promise, and so learn its id in a second way. */
+  readonly hasPromise: boolean;
   readonly #script: Script;
   readonly #fault: Fault;
   readonly #isBucket: boolean;
@@ -33,6 +35,8 @@ class IdentitySites extends ColdSites {
   constructor(seed: number, script: Script, fault: Fault, isBucket: boolean, trace?: (line: string) => void) {
     super([1, 1], new SimRandom(seed), trace);
     [this.#script, this.#fault, this.#isBucket] = [script, fault, isBucket];
+    this.hasPromise = seed <= promisedSeeds;
+    if (!this.hasPromise) return;
     for (const { config } of this.servers) Object.assign(config, { defaults: newestDefaults });
   }
 
@@ -47,8 +51,16 @@ class IdentitySites extends ColdSites {
 
   /** A bucket is exchanged between two requests, so writes that had begun may still reach the other one. */
   async exchange(site: Site): Promise<void> {
+    // A tenant that stays warm keeps its store open.
+    const passSeconds = async (seconds: number): Promise<void> => {
+      for (let left = seconds; left > 0; left -= 1) {
+        if (!site.isDown) await this.mustCommit(site, 't0');
+        await this.scheduler.sleep(1_000);
+      }
+    };
+    await passSeconds(2);
     this.archive.fail(this.#fault, [site]);
-    if (this.#isBucket) await this.scheduler.sleep(noticeMs);
+    if (this.#isBucket) await passSeconds(noticeMs / 1_000);
     this.#before = this.#contents();
   }
 
@@ -142,7 +154,7 @@ const underThePrimary: Script = async world => {
 /** The standby's site has never written to the archive, and knows its id only from the pairing. */
 const atTheStandby: Script = async world => {
   const { a, b, scheduler } = world;
-  await world.mustNotExpectFailover();
+  if (world.hasPromise) await world.mustNotExpectFailover();
   for (const server of [...a.servers, ...b.servers]) server.kill();
   await world.exchange(b);
   await scheduler.sleep(15_000);
@@ -173,7 +185,9 @@ const replaced: Script = async world => {
 const scripts = [underThePrimary, atTheStandby, replaced];
 
 /** The seeds from 1 to this run each script with each store and each fault. */
-export const archiveIdSeeds = 4 * scripts.length;
+const promisedSeeds = 4 * scripts.length;
+/** Later seeds repeat them for sites without a level of defaults. */
+export const archiveIdSeeds = promisedSeeds + 2;
 
 export function runArchiveIds(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
   const [script, variant] = [(seed - 1) % scripts.length, Math.floor((seed - 1) / scripts.length)];
