@@ -27,6 +27,15 @@ export class ArchivePromiseTable {
     return [...this.#bySite.values()];
   }
 
+  /** The locations that other sites have promised, by their ids. */
+  get received(): Record<string, string> {
+    return Object.fromEntries(
+      this.all.flatMap(({ site, request, isReceived }) =>
+        isReceived && request ? [[site, request.location]] : [],
+      ),
+    );
+  }
+
   with(site: string): ArchivePromises | undefined {
     return this.#bySite.get(site);
   }

@@ -10,7 +10,6 @@
 import { closedScnMarginMs } from '../base/limits.ts';
 import { type Scn, scn, type TenantId, tenantId } from '../base/scalars.ts';
 import type { Clock } from '../platform/clock.ts';
-import { locationsPromisedBy } from '../role/fencing/archive-promise.ts';
 import type { HeldLease } from '../role/protection/verdict.ts';
 import type { RoleRow } from '../role/row.ts';
 import { ArchivePromiseTable } from './archive-promise-table.ts';
@@ -125,7 +124,7 @@ export class ColdTable {
       scn: this.#close(),
       archives: { ...this.archives },
       ...(decisions.length > 0 && { decisions }),
-      ...(this.promises.all.length > 0 && { promised: locationsPromisedBy(this.promises.all) }),
+      ...(this.promises.all.length > 0 && { promised: this.promises.received }),
     };
     const sql = `${withRoles} WHERE change > ? ORDER BY change LIMIT ?`;
     const rows = await this.#polled.query(sql, after, pageChangesMax);

@@ -144,7 +144,7 @@ export class ColdArchives {
     });
   }
 
-  /** A promotion requires the tenant's own destination and a promised archive, unless its order skips them. */
+  /** A promotion requires the tenant's destination and a promised archive, unless its order skips them. */
   async #withoutRequiredArchive(standbys: readonly ColdStandby[]): Promise<ColdStandby[]> {
     const { store } = this.#options;
     const isFree = async ({ record, row }: ColdStandby): Promise<boolean> =>

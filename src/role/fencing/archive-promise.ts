@@ -80,12 +80,6 @@ export const sitesBoundTo = (all: readonly ArchivePromises[], archiveId: string 
     isReceived && request?.archiveId === archiveId ? site : [],
   );
 
-/** The locations that other sites have promised, by their ids. */
-export const locationsPromisedBy = (all: readonly ArchivePromises[]): Record<string, string> =>
-  Object.fromEntries(
-    all.flatMap(({ site, request, isReceived }) => (isReceived && request ? [[site, request.location]] : [])),
-  );
-
 /** The location in which this site has promised to claim a failover from the primary at `site`. */
 export const locationPromisedTo = (all: readonly ArchivePromises[], site: string | null): string | null =>
   all.find(each => each.site === site)?.given?.location ?? null;

@@ -22,7 +22,7 @@ export interface Round {
   readonly promisedBy: readonly string[];
   /** Whether a standby site has itself confirmed that it has promoted nothing. */
   readonly hasConfirmed: (site: string) => boolean;
-  /** The archive is unreadable now, but the root service has read it for this cold tenant since the restart. */
+  /** The archive is unreadable, but the root service has read it for this cold tenant since the restart. */
   readonly wasArchiveCleared: boolean;
 }
 
