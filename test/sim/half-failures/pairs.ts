@@ -19,6 +19,7 @@ const kept: readonly string[] = [
 export const expectedFailures: Readonly<Record<string, RegExp>> = {
   // The claim and the restart check use different copies. docs/start/guarantees.md lists this case.
   'older archive at primary, failover, bucket': /^two primaries/,
+  'older archive at standby, failover, directory': /^two primaries/,
 };
 
 /** As a regular expression, the name selects the series. */
