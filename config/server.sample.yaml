@@ -1,6 +1,10 @@
 # obstandby server configuration. Generated from the schema; lists every key with its default.
 # Durations and sizes may have a unit, such as 2s, 1h30m or 8GiB.
 
+# Level of defaults: the settings and the opt-in behaviour that a release recommends. Explicit keys win. An existing site keeps its level until obstandby cluster raise-defaults. (0.4 | 0.5 | 0.6)
+defaults: null
+# With defaults: the level of a site that was created without one. The Compose file, the manifests and the chart set it in place of the keys that they set before release 0.6.0. (0.4 | 0.5)
+fallbackDefaults: null
 # Name of this cluster. Remote sites display it, and clients may append it to the user name after #.
 clusterName: "obstandby"
 # Zone (failure domain) of this server. Servers in one zone may fail together. LOCALITY refers to zones.
@@ -122,7 +126,7 @@ log:
   diskBytesMax: 8589934592
   # Interval between the keep-alive entries that follow a write. (10 … 60000)
   keepAliveMs: 500
-  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. Up to log.keepAliveMs, it writes none; set that only when all servers of all sites run 0.5.0 or later. (0 … 86400000)
+  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. Up to log.keepAliveMs, it writes none; set that only when all servers of all sites run 0.5.0 or later. (0 … 86400000; delete it to let defaults set it)
   quiesceAfterMs: 1000
 
 # The SQLite engine.
@@ -139,13 +143,13 @@ tenant:
   checkpointIntervalMs: 300000
   # Idle time after which a database is closed until it is needed again. 0: never. (0 … 86400000)
   closeAfterMs: 240000
-  # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 86400000)
+  # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 86400000; delete it to let defaults set it)
   coolAfterMs: 0
   # Size beyond which a database refuses to grow, unless obstandby tenant limit gave it its own. 0: no limit. (0 … 17592186044416)
   sizeBytesMax: 0
   # SQLite page size of new tenants: a power of two from 512 to 65536. (512 | 1024 | 2048 | 4096 | 8192 | 16384 | 32768 | 65536)
   pageBytes: 4096
-  # Default collation of tenants that are created empty and name none, such as utf8mb4_0900_ai_ci. Unset: text compares as bytes. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci)
+  # Default collation of tenants that are created empty and name none, such as utf8mb4_0900_ai_ci. Unset: text compares as bytes. (utf8mb4_bin | utf8mb4_general_ci | utf8mb4_unicode_ci | utf8mb4_unicode_520_ci | utf8mb4_0900_ai_ci | utf8mb4_0900_as_ci; delete it to let defaults set it)
   collation: null
 
 # Columnstore (C) replicas on this server.
@@ -163,22 +167,22 @@ archive:
   sharedKeyFile: null
   # Default target for the maximum archive lag. (10 … 7200000)
   lagTargetMs: 1000
-  # If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. A destination with its own LAG_TARGET keeps that. (0 … 7200000)
+  # If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. A destination with its own LAG_TARGET keeps that. (0 … 7200000; delete it to let defaults set it)
   standbyLagTargetMs: 0
-  # Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location. (inherit | new | all)
+  # Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location. (inherit | new | all; delete it to let defaults set it)
   inlineLog: "inherit"
-  # Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes. (true | false)
+  # Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes. (true | false; delete it to let defaults set it)
   batchInDirectories: false
-  # Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. It applies to tenants that begin to archive there afterwards. Releases before 0.5.0 cannot read their archives. (inherit | new | all)
+  # Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. It applies to tenants that begin to archive there afterwards. Releases before 0.5.0 cannot read their archives. (inherit | new | all; delete it to let defaults set it)
   pruneManifests: "inherit"
 
 # Background jobs. A schedule from obstandby jobs schedule overrides these defaults.
 jobs:
   # Maximum number of jobs that run at once at this site. Use the same value on all servers. (1 … 64)
   concurrency: 2
-  # If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. (0 … 315360000000)
+  # If not 0, a daily job deletes the backups and log that no restore within this window needs. Use the same value on all servers. (0 … 315360000000; delete it to let defaults set it)
   retentionMs: 0
-  # Restore every archived tenant into a scratch copy once a week, and check it. Unchanged tenants take turns. (true | false)
+  # Restore every archived tenant into a scratch copy once a week, and check it. Unchanged tenants take turns. (true | false; delete it to let defaults set it)
   restoreTests: false
   # If set, the servers share jobs through BullMQ in this Redis: redis://[[user]:password@]host[:port][/database], or rediss://… for TLS. If not, the leader of the sys tenant runs them.
   redisUrl: null
@@ -195,7 +199,7 @@ role:
   recoverMs: 5000
   # How long a failover tries to reach the primary. (50 … 60000; reloadable)
   probeMs: 2000
-  # Take over a paired site's job schedules with its tenants, and its API tokens with the last of them. (true | false)
+  # Take over a paired site's job schedules with its tenants, and its API tokens with the last of them. (true | false; delete it to let defaults set it)
   inheritSettings: false
 # Minimum level of the log records written to standard error as JSON lines. (debug | info | warn | error | silent; reloadable)
 logLevel: "info"

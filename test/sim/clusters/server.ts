@@ -216,6 +216,11 @@ export class Server {
     const directory = await openDataDirectory(config.dataDirectory, disk, random, 0);
     process.closeAtExit({ close: () => directory.release() });
     this.site.id = directory.siteId;
+    // Scripts set the level in a parsed configuration. The file and the site have that level too.
+    if (config.defaults !== null) {
+      Object.assign(config, { written: { ...config.written, defaults: config.defaults } });
+      await directory.recordDefaults(config.defaults);
+    }
     const platform = { net, clock, random, logger, onFatal };
     const identity = clusterIdentity(config, directory);
     const cluster = identity && {

@@ -107,7 +107,7 @@ async function returnAfterFailover({ world }: Run): Promise<string[]> {
   archive.heal();
   network.partition(a.hosts, b.hosts);
   // Its root service cannot read its own watermark, and so does not get as far as the notices beside it.
-  archive.failingKeys = /^watermarks\/[^.]+$/;
+  if (promoted.length > 0) archive.failingKeys = /^watermarks\/[^.]+$/;
   await world.start(a);
   await mustStayClosed(world, a, promoted, 'W19: two primaries');
   archive.failingKeys = null;
