@@ -20,6 +20,7 @@ import { createConfigServer, withRegistration } from '../../../src/server/wiring
 import { nodesOf, TenantComponents } from '../../../src/server/wiring/tenants.ts';
 import { configSchema, type ServerConfig } from '../../../src/server/config/schema.ts';
 import { openDataDirectory } from '../../../src/server/directory/data-directory.ts';
+import { levelSettings } from '../../../src/server/config/level-settings.ts';
 import { tenantSettings } from '../../../src/server/config/live-settings.ts';
 import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.ts';
 import type { TenantDirectory } from '../../../src/sql/directory.ts';
@@ -216,9 +217,10 @@ export class Server {
     const directory = await openDataDirectory(config.dataDirectory, disk, random, 0);
     process.closeAtExit({ close: () => directory.release() });
     this.site.id = directory.siteId;
-    // Scripts set the level in a parsed configuration. The file and the site have that level too.
+    // Scripts set the level and its keys in a parsed configuration. The site has that level too.
     if (config.defaults !== null) {
-      Object.assign(config, { written: { ...config.written, defaults: config.defaults } });
+      const levelKeys = levelSettings.map(({ path }) => path);
+      Object.assign(config, { written: { defaults: config.defaults, levelKeys } });
       await directory.recordDefaults(config.defaults);
     }
     const platform = { net, clock, random, logger, onFatal };
