@@ -1,7 +1,7 @@
 /** A seed draws one state, and up to three events that follow each other while it lasts. */
 import { SimRandom } from '../../support/sim/random.ts';
 import { events } from './events.ts';
-import { states } from './pairs.ts';
+import { expectedFailures, states } from './pairs.ts';
 import { type Event, HalfWorld } from './world.ts';
 
 export function runHalfFailures(
@@ -12,7 +12,12 @@ export function runHalfFailures(
   const state = random.pick(states);
   // The other events change the roles or leave a site down, so they can only come last.
   const openers = events.filter(({ mayClose }) => mayClose !== true);
-  const drawn = [...new Set([random.pick(openers), random.pick(openers), random.pick(events)])];
+  // The table reports these pairs, and they would stop the swarm before it finds anything new.
+  const known = Object.keys(expectedFailures);
+  const closers = events.filter(
+    ({ name }) => !known.some(pair => pair.startsWith(`${state.name}, ${name},`)),
+  );
+  const drawn = [...new Set([random.pick(openers), random.pick(openers), random.pick(closers)])];
   const event: Event = {
     name: drawn.map(({ name }) => name).join(', then '),
     mayClose: drawn.some(({ mayClose }) => mayClose),
