@@ -58,6 +58,9 @@ export const suffixReadBytes = 4_194_304;
 export const standbyPullMs = 3_600_000;
 /** A restore ends rather than leave less disk space than this to the other tenants. */
 export const restoreReserveBytes = 8_388_608;
+/** A switchover needs this much free disk space at its target, and waits this long for a server to tell it. */
+export const switchoverRoomBytes = 8_388_608;
+export const freeSpaceWaitMs = 500;
 /** Display names of remote sites that are cached. */
 export const siteNamesMax = 1024;
 /** Disk space that a restore test leaves free, and how long it waits for its scratch copy to close. */

@@ -7,6 +7,7 @@
  * Methods are idempotent as documented on each, because an interrupted step is rerun from its start.
  */
 
+import type { ObError } from '../base/errors.ts';
 import type { AccessMode, LogPosition } from '../base/log-access.ts';
 import type { Lsn, RoleEpoch, Scn, WallMicros } from '../base/scalars.ts';
 import type { RoleEntry } from '../codec/role-entry.ts';
@@ -59,11 +60,13 @@ export interface LocalObservation {
   readonly isDelayed?: boolean;
   /** The last lease that a synchronous primary granted this standby. */
   readonly lease?: HeldLease | null;
+  /** The refusal of a switchover to a site whose disks are full. Present only after `measuresRoom`. */
+  readonly noRoom?: ObError | null;
 }
 
 export interface LocalTenant {
-  /** Reads the current state synchronously, before it awaits anything. */
-  observe(): Promise<LocalObservation>;
+  /** Reads the current state synchronously, before it awaits anything, unless it first `measuresRoom`. */
+  observe(measuresRoom?: boolean): Promise<LocalObservation>;
   /** Refuses writes from this moment on, in memory only; nothing is awaited before it takes effect. */
   refuseWrites(why: string): Promise<void>;
   /** Refuses new writes, gives running ones `drainMs` and rolls back the rest. A no-op unless writable. */

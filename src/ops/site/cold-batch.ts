@@ -67,8 +67,14 @@ export class ColdBatch {
 
   /** The standbys share a primary site and an archive. Those without a result must be woken after all. */
   async change(standbys: readonly ColdStandby[], turns: Turns): Promise<ReadonlyMap<string, Result>> {
-    const isFailover = this.#options.order.kind === 'failover';
-    return new Map(await (isFailover ? this.#failOver(standbys, turns) : this.#switchOver(standbys)));
+    const { cold, order } = this.#options;
+    if (order.kind === 'failover') return new Map(await this.#failOver(standbys, turns));
+    // A refused tenant gets its result here, because waking it would need room as well.
+    const refusals = await cold.withoutRoom(standbys);
+    const fit = standbys.filter(({ row }) => !refusals.has(row.tenant));
+    const results = new Map(fit.length === 0 ? [] : await this.#switchOver(fit));
+    for (const [name, refusal] of refusals) results.set(name, failedResult(refusal));
+    return results;
   }
 
   async #switchOver(standbys: readonly ColdStandby[]): Promise<[string, Result][]> {

@@ -9,8 +9,9 @@
 import { z } from 'zod';
 import type { FailoverNotice } from '../../archive/watermark/format.ts';
 import { parseAddress } from '../../base/address.ts';
+import { must } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';
-import { type RoleEpoch, roleEpoch, type TenantId } from '../../base/scalars.ts';
+import { type RoleEpoch, roleEpoch, type NodeId, type TenantId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { Periodic } from '../../platform/periodic.ts';
@@ -71,6 +72,8 @@ export interface ColdRolesOptions {
   readonly store: Pick<SysTables, 'primariesOf'>;
   readonly archives: ColdArchives;
   readonly vouching: Pick<Vouching, 'byMajority'>;
+  readonly votersOf: (id: TenantId) => readonly NodeId[];
+  readonly lackOfRoom: (voters: readonly NodeId[]) => Promise<ObError | null>;
   /** The peer addresses of a paired site, or null if no site with that id is paired. */
   readonly addressOf: (site: string) => string | null;
   /** Tells a primary's leader that another site has claimed a newer epoch. */
@@ -238,6 +241,18 @@ export class ColdRoles {
       );
     }
     return isHeeded;
+  }
+
+  /** The refusals of a switchover, by tenant name. A handover writes too little to notice a full disk. */
+  async withoutRoom(standbys: readonly ColdStandby[]): Promise<Map<string, ObError>> {
+    const { votersOf, lackOfRoom } = this.#options;
+    const refusals = new Map<string, ObError>();
+    const placements = Map.groupBy(standbys, ({ record }) => votersOf(record.id).toSorted().join());
+    for (const placed of placements.values()) {
+      const refusal = await lackOfRoom(votersOf(must(placed[0], 'a standby').record.id));
+      if (refusal !== null) for (const { row } of placed) refusals.set(row.tenant, refusal);
+    }
+    return refusals;
   }
 
   /** Returns the rows of the standbys that have become primary, or would. */

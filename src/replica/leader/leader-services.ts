@@ -15,6 +15,7 @@ import type { ColdClearance } from '../../sys/cold-record.ts';
 import { clearanceMs } from '../../sys/limits.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { KnownFollower, StoredTenant, TenantStartState } from '../../sys/sys-store.ts';
+import { lackOfRoom } from '../disk-room.ts';
 import type { GroupProgress, TenantHost } from '../host.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import { ageMs, type Moment, momentOf } from '../moment.ts';
@@ -133,6 +134,7 @@ export abstract class LeaderServices {
       term,
       pull,
       lease,
+      lackOfRoom: () => lackOfRoom(host, [host.self, ...replica.otherMembers]),
       onChange: () => host.routeChanged(options.record.id),
     });
     this.sharedProbe = new SharedProbe(host.clock, () => pull.contact().time, host.sightings);

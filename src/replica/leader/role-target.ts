@@ -40,6 +40,7 @@ export class RoleTarget implements LocalTenant {
   readonly #term: LeaderTerm;
   readonly #pull: TenantPull;
   readonly #lease: (() => HeldLease | null) | undefined;
+  readonly #lackOfRoom: () => Promise<ObError | null>;
   readonly #onChange: () => void;
   #refusal: string | null = null;
   /** The delay stopped applying before the tenant's first commit, perhaps inside an adoption. */
@@ -50,11 +51,13 @@ export class RoleTarget implements LocalTenant {
     term: LeaderTerm;
     pull: TenantPull;
     lease?: () => HeldLease | null;
+    lackOfRoom: () => Promise<ObError | null>;
     /** Called when the tenant begins or ceases to accept writes. */
     onChange: () => void;
   }) {
     this.#onChange = parts.onChange;
     this.#lease = parts.lease;
+    this.#lackOfRoom = parts.lackOfRoom;
     this.#replica = parts.replica;
     this.#term = parts.term;
     this.#pull = parts.pull;
@@ -75,7 +78,8 @@ export class RoleTarget implements LocalTenant {
     return this.#refusal;
   }
 
-  observe(): Promise<LocalObservation> {
+  observe(measuresRoom = false): Promise<LocalObservation> {
+    if (measuresRoom) return this.#lackOfRoom().then(async noRoom => ({ ...(await this.observe()), noRoom }));
     const { end, accessMode, modeVersion } = this.#replica.log.state();
     const { appliedLsn, readableScn } = this.#replica.engine.state();
     return Promise.resolve({

@@ -4,7 +4,7 @@
  * Must never promote unless the log ends exactly at the seal, checksum included (W2), and the seal's arbiter
  * chose this site: by a grant from the sealing site, or by the claim of the next epoch in the archive chain
  * (W1). A cancellation recorded in the row wins until the decision (O5) and is rejected afterwards. Must
- * never seal a primary whose log is not reaching this standby.
+ * never seal a primary whose log is not reaching this standby, or for a standby whose disks are full.
  */
 import { must } from '../../base/assert.ts';
 import { ObError } from '../../base/errors.ts';
@@ -136,11 +136,12 @@ export function* checkSwitchover(context: RoleContext): Procedure<SwitchoverPlan
   return { peer, seal, finding, end };
 }
 
-/** Waits for a reconnect, since a standby that cannot follow would leave the primary sealed. */
+/** Waits for a reconnect, since a standby that cannot follow or write would leave the primary sealed. */
 function* refuseNotFollowing(context: RoleContext, source: string, end: LogPosition): Procedure<void> {
   const { fenceRetryMs } = context.settings;
   for (let leftMs = pullAwaitedMs; ; leftMs -= fenceRetryMs) {
-    const { pullProblem: why } = yield* call('local', 'observe');
+    const { pullProblem: why, noRoom } = yield* call('local', 'observe', true);
+    if (noRoom) throw noRoom;
     if (why === null) break;
     if (leftMs <= 0) throw new ObError('OBS_ROLE_NOT_FOLLOWING', { source, why });
     yield* call('local', 'startPulling');

@@ -17,6 +17,7 @@ import { Cooler } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
 import { ColdView } from '../../replica/cold/view.ts';
+import { lackOfRoom } from '../../replica/disk-room.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
@@ -201,6 +202,8 @@ export class ColdComponents {
         openStore: (location, access) => openHostStore(host, location, access, storeTiming),
       }),
       vouching: this.#vouching,
+      votersOf: id => coldVoters(node.topology, id) ?? [],
+      lackOfRoom: voters => lackOfRoom(host, voters),
       addressOf: peer =>
         pairings()
           .find(({ id }) => id === peer)

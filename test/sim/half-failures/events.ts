@@ -3,6 +3,7 @@ import type { LossCertificate } from '../../../src/role/row.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError } from '../../../src/base/errors.ts';
 import { Violation } from '../clusters/history.ts';
+import { fullDisks } from '../clusters/process.ts';
 import type { Site } from '../clusters/server.ts';
 import { heldBackMs } from './sites.ts';
 import type { Event, HalfWorld } from './world.ts';
@@ -40,7 +41,18 @@ async function rewind(world: HalfWorld): Promise<void> {
   world.hasClients = true;
 }
 
+/** Each kind of switchover to a full disk is refused, and leaves the primaries as they are. */
+async function switchOverToFullDisk(world: HalfWorld): Promise<void> {
+  for (const what of ['--all --plan', '--all', 'busy', 'idle', 'cold']) {
+    const { exitCode, output } = await world.type(world.b, `switchover ${what}`);
+    if (exitCode === 0 || !output.includes('OBS_LOG_DISK_FULL'))
+      throw new Violation(`differs: switchover ${what} to a full disk exits with ${exitCode}: ${output}`);
+  }
+  await world.checkService(true);
+}
+
 async function switchOver(world: HalfWorld): Promise<void> {
+  if (fullDisks.has(world.b.servers[0].config.dataDirectory)) return switchOverToFullDisk(world);
   if ((await world.type(world.b, 'switchover --all')).exitCode === 0) world.primary = world.b;
 }
 

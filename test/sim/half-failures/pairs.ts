@@ -12,6 +12,7 @@ const stride = 4;
 /** Pairs that once found a fault. CI runs each on sites of its own. */
 const kept: readonly string[] = [
   'full disk at standby, restart, directory',
+  'full disk at standby, switchover, directory',
   'older archive at both, failover, directory',
 ];
 
