@@ -18,7 +18,7 @@ import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import { signUpBytesMax, signUpMs, signUpPatienceMs, signUpsMax, tokenMoveMs } from './limits.ts';
 
-export interface SiteServer {
+interface SiteServer {
   /** The id of its site, once that has responded. */
   readonly site: string | undefined;
   readonly url: string;

@@ -12,7 +12,7 @@ import type { SysSession } from './sys-session.ts';
  * may have lacked the mount. `learned`: a paired site reported it. `own`: an operator or a tenant of this
  * site began to use that archive. `accepted`: an operator ran `archive accept`.
  */
-export type ArchiveIdOrigin = 'found' | 'learned' | 'own' | 'accepted';
+type ArchiveIdOrigin = 'found' | 'learned' | 'own' | 'accepted';
 
 export interface StoredArchiveId {
   readonly place: string;
@@ -36,7 +36,7 @@ export interface TenantDestination {
 const isWeak = ({ origin }: StoredArchiveId): boolean => origin === 'found' || origin === 'learned';
 
 /** Whether a row that is offered replaces the stored one. Pure. */
-export function replacesId(offered: StoredArchiveId, stored: StoredArchiveId | null): boolean {
+function replacesId(offered: StoredArchiveId, stored: StoredArchiveId | null): boolean {
   if (stored === null || offered.origin === 'accepted') return true;
   if (!isWeak(stored) || offered.origin === 'found') return false;
   if (offered.origin === 'own') return offered.id === stored.id;

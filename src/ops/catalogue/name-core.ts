@@ -16,7 +16,7 @@ import { type Copy, dropTimeOf, type Entry, isUnconfirmed, lostRecord, tenantOf 
 const droppedMax = 4;
 
 /** `lost`: it is silent, and a failover here has replaced it. */
-export type SiteState = 'responds' | 'silent' | 'lost';
+type SiteState = 'responds' | 'silent' | 'lost';
 
 export interface PairedSite extends Pick<Pairing, 'site' | 'id' | 'pattern'> {
   readonly state: SiteState;

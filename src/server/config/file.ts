@@ -147,9 +147,11 @@ function sampleLines(key: ConfigKey, isLevelKey: boolean): string[] {
   const indent = '  '.repeat(depth);
   const name = key.path.slice(key.path.lastIndexOf('.') + 1);
   if (key.isSection) return ['', `${indent}# ${key.description}`, `${indent}${name}:`];
-  const notes = [key.type, key.reloadable ? 'reloadable' : '', isLevelKey ? 'delete it to let defaults set it' : ''].filter(
-    note => note !== 'text' && note !== '',
-  );
+  const notes = [
+    key.type,
+    key.reloadable ? 'reloadable' : '',
+    isLevelKey ? 'delete it to let defaults set it' : '',
+  ].filter(note => note !== 'text' && note !== '');
   const comment = `${indent}# ${key.description}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
   const value = key.sample ?? (key.byDefault === undefined ? './data' : JSON.stringify(key.byDefault));
   return [comment, `${indent}${name}: ${value}`];

@@ -24,7 +24,7 @@ export const halfFailures = [
 export type HalfFailure = (typeof halfFailures)[number];
 
 /** These states show other contents. What a server writes there never reaches the real archive. */
-export const standIns = ['empty', 'foreign', 'older'] as const;
+const standIns = ['empty', 'foreign', 'older'] as const;
 
 export type StandIn = (typeof standIns)[number];
 

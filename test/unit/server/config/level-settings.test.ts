@@ -62,7 +62,9 @@ test.each([
 });
 
 test('the sample file marks every key that would override a level', () => {
-  const text = sampleConfig().replace(/^defaults: null/m, 'defaults: 0.6').replaceAll(/let defaults set it\)\n.*/g, '');
+  const text = sampleConfig()
+    .replace(/^defaults: null/m, 'defaults: 0.6')
+    .replaceAll(/let defaults set it\)\n.*/g, '');
   expect(valuesOf(parseConfig(text, '/etc/o'))).toEqual(valuesOf(parsed('', ofChart)));
 });
 
