@@ -146,8 +146,8 @@ test('who leads no more does not wait for media that do not answer', async () =>
     await archive.setDest({ ...destination(), location });
     const served = archive.serve(opening);
     const head = expect(archive.head()).rejects.toMatchObject({ code: 'OBS_ROLE_STOPPED' });
-    // Both wait for the same preflight check.
-    await expect.poll(() => media.requests.length).toBe(1);
+    // The archiver opens the store for writing, and the head opens it for reading.
+    await expect.poll(() => media.requests.length).toBe(2);
     await archive.close();
     await Promise.all([served, head]);
     expect(archive.status()).toBe(null);
