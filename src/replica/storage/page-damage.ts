@@ -21,7 +21,7 @@ const automatic =
   'The server repairs it from another site or the archive if that provably loses no commit; otherwise its log says why not';
 
 const recreateStep = (tenant: string): string =>
-  `obstandby tenant drop ${tenant} --force, then obstandby standby create ${tenant}`;
+  `obstandby tenant drop ${tenant} --force, then, unless the sites are paired, obstandby standby create ${tenant} --from HOST:PORT --user root@${tenant} --password-file FILE`;
 
 const closedStep = (tenant: string): string =>
   `If this is the primary, run obstandby failover ${tenant} --force at a standby site. Then re-create this tenant as a standby: ${recreateStep(tenant)}`;

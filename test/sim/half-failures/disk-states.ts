@@ -38,17 +38,22 @@ async function takeOver(world: HalfWorld): Promise<void> {
   world.network.heal();
   if (b.isDown) await world.start(b);
   await world.scheduler.sleep(20_000);
+  // Each attempt at a repair closes a damaged tenant for a moment, and the list then shows no failure.
+  let tenants = await world.list(a);
+  const isSettled = (name: string): boolean => tenants.some(each => each.name === name && !each.settling);
+  for (let tries = 0; tries < 5 && !world.names.every(isSettled); tries += 1) {
+    await world.scheduler.sleep(1_000);
+    tenants = await world.list(a);
+  }
   const standbys = await world.list(b);
-  for (const { name, role, failure, writesRefused } of await world.list(a)) {
+  for (const { name, role, failure, writesRefused } of tenants) {
     if (!world.names.includes(name) || (failure === null && (role !== 'PRIMARY' || writesRefused === null)))
       continue;
     if (standbys.some(each => each.name === name && each.role === 'STANDBY')) {
       await world.type(b, `failover ${name} --force`);
       world.ledgerOf(name).certified(await world.call<LossCertificate>(b, 'certificate', { name }));
     }
-    if (failure === null) continue;
-    await world.type(a, `tenant drop ${name} --force --yes`);
-    await world.type(a, `standby create ${name}`);
+    if (failure !== null) await world.type(a, `tenant drop ${name} --force --yes`);
   }
 }
 
