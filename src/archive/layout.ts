@@ -3,6 +3,7 @@
  * is the same on every site, so sites that use different tenant names share one chain.
  *
  *     archive-id, archive-id.<id>                      see `identity/id-object.ts`
+ *     stamps/<site>.<paired site>                      see `identity/stamps.ts`
  *     inline-log, prune-manifests                      see `conversions.ts`
  *     tenants/<name>/<incarnation>                     pointer for lookup by name
  *     tenant-<incarnation>/format                      tenant identity and format version

@@ -214,7 +214,9 @@ export interface KnownArchives {
   promisedBy(): Promise<readonly string[]>;
   /** Whether the destination has a notice that a failover has taken this cold tenant past `epoch`. */
   hasFailoverNotice(epoch: RoleEpoch): Promise<boolean>;
-  /** Rejects if the storage does not accept writes now. */
+  /** False if the destination is a copy from before this site's latest stamp. */
+  hasOwnStamps(): Promise<boolean>;
+  /** Rejects if the promised archive refuses writes now, or lacks the latest stamp of the primary's site. */
   mustAcceptClaim(name: string): Promise<void>;
   /**
    * Needs only read access. Rejects with OBS_ARCHIVE_NO_TENANT or OBS_ARCHIVE_FOREIGN if the archive has no

@@ -10,6 +10,8 @@ import type { SysSession } from './sys-session.ts';
 export class ArchivePromiseTable {
   readonly #session: SysSession;
   readonly #bySite = new Map<string, ArchivePromises>();
+  /** The sites whose promised archive was last seen without this site's stamp. It is not stored. */
+  readonly #outdated = new Set<string>();
 
   constructor(session: SysSession) {
     this.#session = session;
@@ -27,13 +29,18 @@ export class ArchivePromiseTable {
     return [...this.#bySite.values()];
   }
 
-  /** The locations that other sites have promised, by their ids. */
+  /** The locations that other sites have promised, by their ids. Older copies are left out. */
   get received(): Record<string, string> {
     return Object.fromEntries(
       this.all.flatMap(({ site, request, isReceived }) =>
-        isReceived && request ? [[site, request.location]] : [],
+        isReceived && request && !this.#outdated.has(site) ? [[site, request.location]] : [],
       ),
     );
+  }
+
+  setOutdated(site: string, isOutdated: boolean): void {
+    if (isOutdated) this.#outdated.add(site);
+    else this.#outdated.delete(site);
   }
 
   with(site: string): ArchivePromises | undefined {

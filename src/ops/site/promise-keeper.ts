@@ -4,7 +4,10 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ArchivePromiseInfo } from '../../api/site/site-types.ts';
+import { hasStamp, writeStamp } from '../../archive/identity/stamps.ts';
 import { publicLocation } from '../../archive/store/location.ts';
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
@@ -17,7 +20,7 @@ import {
   type VerifiedArchive,
 } from '../../role/fencing/archive-promise.ts';
 import type { ArchivePromiseTable } from '../../sys/archive-promise-table.ts';
-import { promiseReviewMs } from './limits.ts';
+import { promiseReviewMs, stampMs } from './limits.ts';
 
 export interface PromiseKeeperOptions extends ServicePorts {
   readonly siteId: string;
@@ -27,8 +30,12 @@ export interface PromiseKeeperOptions extends ServicePorts {
   readonly isEnabled: () => boolean | null;
   /** The id that this site knows for a location. It does not access the archive. */
   readonly knownId: (location: string) => Promise<string | null>;
-  /** Opens the location, and returns the id that is there. Throws what an open throws. */
-  readonly idAt: (location: string, access: 'read' | 'write') => Promise<string | null>;
+  /** Throws what an open throws. */
+  readonly withStore: <Result>(
+    location: string,
+    access: 'read' | 'write',
+    use: (store: ObjectStore) => Promise<Result>,
+  ) => Promise<Result>;
 }
 
 /** What the last review of one paired site was based on. */
@@ -42,10 +49,43 @@ export class PromiseKeeper {
   readonly #options: PromiseKeeperOptions;
   readonly #reviews = new Map<string, Review>();
   readonly #failures: FailureLog;
+  /** When this leader last tried to stamp the archive, by paired site. */
+  readonly #stampedAt = new Map<string, number>();
+  #firstChecks: Periodic | undefined;
 
   constructor(options: PromiseKeeperOptions) {
     this.#options = options;
     this.#failures = new FailureLog(options, 'archive promise');
+  }
+
+  /**
+   * Looks once whether each archive still has this site's stamp, so that `status` can tell whether a cold
+   * tenant would open on its word. `locationFor` adds the keys.
+   */
+  start(locationFor: (site: string) => string | null): void {
+    const { clock, siteId, table, withStore, onFatal } = this.#options;
+    const unchecked = new Set(table.all.filter(({ isReceived }) => isReceived));
+    const check = async (): Promise<number | null> => {
+      for (const promises of unchecked) {
+        const { site, request } = promises;
+        const location = locationFor(site);
+        const read = (store: ObjectStore) =>
+          hasStamp(store, { writer: siteId, peer: site }, request?.stamp ?? 0);
+        const isCurrent =
+          location === null ||
+          table.with(site) !== promises ||
+          (await this.#failures.attempt('read its stamp', withStore(location, 'read', read)));
+        if (isCurrent === true) unchecked.delete(promises);
+        if (isCurrent !== undefined) table.setOutdated(site, !isCurrent);
+      }
+      return unchecked.size === 0 ? null : promiseReviewMs;
+    };
+    if (unchecked.size > 0)
+      this.#firstChecks = new Periodic(clock, null, check, onFatal).start({ runNow: true });
+  }
+
+  stop(): void {
+    this.#firstChecks?.stop();
   }
 
   infoOn(site: string): ArchivePromiseInfo {
@@ -84,7 +124,9 @@ export class PromiseKeeper {
   async #review(site: string, heard: PromiseMessage | undefined, location: string | null): Promise<void> {
     const { siteId, table, random, logger } = this.#options;
     const stored = this.#with(site);
-    const own = location === null ? null : await this.#verified(location, stored.request, heard?.archiveId);
+    const verified =
+      location === null ? null : await this.#verified(location, stored.request, heard?.archiveId);
+    const own = location === null || verified === null ? null : await this.#stamped(site, location, verified);
     const canPromise = own !== null && !(await table.hasFollowerBeyond(siteId, site));
     const next = nextPromises(stored, { own, canPromise, heard, newToken: random.uuid() });
     if (isDeepStrictEqual(next, stored)) return;
@@ -98,22 +140,41 @@ export class PromiseKeeper {
       );
   }
 
+  /** It runs only while the paired site responds, so no failover there can go unnoticed meanwhile. */
+  async #stamped(peer: string, location: string, archive: VerifiedArchive): Promise<VerifiedArchive> {
+    const { clock, siteId, withStore } = this.#options;
+    const isDue = clock.now() - (this.#stampedAt.get(peer) ?? Number.NEGATIVE_INFINITY) >= stampMs;
+    if (!isDue && archive.stamp > 0) return archive;
+    this.#stampedAt.set(peer, clock.now());
+    // The clock keeps stamps growing after the sys tenant has returned to an older state.
+    const stamp = Math.max(archive.stamp + 1, clock.wall());
+    const written = withStore(location, 'write', store => writeStamp(store, { writer: siteId, peer }, stamp));
+    return (
+      (await this.#failures.attempt(
+        'stamp the archive',
+        written.then(() => ({ ...archive, stamp })),
+      )) ?? archive
+    );
+  }
+
   /** An archive is verified once. A later outage does not end the promise, which exists for such outages. */
   async #verified(
     withKeys: string,
     before: VerifiedArchive | null,
     peersId: string | undefined,
   ): Promise<VerifiedArchive | null> {
-    const { knownId, idAt } = this.#options;
+    const { knownId, withStore } = this.#options;
     const location = publicLocation(withKeys);
     const known = await knownId(withKeys);
-    if (before?.location === location && before.archiveId === known) return { location, archiveId: known };
+    if (before?.location === location && before.archiveId === known)
+      return { location, archiveId: known, stamp: before.stamp };
     const archiveId = known ?? peersId;
     if (archiveId === undefined) return null;
     // Reading comes first, because opening an unknown location for writing would give it an id.
-    for (const access of ['read', 'write'] as const)
-      if ((await this.#failures.attempt('verify the archive', idAt(withKeys, access))) !== archiveId)
-        return null;
-    return { location, archiveId };
+    for (const access of ['read', 'write'] as const) {
+      const found = withStore(withKeys, access, async store => store.traits?.archiveId);
+      if ((await this.#failures.attempt('verify the archive', found)) !== archiveId) return null;
+    }
+    return { location, archiveId, stamp: 0 };
   }
 }

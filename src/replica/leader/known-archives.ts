@@ -5,6 +5,7 @@
  */
 import type { ArchivedTenant } from '../../archive/archive-format.ts';
 import { EpochFence } from '../../archive/chain/epoch-fence.ts';
+import { hasStamp } from '../../archive/identity/stamps.ts';
 import { checkKeptMs } from '../../archive/limits.ts';
 import { ArchiveReader, type ArchiveReaderOptions, type CompleteHead } from '../../archive/restore-reader.ts';
 import { publicLocation } from '../../archive/store/location.ts';
@@ -103,8 +104,26 @@ export class SiteArchives implements KnownArchives {
     });
   }
 
-  mustAcceptClaim(name: string): Promise<void> {
-    return this.#using(name, 'write', inspectTiming, () => Promise.resolve());
+  async hasOwnStamps(): Promise<boolean> {
+    const { host, archive } = this.#options;
+    const { location } = must(archive.dest, 'the destination of a tenant whose archive is promised');
+    const [promises, sites] = await Promise.all([this.#promises(), this.promisedBy()]);
+    return this.#using(publicLocation(location), 'read', undefined, async store => {
+      for (const { site: peer, request } of promises.filter(({ site }) => sites.includes(site)))
+        if (!(await hasStamp(store, { writer: host.siteId, peer }, request?.stamp ?? 0))) return false;
+      return true;
+    });
+  }
+
+  async mustAcceptClaim(name: string): Promise<void> {
+    const { host, row } = this.#options;
+    const promises = (await this.#promises()).find(({ site }) => site === primarySiteOf(row()));
+    return this.#using(name, 'write', inspectTiming, async store => {
+      if (promises === undefined || promises.given === null) return;
+      if (await hasStamp(store, { writer: promises.site, peer: host.siteId }, promises.given.stamp)) return;
+      const why = "it is an older copy of the archive that the primary's site writes to";
+      throw new ObError('OBS_ARCHIVE_UNAVAILABLE', { dest: store.name, why });
+    });
   }
 
   inspect(name: string, needsClosedScn = true, isOptional = false): Promise<ChainHead> {

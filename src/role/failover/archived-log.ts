@@ -61,7 +61,7 @@ export function* surveyArchives(
   const promised = known.find(
     ({ name, isPromised }) => needsArchive && isPromised && name !== configured,
   )?.name;
-  for (const { name, isExpected, isPaired = false } of known) {
+  for (const { name, isExpected, isPaired = false, ...archive } of known) {
     const isRequired = name === configured && needsArchive;
     const isPromised = name === promised;
     try {
@@ -71,7 +71,7 @@ export function* surveyArchives(
         readable.push({ name, head, isPaired: isPaired && name !== configured && !isPromised });
       // Opens the archive for writing, so a failover that cannot claim there fails before any truncation.
       if (isRequired) yield* call('archive', 'head', true);
-      if (isPromised) yield* call('archives', 'mustAcceptClaim', name);
+      if (needsArchive && archive.isPromised === true) yield* call('archives', 'mustAcceptClaim', name);
     } catch (error) {
       if (!isArchiveFailure(error)) throw error;
       if (isPromised) throw breaksPromise(error, row.tenant);

@@ -7,6 +7,9 @@
  * The other site stores the promise, and then returns the token. A site that stops relying on a promise first
  * replaces its token, and only that releases the other site.
  *
+ * Both parts rest on one archive, and not on a copy of it. So the request also carries the site's latest stamp
+ * (`archive/identity/stamps.ts`), and neither site counts a location that lacks it.
+ *
  * Must never release a promise on which the other site may still rely.
  */
 import { z } from 'zod';
@@ -15,6 +18,8 @@ import { z } from 'zod';
 export interface VerifiedArchive {
   readonly location: string;
   readonly archiveId: string;
+  /** The latest stamp that this site has stored there, or 0. */
+  readonly stamp: number;
 }
 
 /** What this site has stored about the promises between it and one other site. */
@@ -28,6 +33,8 @@ export interface ArchivePromises {
   readonly given: {
     readonly location: string;
     readonly token: string;
+    /** The other site's latest stamp. */
+    readonly stamp: number;
     readonly isWithdrawn: boolean;
   } | null;
 }
@@ -35,7 +42,9 @@ export interface ArchivePromises {
 const id = z.string().max(128);
 
 /** A site's request, and the token of the other site's request if it has made that promise. */
-export const promiseMessage = z.object({ archiveId: id, token: id, promised: id.nullable() }).nullable();
+export const promiseMessage = z
+  .object({ archiveId: id, token: id, stamp: z.int(), promised: id.nullable() })
+  .nullable();
 export type PromiseMessage = z.output<typeof promiseMessage>;
 
 export const noPromises = (site: string): ArchivePromises => ({
@@ -48,7 +57,7 @@ export const noPromises = (site: string): ArchivePromises => ({
 export function messageOf({ request, given }: ArchivePromises): PromiseMessage {
   if (request === null) return null;
   const promised = given === null || given.isWithdrawn ? null : given.token;
-  return { archiveId: request.archiveId, token: request.token, promised };
+  return { archiveId: request.archiveId, token: request.token, stamp: request.stamp, promised };
 }
 
 export interface PromiseInput {
@@ -67,9 +76,13 @@ export function nextPromises(stored: ArchivePromises, input: PromiseInput): Arch
   const isSameArchive = own?.archiveId === request?.archiveId && own?.location === request?.location;
   const isReceived = isSameArchive && request !== null && heard?.promised === request.token;
   const keepsToken = isSameArchive && (isReceived || !stored.isReceived);
-  const next = { site, request: keepsToken ? request : own && { ...own, token: newToken }, isReceived };
+  const token = keepsToken && request !== null ? request.token : newToken;
+  const next = { site, request: own && { ...own, token }, isReceived };
   if (canPromise && own !== null && heard?.archiveId === own.archiveId)
-    return { ...next, given: { location: own.location, token: heard.token, isWithdrawn: false } };
+    return {
+      ...next,
+      given: { location: own.location, token: heard.token, stamp: heard.stamp, isWithdrawn: false },
+    };
   const mayBeReliedOn = given !== null && (heard === undefined || heard?.token === given.token);
   return { ...next, given: mayBeReliedOn ? { ...given, isWithdrawn: true } : null };
 }

@@ -52,13 +52,15 @@ export function* hasTwoOfThree(context: RoleContext, missing: Missing, round: Ro
 
 /**
  * The archive is read again, because the wait for the standby may have been long. It confirms only with a
- * chain that belongs to this tenant's own history: a failover need not claim an empty one.
+ * chain that belongs to this tenant's own history: a failover need not claim an empty one. An older copy of
+ * the archive may lack the claim.
  */
 function* archiveConfirms(context: RoleContext): Procedure<boolean> {
   try {
     const head = yield* call('archive', 'head');
     const { openings, epoch } = context.row();
     if (!openings.some(each => each.epoch === head.epoch && each.site === head.site)) return false;
+    if (!(yield* call('archives', 'hasOwnStamps'))) return false;
     // The root service acts on the notice, by handing the tenant over or fencing it (Z10).
     return context.settings.coldRun === undefined || !(yield* call('archives', 'hasFailoverNotice', epoch));
   } catch (error) {

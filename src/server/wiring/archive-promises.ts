@@ -19,7 +19,6 @@ export function leadPromises(
         ? null
         : hasDefaults(host.settings.defaults, '0.6') && allServersSupport(node.topology, 'archivePromise'),
     knownId: location => host.archiveIds.known(location),
-    idAt: (location, access) =>
-      withHostStore(host, { location, access }, async store => store.traits?.archiveId ?? null),
+    withStore: (location, access, use) => withHostStore(host, { location, access }, use),
   });
 }

@@ -206,6 +206,7 @@ export class SiteComponents {
       operations,
       ports: this.#ports(client),
     });
+    promises.start(site => control.archiveAfter(site));
     this.#client = client;
     this.#control = control;
     this.#publishMoves();
@@ -214,6 +215,7 @@ export class SiteComponents {
       this.#control = null;
       this.#client = null;
       control.stop();
+      promises.stop();
       client.stop();
       await Promise.all([catalogue.close(), store.close()]);
     };

@@ -32,6 +32,19 @@ export const twoOfThreeMutants: readonly Mutant[] = [
     seedsMax: 1,
   },
   {
+    mistake: 'a primary restarts on an older copy of the archive',
+    patches: [
+      wrap(
+        SiteArchives.prototype,
+        it => it.hasOwnStamps,
+        async () => true,
+      ),
+    ],
+    caughtBy: /^W19: .* on the word of a copy/,
+    seed: 16,
+    seedsMax: 1,
+  },
+  {
     mistake: 'a standby keeps its promise while a third site follows it',
     patches: [
       wrap(

@@ -6,6 +6,7 @@ import { cpSync, rmSync } from 'node:fs';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { newestDefaults } from '../../../src/base/defaults-level.ts';
+import { stampMs } from '../../../src/ops/site/limits.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
@@ -209,6 +210,33 @@ const automaticFailover: Script = async ({ world, choose }) => {
   await mustStayClosed(world, a, world.names, 'X1: two primaries');
 };
 
+/** One site sees a copy of the archive from a few minutes ago, and the other the archive itself. */
+const olderArchive: Script = async run => {
+  const { world } = run;
+  const { a, b, archive, network, scheduler } = world;
+  await scheduler.io(archive.keepCopy());
+  await scheduler.sleep(stampMs + 15_000);
+  world.kill(a);
+  archive.fail('older', [b]);
+  await scheduler.sleep(outageMs);
+  const refusals = await world.changeRoles(b, { kind: 'failover' });
+  check(
+    refusals.every(({ state }) => state === 'failed'),
+    'W19: a failover claims its epoch in a copy',
+  );
+
+  archive.heal();
+  await world.changeRoles(b, { kind: 'failover' });
+  await mustServe(world, b, 'the old primary');
+  archive.fail('older', [a]);
+  network.partition(a.hosts, b.hosts);
+  await world.start(a);
+  await scheduler.sleep(12_000);
+  for (const { name, writesRefused } of await world.call<TenantInfo[]>(a, 'tenant-list'))
+    check(name === 'sys' || writesRefused !== null, `W19: ${name} is open on the word of a copy`);
+  await mustStayClosed(world, a, world.names, 'W19: two primaries');
+};
+
 const scripts = [
   restarts,
   failover,
@@ -217,6 +245,7 @@ const scripts = [
   restartsAfterSwitchover,
   cascade,
   automaticFailover,
+  olderArchive,
 ];
 
 /** The seeds from 1 to this run each script once with cold tenants, and once with warm ones. */

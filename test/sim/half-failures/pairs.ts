@@ -18,7 +18,7 @@ const kept: readonly string[] = [
 
 /** Pairs that still fail, with their failure. Each runs on sites of its own, and must not pass. */
 export const expectedFailures: Readonly<Record<string, RegExp>> = {
-  // The claim and the restart check use different copies. docs/start/guarantees.md lists this case.
+  // The copy is seconds old, so it has the latest stamp. docs/start/guarantees.md lists this case.
   'older archive at primary, failover, bucket': /^two primaries/,
   'older archive at standby, failover, directory': /^two primaries/,
 };

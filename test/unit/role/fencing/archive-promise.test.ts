@@ -8,8 +8,8 @@ import {
   sitesBoundTo,
 } from '../../../../src/role/fencing/archive-promise.ts';
 
-const x = { location: 'file:///x', archiveId: 'x' };
-const y = { location: 'file:///y', archiveId: 'y' };
+const x = { location: 'file:///x', archiveId: 'x', stamp: 1 };
+const y = { location: 'file:///y', archiveId: 'y', stamp: 1 };
 
 /** Each site asks the other for its message, and later acts on the response, as its root service does. */
 function pair() {
@@ -37,6 +37,18 @@ test('sites with one archive promise each other, and follow it to a new one', ()
     expect(locationPromisedTo([sites[1].stored], 'a')).toBe(archive.location);
   }
   expect(sitesBoundTo([sites[0].stored], 'x')).toEqual([]);
+});
+
+test('a new stamp reaches the other site, and interrupts no promise', () => {
+  const { sites, ask, review, settle } = pair();
+  settle(x, x);
+  review(0, { ...x, stamp: 2 });
+  ask(1);
+  review(1, x);
+  expect(sites.map(({ stored }) => [stored.isReceived, stored.given.stamp])).toEqual([
+    [true, 1],
+    [true, 2],
+  ]);
 });
 
 test.each([y, null])('both promises end when one site has the archive %j', other => {

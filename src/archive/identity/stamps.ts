@@ -1,0 +1,25 @@
+/**
+ * A copy of an archive has the same id as the original. A *stamp* tells them apart: each of two paired sites
+ * regularly stores a growing number there, and both sites remember it. A location with a lower number is a
+ * copy from before that time.
+ */
+import type { ObjectStore } from '../../platform/object-store.ts';
+import { keyPart } from '../layout.ts';
+
+/** The ids of the site that writes the stamp, and of its paired site. */
+export interface StampPlace {
+  readonly writer: string;
+  readonly peer: string;
+}
+
+const keyOf = ({ writer, peer }: StampPlace): string => `stamps/${keyPart(writer)}.${keyPart(peer)}`;
+
+export const writeStamp = (store: ObjectStore, place: StampPlace, stamp: number): Promise<void> =>
+  store.put(keyOf(place), Buffer.from(`${stamp}\n`));
+
+/** Whether the location has this stamp or a later one. 0 stands for no stamp. */
+export async function hasStamp(store: ObjectStore, place: StampPlace, stamp: number): Promise<boolean> {
+  if (stamp === 0) return true;
+  const bytes = await store.get(keyOf(place));
+  return bytes !== undefined && Number(Buffer.from(bytes).toString()) >= stamp;
+}
