@@ -102,10 +102,8 @@ function* awaitAnswers(
     if (context.openAnyway()) return true;
     try {
       const promisedBy = yield* sitesThatPromised(context);
-      const archived = yield* askArchive(
-        context,
-        cleared.archive || (promisedBy.length > 0 && !areSitesMissing),
-      );
+      const isHurried: boolean = promisedBy.length > 0 && !areSitesMissing;
+      const archived = yield* askArchive(context, cleared.archive || isHurried);
       if (archived === 'newer') return false;
       const heard = yield* askFollowers(context, context.row().epoch, cleared.sites);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
@@ -131,6 +129,8 @@ function* awaitAnswers(
         (yield* hasTwoOfThree(context, { archive: archive !== null, sites }, round))
       )
         return context.fencing() === null;
+      // The archive may only be slow, so it gets its full time before clients are refused.
+      if (isHurried && areSitesMissing && archive?.kind === 'unreadable') continue;
       waiting(refusalFor(context, archive, sites, objection));
     } catch (error) {
       // The standby list is in the sys tenant, which may be electing. Nothing else would restart the check.
