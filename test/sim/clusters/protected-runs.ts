@@ -78,7 +78,7 @@ const disasters: Script = async (world, random, observer) => {
       observer.cutOff.add(lost.name);
       const late = world.write(lost, 't0');
       await world.untilAll(survivor, 'are promoted', ({ role }) => role === 'PRIMARY');
-      if (random.chance(0.5)) world.kill(lost);
+      if (random.chance(1, 2)) world.kill(lost);
       for (const name of ['t0', 't1']) await mustKeep(world, survivor, name, 'X2');
       network.heal();
       observer.cutOff.clear();
@@ -162,7 +162,7 @@ const scripts = [disasters, certified, outage, lostTaker];
 export function runProtected(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
   const random = new SimRandom(seed);
   const script = scripts[(seed - 1) % scripts.length] ?? disasters;
-  const size = (): number => (seed > scripts.length && random.chance(0.4) ? 3 : 1);
+  const size = (): number => (seed > scripts.length && random.chance(2, 5) ? 3 : 1);
   const options = { tenants: 4, sizes: [size(), size()] as const, cools: true, seed, trace };
   return new SiteRoles(options, world => script(world, random, new SimObserver(world.scheduler))).run();
 }

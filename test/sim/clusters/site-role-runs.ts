@@ -228,7 +228,7 @@ const interruptedOrder: Script = async (world, random) => {
   const crash = scheduler.sleep(random.between(0, 300)).then(() => world.kill(b));
   await Promise.all([unlessRefused(world.changeRoles(b, { kind: 'failover' })), crash]);
   await world.start(b);
-  if (random.chance(0.5)) {
+  if (random.chance(1, 2)) {
     await world.start(a);
     await world.eventually(
       't0 has a primary',
@@ -520,14 +520,14 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
   const random = new SimRandom(seed);
   const script = scripts[(seed - 1) % scripts.length] ?? untouched;
   const size = (): number =>
-    seed > scripts.length && ![damagedPrimaries, damagedStandbys].includes(script) && random.chance(0.3)
+    seed > scripts.length && ![damagedPrimaries, damagedStandbys].includes(script) && random.chance(3, 10)
       ? 3
       : 1;
   // Without an archive, nothing but the two sites keeps a second primary out.
   const mayLackArchive = [handovers, earlyReturn, interruptedOrder].includes(script) && seed > scripts.length;
   const hasArchive =
     ![staleOrder, damagedPrimaries, absentStandby].includes(script) &&
-    !(mayLackArchive && random.chance(0.5));
+    !(mayLackArchive && random.chance(1, 2));
   const options = {
     hasArchive,
     tenants: 4,

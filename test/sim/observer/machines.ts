@@ -2,6 +2,7 @@
  * The machines of the observer simulation: clocks that drift, processes that pause and crash, and the network
  * between them.
  */
+import { assert } from '../../../src/base/assert.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { monoMs, wallMicros } from '../../../src/base/scalars.ts';
 import type { Clock } from '../../../src/platform/clock.ts';
@@ -60,6 +61,7 @@ export class Sim {
   }
 
   chance(share: number): boolean {
+    assert(share >= 0 && share <= 1, 'chance takes a probability');
     return share > 0 && this.random.fraction() < share;
   }
 

@@ -2,7 +2,7 @@
  * The randomness of simulations: xoshiro128**, 32-bit integers only, so that a seed means the same
  * everywhere. Each concern draws from a fork of its own: one more draw in one does not shift the others.
  */
-import { must } from '../../../src/base/assert.ts';
+import { assert, must } from '../../../src/base/assert.ts';
 import type { Random } from '../../../src/platform/random.ts';
 
 const rotate = (value: number, bits: number): number => (value << bits) | (value >>> (32 - bits));
@@ -14,6 +14,7 @@ export class SimRandom implements Random {
   #d: number;
 
   constructor(seed: number) {
+    assert(Number.isInteger(seed), 'a seed is an integer');
     // splitmix32 spreads a small seed over the whole state.
     let word = seed >>> 0;
     const draw = (): number => {
@@ -43,11 +44,17 @@ export class SimRandom implements Random {
 
   /** Returns a uniform integer in [from, to]. */
   between(from: number, to: number): number {
+    assert(Number.isFinite(to - from) && from <= to, 'between takes an ascending range');
     return from + (this.next() % (to - from + 1));
   }
 
   /** Returns true with probability `count` / `outOf`. */
   chance(count: number, outOf: number): boolean {
+    // With a fraction or a missing argument, the result would be the same in every draw.
+    assert(
+      Number.isInteger(count) && Number.isInteger(outOf) && count >= 0 && outOf > 0,
+      'chance takes two integers',
+    );
     return this.next() % outOf < count;
   }
 
