@@ -30,6 +30,7 @@
  * `overload` is hundreds of real streams on processors that take time (`overload/world.ts`).
  *
  * `--until-failure` stops at the first failing seed; `--jobs 2` shares the seeds among processes.
+ * `--announce` prints each seed before it runs, which shows the one that crashes or hangs.
  * A failing seed prints its replay line; the last line is a summary in JSON.
  */
 import { fork } from 'node:child_process';
@@ -67,6 +68,7 @@ const { values } = parseArgs({
     unmuffled: { type: 'boolean', default: false },
     awake: { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
+    announce: { type: 'boolean', default: false },
   },
 });
 
@@ -131,6 +133,7 @@ async function runSeeds(): Promise<void> {
     );
   let seed = first;
   run: for (; seed <= last && Date.now() < endsAt; seed += Number(values.step)) {
+    if (values.announce) console.log(`begins seed ${seed}`);
     for (const swarm of swarms) {
       try {
         add(totals, await runOne(swarm, seed, isTraced));

@@ -1,0 +1,73 @@
+/** What the hunt runs: every simulator, the data model and the whole-product test. */
+import { join } from 'node:path';
+import { simulators } from '../sim/simulators.ts';
+
+/** What one turn of a target has run, and the commands that replay its failures. */
+export interface Turn {
+  readonly seeds: number;
+  readonly replays: readonly string[];
+}
+
+export interface Target {
+  readonly name: string;
+  /** Node's arguments and the variables for a turn from `seed` on. It finishes the seed that it has begun. */
+  readonly command: (seed: number, turnMs: number) => { words: string[]; variables?: Record<string, string> };
+  readonly outcome: (seed: number, output: string, hasPassed: boolean) => Turn;
+}
+
+const root = join(import.meta.dirname, '../..');
+
+const simulator = (name: string): Target => ({
+  name,
+  command: (seed, turnMs) => ({
+    words: [
+      join(root, 'test/sim/run.ts'),
+      '--swarm',
+      name,
+      '--from',
+      `${seed}`,
+      '--hours',
+      `${turnMs / 3_600_000}`,
+      '--announce',
+    ],
+  }),
+  outcome(seed, output, hasPassed) {
+    const last = Number([...output.matchAll(/^begins seed (\d+)$/gm)].at(-1)?.[1] ?? seed);
+    const replays = [...output.matchAll(/^replay: (.+)$/gm)].map(match => match[1]);
+    // A process that crashed or hung has printed no summary, and no command for its last seed.
+    const isCutShort = !hasPassed && !new RegExp(`^\\{"seed":${last + 1},`, 'm').test(output);
+    const unfinished = isCutShort ? [`npm run sim -- --swarm ${name} --seed ${last}`] : [];
+    return { seeds: last - seed + 1, replays: [...replays, ...unfinished] };
+  },
+});
+
+/** A test file that takes its seeds from a variable. A turn runs one seed. */
+function seededTest(
+  name: string,
+  file: string,
+  variablesOf: (seed: number) => Record<string, string>,
+): Target {
+  return {
+    name,
+    command: seed => ({
+      words: [join(root, 'node_modules/vitest/vitest.mjs'), 'run', '--root', root, file],
+      variables: variablesOf(seed),
+    }),
+    outcome(seed, _output, hasPassed) {
+      const assignments = Object.entries(variablesOf(seed)).map(([key, value]) => `${key}=${value}`);
+      return {
+        seeds: 1,
+        replays: hasPassed ? [] : [`${assignments.join(' ')} npm run test:long -- ${file}`],
+      };
+    },
+  };
+}
+
+export const targets: readonly Target[] = [
+  ...Object.keys(simulators).map(simulator),
+  seededTest('data-model', 'test/sim/long/data-model.test.ts', seed => ({ OBS_MODEL_SEEDS: `${seed}` })),
+  seededTest('whole-product', 'test/process/whole-product.test.ts', seed => ({
+    OBS_PRODUCT_SEEDS: `${seed}`,
+    OBS_PRODUCT_EVENTS: '10',
+  })),
+];
