@@ -58,7 +58,7 @@ export const suffixReadBytes = 4_194_304;
 export const standbyPullMs = 3_600_000;
 /** A restore ends rather than leave less disk space than this to the other tenants. */
 export const restoreReserveBytes = 8_388_608;
-/** A switchover needs this much free disk space at its target, and waits this long for a server to tell it. */
+/** The free disk space that a switchover needs at its target, and its wait for a server to report it. */
 export const switchoverRoomBytes = 8_388_608;
 export const freeSpaceWaitMs = 500;
 /** Display names of remote sites that are cached. */

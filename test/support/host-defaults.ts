@@ -40,7 +40,7 @@ export const ungrantedLease = (clock: Clock, onFatal: (error: unknown) => void):
   });
 
 /** As while a release that stores no ids leads the sys tenant. */
-function withoutArchiveIds(clock: Clock): ArchiveIds {
+export function withoutArchiveIds(clock: Clock): ArchiveIds {
   const refuse = () =>
     Promise.reject(new ObError('OBS_NODE_BAD_REQUEST', { what: 'malformed sys store call' }));
   const store = { archiveId: refuse, offerArchiveId: refuse, archiveUsers: refuse };

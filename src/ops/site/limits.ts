@@ -69,5 +69,5 @@ export const promiseReviewMs = 10_000;
 
 /** How often a new site tries again to store the id of its default archive. */
 export const archiveSetUpRetryMs = 30_000;
-/** How often a site stamps the archive that it shares. A copy is told from the archive once it is this old. */
+/** How often a site stamps the archive that it shares. A copy of this age lacks the latest stamp. */
 export const stampMs = 60_000;

@@ -7,8 +7,8 @@
  * The other site stores the promise, and then returns the token. A site that stops relying on a promise first
  * replaces its token, and only that releases the other site.
  *
- * Both parts rest on one archive, and not on a copy of it. So the request also carries the site's latest stamp
- * (`archive/identity/stamps.ts`), and neither site counts a location that lacks it.
+ * The claim and the restart check must use one archive, and not a copy of it. So the request also carries the
+ * site's latest stamp (`archive/identity/stamps.ts`), and neither site counts a location that lacks it.
  *
  * Must never release a promise on which the other site may still rely.
  */

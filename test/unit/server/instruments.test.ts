@@ -10,6 +10,7 @@ import { nodeRandom } from '../../../src/platform/random.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { Instruments } from '../../../src/server/instruments.ts';
 import type { EngineSession } from '../../../src/tenant/engine.ts';
+import { withoutArchiveIds } from '../../support/host-defaults.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { conformsAsObjectStore } from '../../support/store-conformance.ts';
 
@@ -20,7 +21,14 @@ function instrumented() {
   const registry = new Registry();
   const clock = new ManualClock();
   const observer = new Instruments(registry, clock);
-  const host = { clock: nodeClock, random: nodeRandom, variables: {}, dataDirectory: null, observer };
+  const host = {
+    clock: nodeClock,
+    random: nodeRandom,
+    variables: {},
+    dataDirectory: null,
+    observer,
+    archiveIds: withoutArchiveIds(nodeClock),
+  };
   const openStore = (name: string, query = '?create=true') =>
     openHostStore(host, `file://${join(directory, name)}${query}`, 'begin');
   const samples = async () => {
@@ -44,7 +52,8 @@ test('archive operations, bytes and failures are counted, also a store that does
     expect.arrayContaining([
       'obstandby_archive_requests_total{operation="open"} 2',
       'obstandby_archive_errors_total{operation="open"} 1',
-      'obstandby_archive_requests_total{operation="get"} 2',
+      // The open reads the archive's id.
+      'obstandby_archive_requests_total{operation="get"} 3',
       'obstandby_archive_errors_total{operation="get"} 0',
       'obstandby_archive_bytes_total{direction="written"} 100',
       'obstandby_archive_bytes_total{direction="read"} 30',
