@@ -53,6 +53,8 @@ export async function attemptSignUp<Result>(options: SignUpAttempts<Result>): Pr
   /** Aborted once an attempt has decided the call. That ends the other attempts and any pause. */
   const decided = new AbortController();
   let outcome: Promise<Result> | undefined;
+  // Attempts set it while the loop waits, which the compiler's narrowing cannot see.
+  const decision = (): Promise<Result> | undefined => outcome;
 
   const start = (server: SignUpServer): Promise<void> => {
     const key = keyOf(server);
@@ -96,7 +98,8 @@ export async function attemptSignUp<Result>(options: SignUpAttempts<Result>): Pr
       const mayChange = failures.some(isTransient) || awaitsToken?.() === true;
       if (running.size === 0 && (!mayChange || leftOf(patienceMs) <= retryMs)) throw mostTelling(failures);
       await pause(running.size === 0 ? retryMs : headStartMs);
-      if (decided.signal.aborted && outcome !== undefined) return await outcome;
+      const late = decision();
+      if (late !== undefined) return await late;
     }
   } finally {
     decided.abort();

@@ -101,7 +101,9 @@ class IdentitySites extends ColdSites {
         verdicts = tenants.map(({ survival }) => survival.site.verdict);
       }
       if (verdicts.some(verdict => (verdict === 'yes') !== isExpected))
-        throw new Violation(`H9: ${isExpected ? 'with' : 'without'} the archive, status says ${verdicts}`);
+        throw new Violation(
+          `H9: ${isExpected ? 'with' : 'without'} the archive, status says ${verdicts.join()}`,
+        );
     }
   }
 

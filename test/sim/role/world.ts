@@ -549,6 +549,11 @@ export class World {
         this.chain.mustAnswer();
         this.chain.claim(effect.parameters[1], effect.parameters[2]);
         return undefined;
+      case 'archives.promisedBy':
+      case 'archives.hasOwnStamps':
+      case 'archives.hasFailoverNotice':
+      case 'archives.mustAcceptClaim':
+        throw new Error(`${effect.kind}: these sites make no archive promise`);
 
       case 'life.begin':
         return this.witnesses.begin();
