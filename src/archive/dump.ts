@@ -11,6 +11,7 @@ import { decodeManifest } from '../codec/manifest.ts';
 import { decodeSegment, type SegmentHeader } from '../codec/segment.ts';
 import { decodeFormat } from './archive-format.ts';
 import { type ArchiveKey, keyIdOf } from './encryption.ts';
+import { decodeStamp } from './identity/stamps.ts';
 import { sha256 } from './segment-file.ts';
 import { decodeCatalogueObject } from './catalogue/objects.ts';
 import { decodeMarker, decodeWatermark } from './watermark/format.ts';
@@ -53,8 +54,9 @@ function dumpEncrypted(bytes: Uint8Array, key: ArchiveKey | undefined): Dumped |
 }
 
 const headPattern = /^[1-9]\d{0,15}\n$/;
+const idPattern = /^[\da-f-]{36}\n$/;
 
-/** `format` or a tenant's pointer, which say the same; `head`; a quiet marker or a watermark. */
+/** `format` or a tenant's pointer, which say the same; `head`; a marker, a watermark, a stamp or the id. */
 function dumpText(bytes: Uint8Array): Dumped | undefined {
   const catalogue = bytes[0] === 0x7b ? decodeCatalogueObject(bytes) : undefined;
   if (catalogue !== undefined) return { kind: 'catalogue', ...catalogue };
@@ -63,7 +65,10 @@ function dumpText(bytes: Uint8Array): Dumped | undefined {
   if (quiet !== undefined) return { ...quiet };
   const format = decodeFormat(bytes);
   if (format !== undefined) return { kind: 'format', ...format };
+  const stamp = decodeStamp(bytes);
+  if (stamp !== undefined) return { kind: 'stamp', stamp };
   const text = new TextDecoder().decode(bytes);
+  if (idPattern.test(text)) return { kind: 'archive-id', id: text.trim() };
   return headPattern.test(text) ? { kind: 'head', manifest: Number(text) } : undefined;
 }
 

@@ -496,6 +496,7 @@ describe('dump', () => {
       catalogue: /\/catalogue\/.+$/,
       head: /\/head$/,
       format: /\/format$/,
+      'archive-id': /\/archive-id[^/]*$/,
     };
     const all = filesBelow(archive);
     for (const [kind, ending] of Object.entries(endings)) {

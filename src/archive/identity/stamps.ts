@@ -15,11 +15,16 @@ export interface StampPlace {
 const keyOf = ({ writer, peer }: StampPlace): string => `stamps/${keyPart(writer)}.${keyPart(peer)}`;
 
 export const writeStamp = (store: ObjectStore, place: StampPlace, stamp: number): Promise<void> =>
-  store.put(keyOf(place), Buffer.from(`${stamp}\n`));
+  store.put(keyOf(place), Buffer.from(`stamp ${stamp}\n`));
+
+export function decodeStamp(bytes: Uint8Array): number | undefined {
+  const digits = /^stamp (\d{1,16})\n$/.exec(new TextDecoder().decode(bytes))?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
 
 /** Whether the location has this stamp or a later one. 0 stands for no stamp. */
 export async function hasStamp(store: ObjectStore, place: StampPlace, stamp: number): Promise<boolean> {
   if (stamp === 0) return true;
   const bytes = await store.get(keyOf(place));
-  return bytes !== undefined && Number(Buffer.from(bytes).toString()) >= stamp;
+  return bytes !== undefined && (decodeStamp(bytes) ?? 0) >= stamp;
 }
