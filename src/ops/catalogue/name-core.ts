@@ -115,6 +115,8 @@ export function supersededFindings(
   successor: TenantRecord,
   copies: readonly Copy[],
 ): SiteFinding[] {
+  // The reconciler reports a dropped tenant's copy, and that its name is in use again.
+  if (drop !== null) return [];
   if (copies.some(copy => copy.name === name)) {
     const { message, hint } = new ObError('OBS_SITE_TENANT_SUPERSEDED', { tenant: name });
     return [{ subject: name, problem: message, nextStep: hint }];
@@ -122,7 +124,7 @@ export function supersededFindings(
   // A creation that knew of the tenant has found no backup. Any other could not read the archive.
   const wasKnown = successionIds(successor.parameters[successionParameter]).includes(incarnation);
   const archive = archives.at(-1);
-  if (drop !== null || wasKnown || archive === undefined || copies.length > 0) return [];
+  if (wasKnown || archive === undefined || copies.length > 0) return [];
   const from = archiveSource(archive, incarnation).replace('LOCATION=', '');
   return [
     {

@@ -293,9 +293,8 @@ export class SiteCatalogue {
     const { store } = this.#ports;
     // A restore brings a tenant back with another incarnation, so the name decides.
     const former = new Set(store.entries.filter(wasPrimaryHere).map(nameOf));
-    const successors = new Set(
-      store.copies.map(copy => this.names.successorOf(copy.incarnation)?.incarnation),
-    );
+    const living = store.copies.filter(({ incarnation }) => !tenantOf(store.entry(incarnation))?.drop);
+    const successors = new Set(living.map(copy => this.names.successorOf(copy.incarnation)?.incarnation));
     return listed.map(each =>
       this.names.hasEnded(each.incarnation)
         ? { ...each, role: null }
