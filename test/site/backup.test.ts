@@ -181,7 +181,8 @@ test('starting an archive and its first backup take a fixed number of requests',
   });
   const backup = await requestsOf(() => control.backup('shop', { reuse: { since: 0 } }));
   expect({ start, backup }).toEqual({
-    start: { all: 22, writes: 10, manifestReads: 6 },
+    // Three of these read the archive's id.
+    start: { all: 25, writes: 10, manifestReads: 6 },
     backup: { all: 27, writes: 2, manifestReads: 8 },
   });
 });

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ArchivePromiseInfo } from '../../api/site/site-types.ts';
 import { hasStamp, writeStamp } from '../../archive/identity/stamps.ts';
+import { unlessCold } from '../../archive/store/cold-storage.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
@@ -70,7 +71,7 @@ export class PromiseKeeper {
         const { site, request } = promises;
         const location = locationFor(site);
         const read = (store: ObjectStore) =>
-          hasStamp(store, { writer: siteId, peer: site }, request?.stamp ?? 0);
+          unlessCold(hasStamp(store, { writer: siteId, peer: site }, request?.stamp ?? 0), false);
         const isCurrent =
           location === null ||
           table.with(site) !== promises ||
