@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { simulators } from '../sim/simulators.ts';
 
 /** What one turn of a target has run, and the commands that replay its failures. */
-export interface Turn {
+interface Turn {
   readonly seeds: number;
   readonly replays: readonly string[];
 }
