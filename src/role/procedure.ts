@@ -55,6 +55,8 @@ export interface EpochSign {
   readonly certainty: 'opened' | 'claimed';
   /** The epoch starts of the newer history, or empty if they were not reported. */
   readonly openings: readonly EpochStart[];
+  /** The site has only said that it knows the epoch, which may be this site's own. */
+  readonly isReport?: true;
 }
 
 /** The witnesses that a tenant's restart check need not hear from. Sites are named by id. */

@@ -431,13 +431,14 @@ export const cededAfter = (row: RoleRow, epoch: RoleEpoch): RoleEpoch =>
 
 /**
  * Whether an epoch opened by another site supersedes ours. Equal epochs of two sites can only come from two
- * forced failovers; the site ids break the tie, so that both sides agree on who stops.
+ * forced failovers; the site ids break the tie, so that both sides agree on who stops. A site that merely
+ * reports an epoch is no rival: it may have read this site's claim just before this site opened (W23).
  */
 export function supersedes(
-  theirs: { readonly epoch: RoleEpoch; readonly site: string },
+  theirs: { readonly epoch: RoleEpoch; readonly site: string; readonly isReport?: true },
   row: RoleRow,
 ): boolean {
-  if (theirs.epoch !== row.epoch) return theirs.epoch > row.epoch;
+  if (theirs.epoch !== row.epoch || theirs.isReport === true) return theirs.epoch > row.epoch;
   // A primary can still withdraw a seal that it has not granted.
   return (holdsWrites(row) || row.sealed?.target === null) && theirs.site > row.site;
 }

@@ -8,7 +8,16 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import type { ArchiveExchange } from './archive-exchange.ts';
-import { type Copy, type Drop, dropTimeOf, type Entry, isRetained, lostRecord, tenantOf } from './entries.ts';
+import {
+  type Copy,
+  type Drop,
+  dropTimeOf,
+  type Entry,
+  isRetained,
+  isUnconfirmed,
+  lostRecord,
+  tenantOf,
+} from './entries.ts';
 import { continuedArchive } from './handovers.ts';
 import type { CataloguePorts } from './ports.ts';
 import { applyRevocations } from './revocations.ts';
@@ -127,7 +136,9 @@ export async function undrop(
     await store.update();
     const copy = here();
     if (copy === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
-    await store.unmark(copy, epoch);
+    // A recovered cluster has fenced its outdated primary with the next epoch, and standbys may know that one.
+    const wasFenced = record.drop !== null && isUnconfirmed(store.entry(incarnation));
+    await store.unmark(copy, wasFenced ? epoch + 1 : epoch);
     // The promotion replaces the record, so its retention window must be in place by then.
     await applyJobs(ports, copy, record.jobs);
     if (copy.dest?.enabled !== true) {

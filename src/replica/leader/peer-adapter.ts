@@ -102,6 +102,7 @@ export function peerAdapter(leader: TenantLeader, options: TenantLeaderOptions):
         address: peer.address,
         certainty: 'opened',
         openings: [],
+        isReport: true,
       }),
     peerSeen: (peer, credential) => rememberPeer(leader, options, peer, credential),
   };

@@ -43,6 +43,22 @@ export const mistakenMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Z12: /,
+    seed: 17,
+  },
+  {
+    mistake: 'a site that reports an epoch counts as a rival for it',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        (real, input, now) =>
+          real(
+            input.kind === 'epoch-seen' ? { ...input, sign: { ...input.sign, isReport: undefined } } : input,
+            now,
+          ),
+      ),
+    ],
+    caughtBy: /^W23: /,
     seed: 1,
   },
 ];

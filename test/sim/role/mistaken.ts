@@ -1,18 +1,19 @@
 /**
  * Messages that a site could take for something else: the response of a site that has another's address
- * (W18), and the echo of its own failover (Z12).
+ * (W18), and the echo of its own failover (Z12, W23).
  */
 import { must } from '../../../src/base/assert.ts';
 import { given, ordered, requestOf } from '../../../src/role/deferred.ts';
 import type { Counts } from '../simulators.ts';
 import { InvariantBroken } from './invariants/all.ts';
 import { integers } from './random-run.ts';
-import { command, primaries, restart } from './scenario.ts';
+import { command, freshCommand, primaries, restart } from './scenario.ts';
 import { World } from './world.ts';
 
 export const runMistaken = (seed: number): Counts => ({
   ...misdirect(integers(seed)),
   ...echo(integers(seed)),
+  ...echoClaim(integers(seed)),
 });
 
 /** One standby is promoted and goes down. The other has its address when the old primary returns. */
@@ -70,4 +71,33 @@ function echo(random: () => number): Counts {
   if (primaries(world).join() !== 'A')
     throw new InvariantBroken(`Z12: after ${echoes} echoes, writable are [${primaries(world).join()}]`);
   return { echoes };
+}
+
+/**
+ * A fails over past B, which learns of the claim and reports its epoch in a login just before A has
+ * opened. B wins a tie between equal epochs, and cannot be asked who opened this one.
+ */
+function echoClaim(random: () => number): Counts {
+  const world = new World({ sites: 2, transport: 'network', random });
+  const [a, b] = world.sites;
+  command(world, 'B', 'switchover');
+  world.crash('B');
+  const epoch = a.row.epoch + 1;
+  const sign = { epoch, site: 'B', address: b.address, certainty: 'opened', openings: [], isReport: true };
+  world.command('A', freshCommand(world, 'activate'));
+  // A sign that is handled before the decision cancels the failover. This one's first step is slow.
+  let slow: typeof a.pending = [];
+  for (let events = 0; events < 2_000 && a.row.epoch < epoch; events += 1) {
+    if (slow.length === 0 && a.row.step === 'F4') {
+      const before = a.pending.length;
+      world.epochSeen(a, sign);
+      slow = a.pending.splice(before);
+    }
+    if (!world.event()) world.wake();
+  }
+  a.pending.push(...slow);
+  world.settle();
+  if (primaries(world).join() !== 'A')
+    throw new InvariantBroken(`W23: after an echo of its claim, writable are [${primaries(world).join()}]`);
+  return { 'echoes of a claim': slow.length };
 }

@@ -637,7 +637,7 @@ export class World {
       if (source.row.step === 'F4' && this.#refusedPulls.has(login)) return false;
       this.#refusedPulls.add(login);
       const sign = { epoch: site.row.epoch, site: site.name, address: site.address };
-      this.epochSeen(source, { ...sign, certainty: 'opened', openings: site.row.openings });
+      this.epochSeen(source, { ...sign, certainty: 'opened', openings: site.row.openings, isReport: true });
       return false;
     }
     if (source.row.epoch > site.row.epoch) {
