@@ -11,6 +11,8 @@ export const recoverableChanges: ReadonlySet<OperationName> = new Set<OperationN
   'tenant-sign-up',
   'tenant-undrop',
   'tenant-sql',
+  'tenant-script',
+  'tenant-migration-amend',
   'tenant-rewind',
   'tenant-limit-set',
   'tenant-checkpoint',

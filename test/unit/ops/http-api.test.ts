@@ -100,6 +100,13 @@ test.each([
       ]);
     for (const verb of ['tenant-show', 'backup', 'failover'])
       expect(await statusOf('named', verb, { name }), verb).toBe(200);
+    for (const [verb, action] of [
+      ['tenant-script', 'try'],
+      ['tenant-migration-amend', 'replace'],
+    ] as const)
+      expect(await statusOf('named', verb, { name, migration: 'm', sql: 'SELECT 1', action }), verb).toBe(
+        200,
+      );
   },
 );
 
