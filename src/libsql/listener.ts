@@ -113,7 +113,8 @@ export class LibsqlListener implements StreamHost {
     const https = tls && createHttpsServer({ ...settings, ...keys(), handshakeTimeout: transferMs });
     tls?.onRenewed?.(() => https?.setSecureContext(keys()));
     this.#server = https ?? createServer(settings);
-    this.#server.on('upgrade', refuseWebSocket);
+    // Node before 24.9 would pass every upgrade to this listener. There a WebSocket gets an HTTP error.
+    if (Object.hasOwn(this.#server, 'shouldUpgradeCallback')) this.#server.on('upgrade', refuseWebSocket);
     this.#server.maxConnections = httpConnectionsMax;
     options.budget?.watch(this.#server);
     this.#server.on('request', (request, response) => {
