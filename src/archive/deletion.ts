@@ -9,7 +9,8 @@ import { SegmentShelf } from './segment-shelf.ts';
 /** For a caller that can make room by deleting. */
 export const orFull = <Result>(work: Promise<Result>): Promise<Result | 'full'> =>
   work.catch((error: unknown) => {
-    if (isObError(error, 'OBS_ARCHIVE_FULL')) return 'full';
+    if (isObError(error) && (error.code === 'OBS_ARCHIVE_FULL' || error.details['isFull'] === true))
+      return 'full';
     throw error;
   });
 

@@ -24,10 +24,17 @@ export function fileStoreError(dest: string, error: unknown): ObError {
   }
 }
 
-/** A full or read-only file system supports the calls that an archive needs, so it gets other advice. */
+/**
+ * A full or read-only file system supports the calls that an archive needs, so it gets other advice. The code
+ * is the same, because scripts match on it.
+ */
 export function preflightError(failed: Record<'dest' | 'call' | 'path', string>, error: unknown): ObError {
-  const named = fileStoreError(failed.dest, error);
-  if (named === error || named.code === 'OBS_ARCHIVE_FULL') return named;
+  if (error instanceof ObError) return error;
+  const { code, hint } = fileStoreError(failed.dest, error);
+  if (code === 'OBS_ARCHIVE_FULL') {
+    const full = { why: `it has no space left: ${messageOf(error)}`, nextStep: hint, isFull: true };
+    return new ObError('OBS_ARCHIVE_PREFLIGHT_FAILED', { ...failed, ...full }, error);
+  }
   const isProtected = codeOf(error) === 'EROFS' || codeOf(error) === 'EACCES';
   const nextStep = "Mount the file system read-write, and give the server's user access to the directory.";
   const details = { ...failed, why: messageOf(error), ...(isProtected && { nextStep }) };
