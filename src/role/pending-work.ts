@@ -47,6 +47,7 @@ const workByField: Record<keyof RoleRow, PendingWork | null> = {
   heirs: null,
   siblings: null,
   protection: null,
+  olderCopyIn: null,
   droppedIn: null,
 };
 

@@ -324,6 +324,8 @@ export interface RoleRow {
   readonly unopened?: (SiteAddress & Pick<Handover, 'run'>) | undefined;
   /** The address of the site to which this standby gave the cold tenant, until it follows that site. */
   readonly unfollowed?: string | undefined;
+  /** The epoch in which a restart check found this primary to be an older copy, until a check passes. */
+  readonly olderCopyIn?: RoleEpoch | undefined;
   /** The epoch in which the primary was dropped. The root service sets this from the site's catalogue. */
   readonly droppedIn?: RoleEpoch | null;
 }

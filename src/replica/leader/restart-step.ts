@@ -10,6 +10,8 @@ export function restartStep(name: string, row: RoleRow, refusal: ObError): strin
     const needsForce = archiveCode !== undefined || isRefusing === true;
     return `The failover was interrupted. If no other site was promoted meanwhile, finish it: obstandby failover ${name}${needsForce ? ' --force' : ''}`;
   }
+  if (row.olderCopyIn === row.epoch)
+    return `A standby or the archive has shown that this data is an older copy. Put the current data directory back, or bring the listed parties back to see which has the newer commits. To discard those commits: obstandby tenant open ${name}`;
   const open = `If you are sure that no standby was promoted, run: obstandby tenant open ${name}`;
   if (archiveCode !== undefined) {
     return `Make the archive readable again (${String(archiveCode)}); the tenant then opens by itself. If it is lost, set up a new one once the tenant is open. ${open}`;

@@ -38,7 +38,7 @@ import {
   unexpected,
 } from '../switchover/seal-search.ts';
 import { hasTwoOfThree, sitesThatPromised } from './two-of-three.ts';
-import { claimLost, load } from '../transition.ts';
+import { change, claimLost, load } from '../transition.ts';
 
 /** The sites that did not respond or may be primary, or `newer` once this site has recorded a newer epoch. */
 type Heard = 'newer' | readonly Doubt[];
@@ -92,15 +92,15 @@ function* awaitAnswers(
 ): Procedure<boolean> {
   const { epoch: asked } = context.row();
   // Once the data is known to be an older copy, an outage of the reporting party must not open the tenant.
-  let isOlder = false;
+  let isOlder = context.row().olderCopyIn === asked;
   const guard = new ExcuseGuard();
   // A silent archive is not waited for while the standbys may answer in its place.
   let areSitesMissing = false;
   for (let cleared = clearedWhileCold(context); ; cleared = { sites: [], archive: false }) {
     const { fenced, epoch } = context.row();
     if (fenced !== null || context.fencing() !== null || epoch !== asked) return false;
-    if (context.openAnyway()) return true;
     try {
+      if (context.openAnyway()) return yield* pass(context);
       const promisedBy = yield* sitesThatPromised(context);
       const isHurried: boolean = promisedBy.length > 0 && !areSitesMissing;
       const archived = yield* askArchive(context, cleared.archive || isHurried);
@@ -108,6 +108,7 @@ function* awaitAnswers(
       const heard = yield* askFollowers(context, context.row().epoch, cleared.sites);
       if (heard === 'newer' || (yield* wasTakenBack(context))) return false;
       isOlder ||= archived?.kind === 'ahead' || heard.some(({ isAhead }) => isAhead === true);
+      if (isOlder) yield* storeOlderCopy(context, asked);
       const waived = waiver();
       const sites = heard.filter(
         doubt => !isWaived(doubt, waived.sites) && (isOlder || !isAssured(context, doubt)),
@@ -116,7 +117,7 @@ function* awaitAnswers(
         archived?.kind === 'unreadable' &&
         (waived.archive || (!isOlder && (cleared.archive || (yield* isLeased(context)))));
       const archive = skipsArchive ? null : archived;
-      if (archive === null && sites.length === 0) return context.fencing() === null;
+      if (archive === null && sites.length === 0) return yield* pass(context);
       const objection = guard.objection(isOlder, heard);
       if (objection === undefined && areExcused(context.settings.excused, archive !== null, sites))
         return context.fencing() === null;
@@ -139,6 +140,22 @@ function* awaitAnswers(
     }
     yield* call('timer', 'sleep', context.settings.fenceRetryMs);
   }
+}
+
+/** Every party has responded without an objection, or an operator has overridden it. */
+function* pass(context: RoleContext): Procedure<boolean> {
+  yield* storeOlderCopy(context, undefined);
+  return context.fencing() === null;
+}
+
+/** The next leader may run its check while the party that has the newer log is away. */
+function* storeOlderCopy(context: RoleContext, olderCopyIn: RoleEpoch | undefined): Procedure<void> {
+  if (context.row().olderCopyIn === olderCopyIn) return;
+  yield* change(
+    context,
+    () => {},
+    row => ({ ...row, olderCopyIn }),
+  );
 }
 
 /**

@@ -1,6 +1,8 @@
 /** Mistakes that a restart with an answer from only one other party invites. */
 import { SiteArchives } from '../../../src/replica/leader/known-archives.ts';
+import { ExcuseGuard } from '../../../src/role/fencing/excused.ts';
 import { ArchivePromiseTable } from '../../../src/sys/archive-promise-table.ts';
+import { OpenDecisions } from '../../../src/sys/open-decisions.ts';
 import type { Mutant } from '../mutation.ts';
 import { wrap } from '../patch.ts';
 
@@ -55,6 +57,34 @@ export const twoOfThreeMutants: readonly Mutant[] = [
     ],
     caughtBy: /^W19: a third site/,
     seed: 12,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a restart check forgets that a witness has shown an older copy',
+    patches: [
+      wrap(
+        ExcuseGuard.prototype,
+        it => it.objection,
+        () => undefined,
+      ),
+    ],
+    caughtBy: /^W19: the standby had more log/,
+    seed: 8,
+    seedsMax: 1,
+  },
+  {
+    mistake: "an operator's decision to open never ends",
+    patches: [
+      wrap(
+        OpenDecisions.prototype,
+        it => it.update,
+        function (real, change) {
+          return this.all.length === 0 ? real(change) : Promise.resolve();
+        },
+      ),
+    ],
+    caughtBy: /^W19: the decision was for an earlier outage/,
+    seed: 20,
     seedsMax: 1,
   },
 ];

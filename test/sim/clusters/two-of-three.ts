@@ -7,6 +7,7 @@ import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { newestDefaults } from '../../../src/base/defaults-level.ts';
 import { stampMs } from '../../../src/ops/site/limits.ts';
+import { optionalArchiveMs } from '../../../src/replica/cold/limits.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
@@ -149,7 +150,7 @@ const failoverWithoutArchive: Script = async run => {
   }
 };
 
-/** Whichever party answers shows that the primary's disks have returned to a snapshot. */
+/** Whichever party answers shows that the primary's disks have returned to a snapshot, and once is enough. */
 const olderCopy: Script = async run => {
   const { world } = run;
   const { a, b, archive, network, scheduler } = world;
@@ -165,17 +166,29 @@ const olderCopy: Script = async run => {
     cpSync(`${directory}.snapshot`, directory, { recursive: true, preserveTimestamps: true });
   };
   await whileDown(each => cpSync(each, `${each}.snapshot`, { recursive: true, preserveTimestamps: true }));
+  await scheduler.sleep(5_000);
+  await scheduler.io(archive.keepCopy());
   await settle(run, a);
   await settle(run, a);
 
   archive.fail('silent', [a]);
   await whileDown(goBack);
   await mustStayClosed(world, a, world.names, 'W19: the standby has more log');
+  // The archive lacks the newer commits too, as it does while the primary holds log back.
+  network.partition(a.hosts, b.hosts);
+  await whileDown(() => archive.fail('older', [a]));
+  await mustStayClosed(world, a, world.names, 'W19: the standby had more log before this restart');
   world.kill(a);
   archive.heal();
-  network.partition(a.hosts, b.hosts);
   await whileDown(goBack);
   await mustStayClosed(world, a, world.names, 'W19: the archive has more log');
+
+  // The override ends the objection for good, so the next restart again needs only one party.
+  await whileDown(() => archive.fail('older', [a]));
+  await scheduler.sleep(12_000);
+  await world.call(a, 'tenant-open', { name: 't0' });
+  await restart(world, a);
+  await world.mustWrite(a, 't0');
 };
 
 /** A third site that follows the standby can be asked only through it, so the standby withdraws its promise. */
@@ -237,6 +250,40 @@ const olderArchive: Script = async run => {
   await mustStayClosed(world, a, world.names, 'W19: two primaries');
 };
 
+/** The first look at the archive is brief, in case the standby responds. It must not lead to a refusal. */
+const slowArchive: Script = async ({ world }) => {
+  const { a, b, archive, scheduler } = world;
+  world.kill(b);
+  archive.latencyMs = optionalArchiveMs / 2;
+  await restart(world, a);
+  const writes = Promise.all(world.names.map(name => world.mustWrite(a, name)));
+  for (const deadline = scheduler.now + 20_000; scheduler.now < deadline; await scheduler.sleep(250))
+    for (const { name, writesRefused } of await world.call<TenantInfo[]>(a, 'tenant-list'))
+      check(!writesRefused?.includes('did not respond within'), `W20: ${name} gives up a slow archive`);
+  await writes;
+};
+
+/** An operator opens the site without both parties. That holds for this outage, and not for the next. */
+const decision: Script = async ({ world, choose }) => {
+  const { a, b, archive, network, scheduler } = world;
+  const restartAlone = (): Promise<void> => {
+    network.partition(a.hosts, b.hosts);
+    archive.fail(choose(unreadable), [a]);
+    return restart(world, a);
+  };
+  await restartAlone();
+  await scheduler.sleep(12_000);
+  await world.call(a, 'site-open');
+  await restart(world, a);
+  for (const name of world.names) await world.mustWrite(a, name);
+  network.heal();
+  archive.heal();
+  await scheduler.sleep(outageMs);
+  await restartAlone();
+  await scheduler.sleep(outageMs);
+  await mustStayClosed(world, a, world.names, 'W19: the decision was for an earlier outage');
+};
+
 const scripts = [
   restarts,
   failover,
@@ -246,6 +293,8 @@ const scripts = [
   cascade,
   automaticFailover,
   olderArchive,
+  slowArchive,
+  decision,
 ];
 
 /** The seeds from 1 to this run each script once with cold tenants, and once with warm ones. */

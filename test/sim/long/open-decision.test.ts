@@ -1,17 +1,14 @@
 /** A site whose restart checks get no response makes one decision for all its tenants. */
 // @module-tag shard3
 import { cpSync, rmSync } from 'node:fs';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { must } from '../../../src/base/assert.ts';
 import { eagerReplicasMax } from '../../../src/replica/limits.ts';
-import { ExcuseGuard } from '../../../src/role/fencing/excused.ts';
-import { OpenDecisions } from '../../../src/sys/open-decisions.ts';
 import { type CommandResult, runCommand } from '../clusters/cli.ts';
 import type { Site } from '../clusters/server.ts';
 import { SiteRoles, type SiteRolesOptions } from '../clusters/site-roles.ts';
-import { applyPatches, wrap } from '../patch.ts';
 
 const run = (site: Site, command: string): Promise<CommandResult> =>
   runCommand(
@@ -230,7 +227,7 @@ async function keepsAnOlderCopyClosed(world: SiteRoles): Promise<void> {
     cpSync(`${dataDirectory}.old`, dataDirectory, { recursive: true });
   });
   archive.fail('denied', [a]);
-  await world.scheduler.sleep(5_000);
+  await restart(world);
   await world.call(a, 'site-open');
   expect(await world.write(a, 't0'), 'the older copy stays closed').toBe(false);
 }
@@ -239,34 +236,7 @@ test('an older copy stays closed when the archive that showed it is away, also a
   play({ tenants: 2, isLone: true }, async world => {
     const { a } = world;
     await keepsAnOlderCopyClosed(world);
-    expect(await run(a, 'tenant open --all')).toEqual(saying(4, /t0 +incomplete .*older copy/));
-    await restart(world);
-    expect(await run(a, 'tenant open --all')).toEqual(saying(4, /t0 +incomplete .*older copy/));
-    expect(await world.write(a, 't0')).toBe(false);
+    expect(await run(a, 'tenant open --all')).toEqual(
+      saying(4, /t0 +incomplete .*older copy.*To discard those commits/),
+    );
   }));
-
-describe('the tests notice', () => {
-  test('a decision that never ends', async () => {
-    const endless = wrap(
-      OpenDecisions.prototype,
-      it => it.update,
-      function (real, change) {
-        return this.all.length === 0 ? real(change) : Promise.resolve();
-      },
-    );
-    onTestFinished(applyPatches([endless]));
-    await expect(
-      play({ tenants: 3, isLone: true }, world => holdsUntilTheArchiveIsBack(world, false)),
-    ).rejects.toThrow('the decision has ended');
-  });
-
-  test('a check that forgets what a witness has shown', async () => {
-    const forgetful = wrap(
-      ExcuseGuard.prototype,
-      it => it.objection,
-      () => undefined,
-    );
-    onTestFinished(applyPatches([forgetful]));
-    await expect(play({ tenants: 2, isLone: true }, keepsAnOlderCopyClosed)).rejects.toThrow('stays closed');
-  });
-});
