@@ -1,11 +1,12 @@
 /** Copies a local tenant for `tenant export`, from its replica or, for a past time, from its archive. */
 import { type FileHandle, open, rm } from 'node:fs/promises';
-import { ObError } from '../../base/errors.ts';
-import { admitPollMs } from '../../base/limits.ts';
+import { isObError, ObError } from '../../base/errors.ts';
+import { admitPollMs, archiveSealMs } from '../../base/limits.ts';
 import { momentText } from '../../base/moment.ts';
-import { type Scn, scnUnlimited } from '../../base/scalars.ts';
+import { type Scn, scn, scnUnlimited } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
 import { codeOf } from '../../platform/disk.ts';
+import { FailureLog } from '../cold/failure-log.ts';
 import type { TenantHost } from '../host.ts';
 import { openHostStore } from '../sites/host-store.ts';
 import { exportCatchUpMs } from '../limits.ts';
@@ -71,7 +72,47 @@ async function openCopy(
   }
 }
 
+/**
+ * An archive ends before the present by its lag, by the age of an idle tenant's watermark, or because it has
+ * returned to an older copy. A primary has that log, so it completes the archive before it refuses a time.
+ */
 export async function copyPast(
+  host: TenantHost,
+  tenant: UserTenant,
+  until: Scn,
+  path: string,
+): Promise<string | null> {
+  try {
+    return await copyArchived(host, tenant, until, path);
+  } catch (error) {
+    if (!isObError(error, 'OBS_ARCHIVE_NOT_ENOUGH_LOG') || until <= Number(error.details['to'])) throw error;
+    const failures = new FailureLog(host, tenant.record.name);
+    const archived = await failures.attempt('complete its archive', archiveUpTo(host, tenant, until));
+    if (archived === undefined) throw error;
+    return copyArchived(host, tenant, archived, path);
+  }
+}
+
+/** Returns an archived SCN with the same state as `until`, or undefined if this replica cannot tell one. */
+async function archiveUpTo(host: TenantHost, tenant: UserTenant, until: Scn): Promise<Scn | undefined> {
+  const { replica, log, leadership } = tenant;
+  if (leadership?.role.view().row.role !== 'PRIMARY' || until > Math.max(log.closedScn(), host.clock.wall()))
+    return undefined;
+  // A tenant that the export has woken starts its archiver when it has opened.
+  await replica.admit();
+  const isClosed = (): boolean => host.siteLease.isHeld && log.closedScn() >= until;
+  if (
+    leadership.archive.fault !== null ||
+    !(await replica.waits.until(exportCatchUpMs, isClosed, admitPollMs))
+  )
+    return undefined;
+  const { end } = log.state();
+  // The inspection follows the closed SCN, so it finds the claim of a site that has taken over by then.
+  await leadership.archive.inspectAndFlushTo(end.lsn, archiveSealMs);
+  return scn(Math.min(until, end.scn));
+}
+
+async function copyArchived(
   host: TenantHost,
   tenant: UserTenant,
   until: Scn,
