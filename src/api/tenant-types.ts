@@ -133,6 +133,8 @@ export interface TenantInfo {
     readonly comment: string;
     /** Present while the archive requires operator action. */
     readonly fault?: ArchiveFault;
+    /** The code of the error in `comment`. Only a cold tenant reports it, from release 0.6.0 on. */
+    readonly errorCode?: string;
     /** When the newest usable base backup completed. Null if there is none, absent if unknown here. */
     readonly lastBackupTime?: WallMicros | null;
     /**

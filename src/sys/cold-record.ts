@@ -126,6 +126,8 @@ export interface ColdArchive {
   readonly scn: Scn;
   readonly upTo: number;
   readonly problem: string | null;
+  /** The code of the error behind `problem`. Absent if the store is silent, and before release 0.6.0. */
+  readonly errorCode?: string;
 }
 
 export interface ColdSite {

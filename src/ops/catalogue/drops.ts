@@ -57,7 +57,9 @@ export async function prepareDrop(
   } catch (error) {
     if (!isSurvivable(error)) throw error;
     const why = `its last commits cannot be archived: ${error.message}`;
-    const next = 'Repair the archive and run the command again, or add --force to lose them';
+    const next =
+      'Repair the archive and run the command again, or add --force to lose them. A drop frees no space in a full archive. ' +
+      `For that, run obstandby archive purge --all --keep DURATION, or delete the tenant for good: obstandby tenant erase ${tenant}`;
     if (withStandbys && !force)
       throw new ObError('OBS_SITE_REMOVAL_REFUSED', { what: 'drop', tenant, why, next }, error);
     logger.warn({ tenant, code: error.code }, 'dropping a tenant whose last commits are not archived');

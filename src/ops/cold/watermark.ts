@@ -35,7 +35,7 @@ import type { ObjectStore } from '../../platform/object-store.ts';
 import { closedTicketMs, watermarkLostMs } from '../../replica/cold/limits.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import { asClaimed } from '../../role/deferred.ts';
-import { type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
+import { type ColdArchive, type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
 import { pagesOf } from '../site/cold-standby.ts';
 
@@ -79,7 +79,7 @@ export class ColdWatermark {
   #isWritable = false;
   /** Since when requests have been failing or running. */
   #troubledSince: number | null = null;
-  #trouble = '';
+  #trouble: Pick<ColdArchive, 'problem' | 'errorCode'> = { problem: null };
   #work: Promise<void> | null = null;
 
   constructor(options: ColdWatermarkOptions) {
@@ -98,18 +98,19 @@ export class ColdWatermark {
   async step(): Promise<void> {
     const { clock, table, view, key } = this.#options;
     const now = clock.now();
-    const problem = now - (this.#troubledSince ?? now) >= archiverInterruptedMs ? this.#trouble : null;
-    table.archives[key] = { scn: this.#published?.scn ?? scn(0), upTo: this.#upTo, problem };
+    const isInterrupted = now - (this.#troubledSince ?? now) >= archiverInterruptedMs;
+    const trouble = isInterrupted ? this.#trouble : { problem: null };
+    table.archives[key] = { scn: this.#published?.scn ?? scn(0), upTo: this.#upTo, ...trouble };
     if (this.#work !== null || now < this.#stepAt || (now < this.#roundAt && view.cursor === this.#upTo))
       return;
     if (this.#troubledSince === null)
-      [this.#troubledSince, this.#trouble] = [now, 'the store does not respond'];
+      [this.#troubledSince, this.#trouble] = [now, { problem: 'the store does not respond' }];
     try {
       await (this.#work = this.#renew(now));
       this.#troubledSince = null;
     } catch (error) {
       if (!isSurvivable(error)) throw error;
-      this.#trouble = error.message;
+      this.#trouble = { problem: error.message, errorCode: error.code };
       this.#stepAt = clock.now() + watermarkRetryMs;
     } finally {
       this.#work = null;

@@ -111,8 +111,8 @@ function whyUnchecked(tenant: TenantInfo, kind: JobKind, job: JobRecord, now: nu
 
 /** A tenant that is woken while its archive or its other site is away must wake again when that returns. */
 function whyPutOff({ archive, followers, standby }: TenantInfo, kind: JobKind, now: number): string | null {
-  // A cold tenant reports only the error's message, and retention is what makes room in a full archive.
-  const makesRoom = kind === 'retention' && archive?.comment.includes('has no space left') === true;
+  // Retention needs no free space, and may end the fault.
+  const makesRoom = kind === 'retention' && archive?.errorCode === 'OBS_ARCHIVE_FULL';
   if (archive?.fault === 'unavailable' && !makesRoom) return 'put off while the archive is unavailable';
   const silent = followers.find(({ connected }) => !connected);
   if (silent === undefined && (standby === null || standby.syncStatus === 'NORMAL')) return null;

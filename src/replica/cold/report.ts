@@ -14,6 +14,7 @@ import {
   type ColdSite,
   watermarkKeyOf,
 } from '../../sys/cold-record.ts';
+import { archiveStep } from '../leader/archive-step.ts';
 import { withheldText } from '../leader/awaited-witnesses.ts';
 import { beatSilenceMs } from './limits.ts';
 import type { RestartForecast } from './restart-forecast.ts';
@@ -147,7 +148,9 @@ function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
       ...last.archive,
       checkpointScn: advanced(last.archive.checkpointScn, entry, isCovered ? watermark.scn : 0),
       ...(problem !== null && { state: 'INTERRUPTED', comment: problem, fault: 'unavailable' }),
+      ...(watermark?.errorCode !== undefined && { errorCode: watermark.errorCode }),
     },
+    ...(problem !== null && last.archive !== null && { nextStep: archiveStep(last.name, 'unavailable') }),
     ...restartCheckInfo(last.name, standing),
   };
 }

@@ -16,7 +16,7 @@ export function archiveStep(name: string, fault: ArchiveFault): string {
     case 'corrupt':
       return `Put the damaged object back from a copy of the archive, or archive to an empty location: ${move}`;
     case 'unavailable':
-      return `Check the archive's storage; archiving resumes by itself. If it is lost, archive to an empty location: ${move}. To begin again at the same location: obstandby archive accept URI --yes`;
+      return `Check the archive's storage; archiving resumes by itself. If it is full, add space or delete old backups and log: obstandby archive purge --all --keep DURATION. If it is lost, archive to an empty location: ${move}. To begin again at the same location: obstandby archive accept URI --yes`;
     default:
       return unreachable(fault);
   }

@@ -145,6 +145,9 @@ export class Operator {
         return (other.isLost || !world.isPromoted(other)) && !world.isFailingOver(site);
       case 'tenant drop':
         return other.isWritable && !site.isWritable;
+      // The archives of these worlds are never full.
+      case 'archive purge':
+        return false;
       case 'standby source':
         return words.length > 3;
       case `failover ${tenant}`:

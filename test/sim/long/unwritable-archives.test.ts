@@ -1,4 +1,4 @@
-/** What two whole sites can still do while their archive is full or read-only. */
+/** What two whole sites can still do while their archive is full, read-only or behind. */
 // @module-tag shard3
 import { afterAll, expect, test } from 'vitest';
 import type { HalfFailure } from '../clusters/store-views.ts';
@@ -113,3 +113,48 @@ test.for(['directory', 'bucket'] as const)('a full %s is purged and erased after
     await world.succeed('tenant erase erased --yes');
   }).run(),
 );
+
+test('the refusal of a drop in a full archive names the commands that make room', () =>
+  new World('directory', async world => {
+    const { a, archive } = world;
+    for (const name of ['shop', 'gone']) await world.backedUp(name);
+    await world.untilAllCold();
+    archive.fail('full', [a]);
+    await world.eventually(async () =>
+      (await world.list(a)).every(info => info.archive?.errorCode === 'OBS_ARCHIVE_FULL') ? null : 'no code',
+    );
+    expect((await world.status(a)).findings[0]?.nextStep).toContain('archive purge --all --keep DURATION');
+    const { exitCode, output } = await world.type(a, 'tenant drop shop --yes');
+    expect(exitCode).toBe(1);
+    expect(output).toMatch(/obstandby archive purge --all --keep DURATION.*obstandby tenant erase shop/);
+    await world.succeed('tenant drop gone --force');
+    await world.succeed('tenant erase gone --yes');
+    await world.succeed('archive purge --all --keep 1s');
+    await world.eventually(async () => {
+      const retry = await world.type(a, 'tenant drop shop --yes');
+      return retry.exitCode === 0 ? null : retry.output;
+    });
+  }).run());
+
+test('a primary completes its archive for an export of a recent time', () =>
+  new World('directory', async world => {
+    const { a, archive, scheduler } = world;
+    await world.backedUp('shop');
+    const ledger = world.ledgerOf('shop');
+    await world.mustTakeWrite('shop');
+    await world.untilAllCold();
+    await scheduler.sleep(15_000);
+    const exportOf = (time: number) =>
+      `tenant export shop --to ${world.folder.newPath()} --until-scn ${time}`;
+    // The watermark of cold tenants is several seconds old.
+    await world.succeed(exportOf(world.now - 100_000));
+    expect((await world.type(a, exportOf(world.now + 2_000_000))).output).toContain('NOT_ENOUGH_LOG');
+
+    await scheduler.io(archive.keepCopy());
+    archive.fail('older', [a]);
+    await world.mustTakeWrite('shop');
+    await scheduler.sleep(1_500);
+    archive.heal();
+    expect((await world.list(a))[0]?.archive?.checkpointScn).toBeGreaterThanOrEqual(ledger.last?.time ?? NaN);
+    expect(await world.exportFrom(a, ledger)).toBeNull();
+  }).run());

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import type { JobKind } from '../../../../src/api/cluster/job-types.ts';
 import type { TenantInfo } from '../../../../src/api/tenant-types.ts';
-import { ObError } from '../../../../src/base/errors.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
 import { isBackupCurrent, reportAtRest } from '../../../../src/ops/jobs/idle-tenants.ts';
 
@@ -22,7 +21,7 @@ const idle = {
   isManual: false,
   cold: true,
   fault: undefined,
-  comment: '',
+  errorCode: undefined,
   followers: [],
   job: {},
 };
@@ -32,7 +31,7 @@ function outcomeOf(kind: JobKind, differences: object): string {
   const given = { ...idle, ...differences };
   const { name, now, wrote, backedUp, succeeded, purgeable, isBuiltIn, cold, fault, followers } = given;
   const purgeableFromScn = typeof purgeable === 'number' ? daysAgo(purgeable) : purgeable;
-  const archive = { lastBackupTime: daysAgo(backedUp), purgeableFromScn, fault, comment: given.comment };
+  const archive = { lastBackupTime: daysAgo(backedUp), purgeableFromScn, fault, errorCode: given.errorCode };
   const tenant = {
     name,
     role: 'PRIMARY',
@@ -145,9 +144,9 @@ test.each([
 );
 
 test('a full archive puts off every job of a cold tenant but its retention', () => {
-  const { message: comment } = new ObError('OBS_ARCHIVE_FULL', { dest: 'file:///a', why: 'ENOSPC' });
+  const errorCode = 'OBS_ARCHIVE_FULL';
   const due = { fault: 'unavailable', purgeable: 30, wrote: 20 };
-  expect(outcomeOf('retention', { ...due, comment })).toBe('runs');
-  expect(outcomeOf('backup', { ...due, comment })).toBe('skipped');
+  expect(outcomeOf('retention', { ...due, errorCode })).toBe('runs');
+  expect(outcomeOf('backup', { ...due, errorCode })).toBe('skipped');
   expect(outcomeOf('retention', due)).toBe('skipped');
 });
