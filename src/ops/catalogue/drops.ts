@@ -138,7 +138,7 @@ export async function undrop(
     await store.update();
     const copy = here();
     if (copy === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: name });
-    // A recovered cluster has fenced its outdated primary with the next epoch, and standbys may know that one.
+    // A recovered cluster has fenced its outdated primary with the next epoch, which standbys may know.
     const wasFenced = record.drop !== null && isUnconfirmed(store.entry(incarnation));
     await store.unmark(copy, wasFenced ? epoch + 1 : epoch);
     // The promotion replaces the record, so its retention window must be in place by then.
