@@ -30,7 +30,9 @@ if (main === undefined) {
     'Run "npm ci && npm pack" in a checkout and install the tarball.',
   );
 } else {
-  // With cached bytecode an arbiter starts in a third of the time.
-  enableCompileCache();
+  // With cached bytecode an arbiter starts in a third of the time. The call covers only this thread; worker
+  // threads and child processes find the cache through the variable.
+  const { directory } = enableCompileCache();
+  if (directory !== undefined) process.env['NODE_COMPILE_CACHE'] ??= directory;
   await import(main.href);
 }

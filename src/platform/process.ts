@@ -7,7 +7,7 @@ import { standardError } from './standard-error.ts';
 import { moduleBeside, startThread } from './thread.ts';
 
 /** Children run users' queries, so they get no other variables, which may hold secrets. */
-const variablesPassedOn = ['LD_LIBRARY_PATH', 'SQLITE_TMPDIR', 'TMPDIR', 'TZ'];
+const variablesPassedOn = ['LD_LIBRARY_PATH', 'NODE_COMPILE_CACHE', 'SQLITE_TMPDIR', 'TMPDIR', 'TZ'];
 
 /**
  * `module`: './worker-process', without its extension; `beside`: the caller's `import.meta.url`. The module

@@ -1,4 +1,5 @@
 /** The server functions that the command line may call. Heavy modules are loaded on first use. */
+import { flushCompileCache } from 'node:module';
 import type { ArchiveAudit } from '../archive/verify.ts';
 import { drawClusterSecret } from '../cluster/cluster-secret.ts';
 import { nodeRandom } from '../platform/random.ts';
@@ -20,7 +21,10 @@ export const clusterSecret = (hasTls = false): string => drawClusterSecret(nodeR
  * OBS_LOG_* or OBS_TENANT_*.
  */
 export async function startServer(options: StartOptions): Promise<RunningServer | null> {
-  return (await import('./compose.ts')).startServer(options);
+  const server = await import('./compose.ts');
+  // Node would write the cache only on a clean exit. The write blocks, so it comes before any lease is held.
+  flushCompileCache();
+  return server.startServer(options);
 }
 
 /** Makes a new data directory a cluster of one server. Throws OBS_SERVER_DIRECTORY_*, OBS_CLUSTER_*. */

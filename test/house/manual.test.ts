@@ -42,7 +42,7 @@ test('relative links and their anchors resolve', () => {
 test('the README, the package and --help describe the product in the same words', () => {
   const { description } = JSON.parse(readSource('package.json'));
   expect(readSource('README.md').split('\n\n')[1]).toContain(`${description}.`);
-  expect(readSource('src/cli/main.ts')).toContain(`'${description}'`);
+  expect(readSource('src/cli/program.ts')).toContain(`'${description}'`);
 });
 
 test('each alert links to a runbook', () => {

@@ -56,9 +56,7 @@ export function addBench(program: CliCommand): void {
       'exit with 1 only if a correctness gate fails, such as a lost commit, and not for a missed speed target',
     )
     .option('--json', 'print only JSON on standard output')
-    .description(
-      'run a benchmark on this machine: day, capture, commit, oltp, protection, apply, lag, switchover, site, auto-failover, memory, fleet, neighbours, flush, rto, streams, arbitration, observe, proxy, client, adopt, archive, restore, reinstate, columnstore',
-    )
+    .description('Run a benchmark on this machine, or list the benchmarks')
     .examples(
       'bench day',
       'bench commit --json',

@@ -1,8 +1,12 @@
 /** The command line before it talks to any server. */
 import { execFile, execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
+import { CliCommand } from '../../../src/cli/cli-command.ts';
+import { loadCommand } from '../../../src/cli/command-table.ts';
+import { addEveryCommand } from '../../../src/cli/every-command.ts';
 
 const program = fileURLToPath(new URL('../../../bin/obstandby.js', import.meta.url));
 
@@ -59,4 +63,32 @@ test('the help groups the commands by task, with the first steps first', async (
   const [, other = ''] = /^Other:\n((?: .*\n)+)/m.exec(output) ?? [];
   expect(other.match(/(?<=^  )\w+/gm)).toEqual(['completion', 'help']);
   expect(output).not.toContain('Commands:');
+  expect(output).toMatch(/obstandby tenant rewind .*\n.*obstandby tenant undrop /);
+  expect(existsSync(/Runbooks: (.*)/.exec(output)[1])).toBe(true);
+});
+
+test.each([
+  { parameters: ['statsu'], typo: "command 'statsu'", meant: 'status', help: 'obstandby' },
+  { parameters: ['token', 'lsit'], typo: "command 'lsit'", meant: 'list', help: 'obstandby token' },
+])(
+  'a typo gets a suggestion, and not the whole help: $parameters',
+  async ({ parameters, typo, meant, help }) => {
+    expect(await run(process.execPath, ...parameters)).toEqual({
+      exitCode: 2,
+      output: '',
+      errors: `error: unknown ${typo}\n(Did you mean ${meant}?)\nFor usage, run: ${help} --help\n`,
+    });
+  },
+);
+
+test('a command that is loaded alone has all its subcommands and options', async () => {
+  const helpOf = command => [command.helpInformation(), ...command.commands.flatMap(helpOf)];
+  const whole = new CliCommand('obstandby');
+  addEveryCommand(whole);
+  for (const command of whole.commands.filter(each => each.name() !== 'completion')) {
+    const alone = new CliCommand('obstandby');
+    for (const add of await loadCommand(command.name())) add(alone);
+    const found = alone.commands.filter(each => each.name() === command.name());
+    expect(found.flatMap(helpOf)).toEqual(helpOf(command));
+  }
 });
