@@ -9,12 +9,14 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readCatalogue } from '../../archive/catalogue/objects.ts';
 import { Catalogue } from '../../archive/catalogue/records.ts';
+import { ExpectedId } from '../../archive/identity/checked-store.ts';
 import { publicLocation } from '../../archive/store/location.ts';
 import { openObjectStore } from '../../archive/store/open.ts';
 import { netAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
+import { placeOf } from '../../base/location.ts';
 import { nodeId, sysTenantId, type TenantId, tenantId } from '../../base/scalars.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import { serverDescriptionSchema } from '../../cluster/join/join-plan.ts';
@@ -148,7 +150,7 @@ export class Survivor implements Disposable {
    * Call after `tenants`. An archive that cannot be read must not stop a recovery, so `unread` reports it.
    */
   async compareWithArchives(): Promise<CatalogueAccount & { readonly unread: readonly string[] }> {
-    const { defaultArchive, archives } = this.#sys;
+    const { defaultArchive, archives, archiveIds } = this.#sys;
     const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
     const catalogue = new Catalogue();
     const unread: string[] = [];
@@ -159,11 +161,18 @@ export class Survivor implements Disposable {
         void unread.push(
           `The catalogue in ${publicLocation(location)} was not fully read, so a dropped or erased tenant may reopen, and a new one be missing: ${message}`,
         );
+      // An empty mount point would otherwise pass for an archive that has recorded nothing (H9).
+      const expectedId = new ExpectedId(
+        archiveIds.get(placeOf(location)),
+        this.#host.clock,
+        async () => null,
+      );
       try {
         const store = await openObjectStore(location, {
           ...this.#host,
           variables: process.env,
           access: 'read',
+          expectedId,
           timing,
         });
         await using _ = { [Symbol.asyncDispose]: () => store.close() };

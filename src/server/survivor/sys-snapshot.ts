@@ -3,6 +3,7 @@ import Database from 'better-sqlite3';
 import type { TenantId } from '../../base/scalars.ts';
 import { decodeSiteState } from '../../ops/site/site-store.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
+import type { StoredArchiveId } from '../../sys/archive-id-table.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
 
 interface ListedTenant {
@@ -19,9 +20,17 @@ export interface SysSnapshot {
   readonly defaultArchive: string | null;
   /** Where the tenants archive to, with credentials. */
   readonly archives: readonly string[];
+  /** The id of the archive that the site knows, by `placeOf` its location. */
+  readonly archiveIds: ReadonlyMap<string, string>;
 }
 
-export const emptySys: SysSnapshot = { tenants: [], tokenHashes: [], defaultArchive: null, archives: [] };
+export const emptySys: SysSnapshot = {
+  tenants: [],
+  tokenHashes: [],
+  defaultArchive: null,
+  archives: [],
+  archiveIds: new Map(),
+};
 
 const tenantsQuery = `
   SELECT t.id, t.name, t.incarnation, r.role, coalesce(r.epoch, 0) AS epoch
@@ -43,6 +52,7 @@ export function readSysSnapshot(path: string, box: SecretBox): SysSnapshot {
       archives: rowsOf<{ tenant_id: number; sealed: Uint8Array }>('__obs_archive_dest')
         .map(row => JSON.parse(box.open(row.sealed, `archive ${row.tenant_id}`)) as StoredArchiveDest)
         .flatMap(({ enabled, location }) => (enabled ? location : [])),
+      archiveIds: new Map(rowsOf<StoredArchiveId>('__obs_archive_id').map(({ place, id }) => [place, id])),
     };
   } finally {
     database.close();

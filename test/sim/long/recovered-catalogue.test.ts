@@ -12,7 +12,12 @@ import type { Server } from '../clusters/server.ts';
 import { findings, run, show, succeed, takeStep, untilFollowed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
-async function recover({ scheduler, network }: SiteRoles, { name, config }: Server, random: Random) {
+async function recover(
+  { scheduler, network }: SiteRoles,
+  { name, config }: Server,
+  random: Random,
+  planOnly = false,
+) {
   await scheduler.sleep(0);
   const process = new SimProcess(scheduler, {} as WorkerPool, config.dataDirectory, () => 1);
   const { disk, clock } = process;
@@ -22,7 +27,7 @@ async function recover({ scheduler, network }: SiteRoles, { name, config }: Serv
     using survivor = await Survivor.open(config, { disk, clock, random, net, logger: silentLogger });
     const tenants = await survivor.tenants();
     const account = await survivor.compareWithArchives();
-    await survivor.continueAlone(tenants, account.ended);
+    if (!planOnly) await survivor.continueAlone(tenants, account.ended);
     return account;
   } finally {
     scheduler.waitsForFiles = false;
@@ -58,6 +63,10 @@ test.each(['available', 'silent'] as const)(
       await scheduler.sleep(10_000);
       world.kill(a);
 
+      await world.archive.become('unmounted');
+      expect((await recover(world, survivor, random, true)).unread).toEqual([
+        expect.stringContaining('may reopen'),
+      ]);
       await world.archive.become(state);
       const { ended, absent, warnings, unread } = await recover(world, survivor, random);
       expect([ended.size, absent.map(({ tenant }) => tenant), warnings.length, unread.length]).toEqual(
