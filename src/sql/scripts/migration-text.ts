@@ -15,11 +15,13 @@ const toolMarker =
 /** The whole line, as the npm packages `sqlite` and `node-pg-migrate` have it. A full stop ends prose. */
 const headingOf = (words: string): RegExp =>
   new RegExp(
-    `^\\W*((migrate|migration)[\\W_]+)?(${words})([\\W_]+(migration|section|script))?[^\\w.]*$`,
+    `^[\\W_]*((migrate|migration)[\\W_]+)?(${words})([\\W_]+(migration|section|script))?[^a-z\\d.]*$`,
     'i',
   );
 const [upHeading, downHeading] = [headingOf('up'), headingOf('down')];
-const undoHeading = headingOf('undo|revert|roll ?back');
+const undoHeading = headingOf('undo|revert|roll ?back|downgrade|(begin|start) down|\\w+ ?: ?down');
+/** A heading that goes on to describe its section, or the name of the file that the section came from. */
+const titledHeading = /^\W*(down ?([:(]|[-–—] )|down (migration|section|script)\b|[\w/.-]*\bdown\.sql\W*$)/i;
 /** A longer line is prose, and would make the patterns slow. */
 const markerLengthMax = 256;
 /** `ROLLBACK TRANSACTION name TO` is the longest start of a statement that matters here. */
@@ -54,12 +56,18 @@ export class MigrationText implements TextCheck {
   #readComments(comments: string, isInStatement: boolean): void {
     if (comments.trim() === '') return;
     for (const whole of comments.split(/\n|(?<=\*\/)/)) {
-      const line = whole.replaceAll(/\s+/g, ' ').trim().slice(0, markerLengthMax);
+      // A ruler around a heading may have any length.
+      const line = whole
+        .replaceAll(/\s+/g, ' ')
+        .replaceAll(/([-=#*~_])\1{8,}/g, '$1$1$1$1')
+        .trim()
+        .slice(0, markerLengthMax);
       if (toolMarker.test(line)) this.#marker ??= line;
       // There it describes a column or a branch. If a semicolon is missing instead, the statement fails.
       if (isInStatement) continue;
       this.#hasUpHeading ||= upHeading.test(line);
-      if (this.#hasStatements && (downHeading.test(line) || undoHeading.test(line))) this.#marker ??= line;
+      if (this.#hasStatements && [downHeading, undoHeading, titledHeading].some(each => each.test(line)))
+        this.#marker ??= line;
       // With a colon at the top of a file, it introduces a note on how to undo it.
       if (downHeading.test(line) && !line.endsWith(':')) this.#downHeading ??= line;
       if (this.#hasUpHeading) this.#marker ??= this.#downHeading;
