@@ -11,6 +11,9 @@ import { undamaged } from './script-input.ts';
 
 type Value = string | number | Buffer | null;
 
+/** Up to this length, a statement is read as its text arrives. */
+const longStatementLength = 262_144;
+
 const cellText = (value: Value): string =>
   Buffer.isBuffer(value) ? `x'${value.toString('hex')}'` : String(value ?? 'NULL');
 
@@ -39,7 +42,7 @@ export class SqlShell {
   async runScript(parts: AsyncIterable<string>): Promise<void> {
     await this.#readMode();
     let goesOn = true;
-    for await (const part of parts) {
+    for await (const part of this.#gathered(parts)) {
       goesOn = await this.#runAll(this.#reader.read(part));
       if (!goesOn) break;
     }
@@ -64,6 +67,23 @@ export class SqlShell {
       lines.prompt();
     }
     await this.#runAll(this.#reader.end());
+  }
+
+  /**
+   * Each part costs a pass over the unfinished statement, so the parts grow with that statement. Text that
+   * ends in a semicolon is never held back, because its sender may be waiting for the result.
+   */
+  async *#gathered(parts: AsyncIterable<string>): AsyncGenerator<string> {
+    let held = '';
+    for await (const part of parts) {
+      held += part;
+      const { length } = this.#reader.pending;
+      const wanted = length < longStatementLength ? 0 : Math.min(length, this.#statementBytesMax - length);
+      if (held.length <= wanted && !part.trimEnd().endsWith(';')) continue;
+      yield held;
+      held = '';
+    }
+    if (held !== '') yield held;
   }
 
   /** Returns false at `quit`. */

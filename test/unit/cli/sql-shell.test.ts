@@ -1,10 +1,11 @@
 /** The shell and the API read a script alike. */
 import { createConnection } from 'mysql2/promise';
-import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createOutput } from '../../../src/cli/output.ts';
 import { scriptInput, wholeScript } from '../../../src/cli/script-input.ts';
 import { SqlShell } from '../../../src/cli/sql-shell.ts';
 import { runScript } from '../../../src/sql/scripts/run-script.ts';
+import { ScriptReader } from '../../../src/sql/scripts/script-reader.ts';
 import { rootPassword } from '../../support/front-end.ts';
 import { outcomeOf } from '../../support/tenant-site.ts';
 import { startWholeFrontEnd, type WholeFrontEnd } from '../../support/whole-front-end.ts';
@@ -85,4 +86,18 @@ test('an endless script is refused when it passes its limit', async () => {
   server.frontEnd.changeLimits({ ...limits, statementBytesMax: 100_000 });
   onTestFinished(() => server.frontEnd.changeLimits(limits));
   await expect(shell(endless(part))).rejects.toThrow('131072 of 100000');
+});
+
+test('a long statement is not read again for each of its parts', async () => {
+  const read = vi.spyOn(ScriptReader.prototype, 'read');
+  onTestFinished(() => read.mockRestore());
+  await shell(
+    (async function* () {
+      yield "INSERT INTO note VALUES (length('";
+      for (let part = 0; part < 20; part += 1) yield ';'.padEnd(65_536, 'x');
+      yield `')); ${insert('2')} -- no semicolon ends this part`;
+    })(),
+  );
+  expect(read.mock.calls.length).toBeLessThan(12);
+  expect(await stored()).toEqual([String(20 * 65_536), '2']);
 });
