@@ -82,8 +82,10 @@ export async function askForSignUp(request: Omit<ConfigServerRequest, 'path'>): 
     last = signedUpSchema.parse(JSON.parse(lines.slice(lines.lastIndexOf('\n') + 1)));
   } catch (error) {
     const { syscall, code: why } = error as NodeJS.ErrnoException;
-    if (syscall !== 'connect' && syscall !== 'getaddrinfo')
-      throw new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: 'tenant-sign-up' }, error);
+    if (syscall !== 'connect' && syscall !== 'getaddrinfo') {
+      const nextStep = 'The tenant may exist or appear later. Repeat the call with the same secret.';
+      throw new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: 'tenant-sign-up', nextStep }, error);
+    }
     const nextStep = 'No tenant was created. Try again. If that site is lost, fail over first.';
     throw new ObError('OBS_API_UNREACHABLE', { url: "the template's site", why, nextStep }, error);
   }

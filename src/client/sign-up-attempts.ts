@@ -50,6 +50,8 @@ export async function attemptSignUp<Result>(options: SignUpAttempts<Result>): Pr
   const keyOf = ({ url, token }: SignUpServer): string => `${url} ${token}`;
   const errors = new Map<string, ObError>();
   const running = new Map<string, Promise<void>>();
+  /** The servers that did not finish an attempt, and have last said that they are busy with the tenant. */
+  const working = new Set<string>();
   /** Aborted once an attempt has decided the call. That ends the other attempts and any pause. */
   const decided = new AbortController();
   let outcome: Promise<Result> | undefined;
@@ -58,6 +60,7 @@ export async function attemptSignUp<Result>(options: SignUpAttempts<Result>): Pr
 
   const start = (server: SignUpServer): Promise<void> => {
     const key = keyOf(server);
+    working.delete(key);
     const abandoned = new AbortController();
     const timer = setTimeout(() => abandoned.abort(), Math.max(1, Math.min(attemptMs, leftOf(timeoutMs))));
     const attempt = send(server, AbortSignal.any([decided.signal, abandoned.signal]));
@@ -69,6 +72,7 @@ export async function attemptSignUp<Result>(options: SignUpAttempts<Result>): Pr
       .then(decide, (error: unknown) => {
         if (!isObError(error) || !(isTransient(error) || concernsOneSite(error))) decide();
         else if (errors.get(key)?.kind !== 'unknown') errors.set(key, error);
+        else if (error.code === 'OBS_SERVER_TENANT_BUSY') working.add(key);
       })
       .finally(() => {
         clearTimeout(timer);
@@ -96,7 +100,8 @@ export async function attemptSignUp<Result>(options: SignUpAttempts<Result>): Pr
       if (outcome !== undefined) return await outcome;
       const failures = [...errors.values()];
       const mayChange = failures.some(isTransient) || awaitsToken?.() === true;
-      if (running.size === 0 && (!mayChange || leftOf(patienceMs) <= retryMs)) throw mostTelling(failures);
+      const leftMs = leftOf(working.size > 0 ? timeoutMs : patienceMs);
+      if (running.size === 0 && (!mayChange || leftMs <= retryMs)) throw mostTelling(failures);
       await pause(running.size === 0 ? retryMs : headStartMs);
       const late = decision();
       if (late !== undefined) return await late;
