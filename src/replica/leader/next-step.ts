@@ -159,8 +159,13 @@ export function nextStep(situation: TenantSituation): string | null {
     addressOf(sealed?.target?.site, sealed?.target?.address ?? row.primary?.address) ?? 'HOST:PORT';
   const user = userAt(situation, (sealed?.target ?? row.primary)?.site);
   const follow = `obstandby standby source ${name} ${sourceOptions(from, user)}${locationOption(source)}`;
-  if (sealed === null)
-    return `Set the primary as the source: ${follow} (after @, use the name of the tenant at the primary)`;
+  if (sealed === null) {
+    const manual = `${follow} (after @, use the name of the tenant at the primary)`;
+    // The new primary leaves a login here with its fence notice, and nobody may know the password of root.
+    return row.openings.some(({ site }) => site === row.site)
+      ? `Follow the new primary (--all does so for every tenant): obstandby reinstate ${name}. If that is refused: ${manual}`
+      : `Set the primary as the source: ${manual}`;
+  }
   // If the archive decides, this site is not notified when another one opens on the seal.
   if (sealed.arbiter === 'archive')
     return (

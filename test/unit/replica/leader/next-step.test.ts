@@ -149,6 +149,11 @@ test('a restored copy is opened, a standby without a source is told its primary'
   );
 });
 
+test('an old primary without a source is told a step that needs no password', () => {
+  const view = viewOf({ ...primary, role: 'STANDBY', epoch: roleEpoch(2) });
+  expect(nextStep({ ...situation, view })).toMatch(/^Follow the new primary.*: obstandby reinstate orders\./);
+});
+
 test('a standby that gets no log says what a person can do, once it does not pass by itself', () => {
   const step = (source: Partial<TenantSituation['source']>, row = standby): string | null =>
     nextStep({ ...situation, view: viewOf(row), source: { ...follows, ...source } });
