@@ -92,8 +92,11 @@ export class Names {
     }
   }
 
-  /** Learns the last changes of each paired site from that site, or else from its archive. */
-  async catchUp(waitMs: number = askWaitMs): Promise<PairedSite[]> {
+  /**
+   * Learns the last changes of each paired site from that site, or else from its archive. The `expected`
+   * sites are called even if the last call failed.
+   */
+  async catchUp(waitMs: number = askWaitMs, expected: readonly string[] = []): Promise<PairedSite[]> {
     const { site, store, failures } = this.#ports;
     const { pairings } = site();
     // A full disk stops the catalogue, and the creation reports that itself.
@@ -102,7 +105,8 @@ export class Names {
     return Promise.all(
       pairings.map(async (pairing): Promise<PairedSite> => {
         const known = { ...pairing, id: pairing.id ?? store.links.get(pairing.site)?.id };
-        if (await this.#sites.ask(pairing, waitMs)) return { ...known, state: 'responds' };
+        const mayBeBack = expected.includes(pairing.site);
+        if (await this.#sites.ask(pairing, waitMs, mayBeBack)) return { ...known, state: 'responds' };
         await this.#archives.refresh(pairing);
         return { ...known, state: wasReplaced(pairing, this.#facts([])) ? 'lost' : 'silent' };
       }),

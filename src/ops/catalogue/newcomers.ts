@@ -40,7 +40,8 @@ export async function withNewcomers(
   const outcomes = [...first];
   for (let round = 0; ; round += 1) {
     const seen = new Set(outcomes.map(({ tenant }) => tenant));
-    const sites = await names.catchUp(request.kind === 'switchover' ? lastLookWaitMs : askWaitMs);
+    const sources = request.kind === 'switchover' ? sourcesOf(ports, outcomes) : [];
+    const sites = await names.catchUp(request.kind === 'switchover' ? lastLookWaitMs : askWaitMs, sources);
     const responding = sites.flatMap(each => (each.state === 'responds' ? each.site : []));
     const absent = missing().filter(
       ({ name, pairing }) => !seen.has(name) && responding.includes(pairing.site),
@@ -51,12 +52,34 @@ export async function withNewcomers(
     const fresh = store.copies.flatMap(({ name, isPrimary }) =>
       !isPrimary && !seen.has(name) && matchesGlob(request.pattern, name) ? name : [],
     );
-    if (fresh.length === 0) return outcomes;
-    if (round === newcomerRoundsMax || outcomes.some(({ state }) => state === 'failed'))
-      return [...outcomes, ...fresh.map(lateOutcome)];
+    const hasFailed = outcomes.some(({ state }) => state === 'failed');
+    if (fresh.length === 0 && !hasFailed)
+      return [...outcomes, ...sources.filter(site => !responding.includes(site)).map(unknownNewcomers)];
+    if (round === newcomerRoundsMax || hasFailed) return [...outcomes, ...fresh.map(lateOutcome)];
     outcomes.push(...(await change(name => fresh.includes(name))));
   }
 }
+
+/** The paired sites that have just handed tenants over, and that this site can ask for their catalogues. */
+function sourcesOf({ store, site }: CataloguePorts, outcomes: readonly RoleChangeOutcome[]): string[] {
+  const moved = new Set(outcomes.flatMap(({ tenant, state }) => (state === 'done' ? tenant : [])));
+  const origins = new Set(
+    store.copies.map(({ name, incarnation }) => {
+      const entry = moved.has(name) ? store.entry(incarnation) : undefined;
+      return entry?.origin ?? entry?.previous?.origin;
+    }),
+  );
+  return site().pairings.flatMap(({ site: name, from, secret }) =>
+    origins.has(name) && from !== null && secret !== null && store.links.has(name) ? name : [],
+  );
+}
+
+const unknownNewcomers = (site: string): RoleChangeOutcome => ({
+  tenant: '(new tenants)',
+  state: 'incomplete',
+  detail: `${site} did not respond at the end, and may have tenants that were created meanwhile; run the command again when it responds`,
+  ms: 0,
+});
 
 /** The reconciler of a large site may not look for many seconds. A copy that outlasts the wait continues. */
 async function addStandbys(

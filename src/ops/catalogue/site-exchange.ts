@@ -80,12 +80,12 @@ export class SiteExchange {
 
   /**
    * Returns whether this site now has all changes that the other had made before. It does not wait for a site
-   * that is known to be away.
+   * that is known to be away, unless it `mayBeBack`.
    */
-  async ask(pairing: Pairing, waitMs: number): Promise<boolean> {
+  async ask(pairing: Pairing, waitMs: number, mayBeBack: boolean): Promise<boolean> {
     const { site, from, secret } = pairing;
-    if (from === null || secret === null || this.failure(site)) return false;
-    if ((this.#overdue.get(site) ?? 0) >= waitMs) return false;
+    const isAway = this.failure(site) !== undefined || (this.#overdue.get(site) ?? 0) >= waitMs;
+    if (from === null || secret === null || (isAway && !mayBeBack)) return false;
     const ask =
       this.#asks.get(site) ??
       coalesced(

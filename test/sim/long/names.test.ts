@@ -1,8 +1,9 @@
 /** A name has one owner across a pairing and its archive, on two whole sites under virtual time. */
 // @module-tag shard3
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { routeTableOf } from '../../../src/client/route-table-core.ts';
 import { findTarget } from '../../../src/client/routing.ts';
+import { RoleBatch } from '../../../src/ops/site/role-batch.ts';
 import {
   archivedCustomer,
   codeOf,
@@ -123,6 +124,29 @@ test.for(['there', 'back'])('a switchover of all tenants %s takes along those th
     const outcomes = await signUpsDuringSwitchover(world, from, to);
     expect(outcomes.filter(({ state }) => state !== 'done')).toEqual([]);
     await world.mustWrite(to, outcomes.find(({ tenant }) => tenant.startsWith('of-')).tenant);
+  }),
+);
+
+test.for([
+  ['takes the newcomer along if the link has healed', true, 0, /late +done/],
+  ['says so if the link stays cut', false, 4, /new tenants.* incomplete .*did not respond/],
+] as const)('a switchover of all tenants that loses the old site at its end %s', ([, heals, code, row]) =>
+  play({ hasArchive: false }, async world => {
+    const { a, b, network, scheduler } = world;
+    const { run: runBatch } = Object.getOwnPropertyDescriptors(RoleBatch.prototype);
+    const spy = vi.spyOn(RoleBatch.prototype, 'run').mockImplementationOnce(async function (...all) {
+      const outcomes = await runBatch.value.apply(this, all);
+      network.partition(a.hosts, b.hosts);
+      await create(world, a, 'late');
+      await create(world, b, 'own');
+      await scheduler.sleep(30_000);
+      if (heals) network.heal();
+      return outcomes;
+    });
+    onTestFinished(() => spy.mockRestore());
+    const { exitCode, output } = await run(b, 'switchover --all');
+    expect(output).toMatch(row);
+    expect(exitCode, output).toBe(code);
   }),
 );
 
