@@ -6,7 +6,7 @@
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import { awakeStatus } from '../../api/status/awake-status.ts';
-import { whyNotFollowing } from '../../api/tenant-batch.ts';
+import { matchesGlob, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -175,6 +175,10 @@ export class SiteCommand implements Authority {
       const detail = `it had no leader when the command began; run obstandby ${journal.request.kind} ${info.name}`;
       return { state: 'incomplete', detail };
     }
+    if (journal !== null && entry === undefined && isNewcomer(now, journal)) {
+      const detail = `it was created after the command began; run obstandby switchover ${info.name}`;
+      return { state: 'incomplete', detail };
+    }
     const isOvertaken = entry !== undefined && now.role === 'STANDBY';
     return skipped(
       isOvertaken ? 'still a standby: its primary has reopened or changed since' : 'nothing to do',
@@ -287,3 +291,10 @@ function resultOf(steps: readonly StepReport[], done: string): Result {
   if (last?.state !== 'failed') return { state: 'done', detail: done };
   return { state: 'incomplete', detail: `${done}; step ${last.step} failed: ${last.detail}` };
 }
+
+/** A standby that the interrupted switchover would have taken along at its end. */
+const isNewcomer = (info: TenantInfo, { request, startTime }: BatchJournal): boolean =>
+  request.kind === 'switchover' &&
+  info.createTime > startTime &&
+  matchesGlob(request.pattern, info.name) &&
+  whyNotPromoted(info) === null;

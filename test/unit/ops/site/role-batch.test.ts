@@ -97,6 +97,16 @@ test('resume names a standby whose epoch was unknown to the command, and does no
   expect(tenants.get('a').role).toBe('STANDBY');
 });
 
+test('resume names a customer who signed up at the old site after the switchover had begun', async () => {
+  const { tenants, errors, run } = site(['a']);
+  const standby = tenants.get('a');
+  errors.set('a', interruption);
+  await run('switchover', { pattern: 'a*' });
+  errors.clear();
+  for (const name of ['acme', 'other']) tenants.set(name, { ...standby, name, createTime: 8 });
+  expect(await run('resume')).toEqual(['done', 'incomplete', 'skipped']);
+});
+
 test('rollback cancels the tenants that had not started', async () => {
   const { errors, run } = site(['a', 'b']);
   errors.set('b', interruption);
