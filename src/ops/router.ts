@@ -47,7 +47,6 @@ import type { TenantId } from '../base/scalars.ts';
 import { tenantTokenText } from '../base/tenant-token.ts';
 import { expiryOf, withExpiry } from '../base/token-expiry.ts';
 import { sysTenant } from '../cluster/root/root-state.ts';
-import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import type { WhileAwake } from './while-awake.ts';
 import { decryptJson, encryptJson } from '../rpc/encrypted-json.ts';
@@ -67,6 +66,7 @@ import { LargeResults, resultOf } from './large-results.ts';
 import { acrossLeaderChanges, roleChanges } from './role-retry.ts';
 import type { ServerConditions } from './server-conditions.ts';
 import { planSignUp } from './sign-up.ts';
+import { type StalledChangeOptions, unlessStalled } from './stalled-change.ts';
 
 export interface LocalOperations extends LeaderOperations, LocalTenants {
   readonly whileAwake: WhileAwake;
@@ -74,7 +74,7 @@ export interface LocalOperations extends LeaderOperations, LocalTenants {
   hasFailed(name: string): boolean;
 }
 
-export interface RouterOptions extends ClusterStatusOptions {
+export interface RouterOptions extends ClusterStatusOptions, StalledChangeOptions {
   readonly local: LocalOperations;
   /** The root service's operations. Throws OBS_CLUSTER_NOT_LEADER unless this server leads it. */
   readonly root: () => RootOperations;
@@ -83,7 +83,6 @@ export interface RouterOptions extends ClusterStatusOptions {
   /** Encrypts forwarded calls, because some carry passwords. */
   readonly box: SecretBox;
   readonly proxyKey: string;
-  readonly clock: Clock;
   readonly random: Random;
   readonly tokens: ApiTokens;
   readonly events: EventLog;
@@ -146,12 +145,20 @@ async function forward(
 }
 
 /** Runs a call that another server, or this one, forwarded here. */
-async function serve(
-  { box, root, local, self, wakeAtRoot }: RouterOptions,
-  sealed: string,
+async function serve(options: RouterOptions, sealed: string, progress: Progress): Promise<unknown> {
+  const call = parseBody(forwardedCall, decryptJson(options.box, 'operation', sealed));
+  // A group's change goes on after its caller has left, and needs the outcome of each member's step.
+  const isBounded =
+    call.verb === 'changeRoles' || (roleChanges.has(call.verb) && call.verb !== 'memberCommand');
+  const run = (report: Progress): Promise<unknown> => runHere(options, call, report);
+  return isBounded ? unlessStalled(options, progress, run) : run(progress);
+}
+
+async function runHere(
+  { root, local, self, wakeAtRoot }: RouterOptions,
+  { verb: method, parameters }: z.output<typeof forwardedCall>,
   progress: Progress,
 ): Promise<unknown> {
-  const { verb: method, parameters } = parseBody(forwardedCall, decryptJson(box, 'operation', sealed));
   const { runsAt, arity, repeatable, wakes, wakesUnless } = must(
     routes.get(method),
     'the route of a forwarded method',

@@ -61,6 +61,8 @@ export const restoreReserveBytes = 8_388_608;
 /** The free disk space that a switchover needs at its target, and its wait for a server to report it. */
 export const switchoverRoomBytes = 8_388_608;
 export const freeSpaceWaitMs = 500;
+/** How long a command waits for a role change that makes no progress with less free space than that. */
+export const stalledChangeMs = 30_000;
 /** Display names of remote sites that are cached. */
 export const siteNamesMax = 1024;
 /** Disk space that a restore test leaves free, and how long it waits for its scratch copy to close. */

@@ -216,6 +216,12 @@ export const roleErrors = {
     message: 'unexpected response from site {address}: got {got}, expected {wanted}',
     hint: 'Both sites must run compatible versions of obstandby.',
   },
+  OBS_ROLE_WAITS_FOR_SPACE: {
+    kind: 'unknown',
+    message:
+      'the role change has made no progress for {seconds} s, and the disk of its server has {free} free',
+    hint: 'Free disk space at this site. The role change then continues by itself; obstandby status shows its result.',
+  },
   OBS_ROLE_STOPPED: {
     kind: 'unavailable',
     retry: ['next-leader', 'resume'],

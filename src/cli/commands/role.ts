@@ -72,6 +72,7 @@ async function changeRoles(
     })
     .catch((error: unknown) => {
       if (!isObError(error) || error.kind !== 'unknown' || request.planOnly === true) throw error;
+      if (error.code === 'OBS_ROLE_WAITS_FOR_SPACE') throw error;
       const nextStep =
         'When the site responds again, run obstandby resume --all, or obstandby rollback --all.';
       throw new ObError(error.code, { ...error.details, nextStep }, error);

@@ -130,6 +130,8 @@ export class ClusterComponents {
       box: options.box,
       proxyKey: options.proxyKey,
       clock: options.clock,
+      logger: options.logger,
+      freeBytes: options.freeBytes,
       random: options.random,
       clusterId: options.clusterId,
       clusterName: options.clusterName,

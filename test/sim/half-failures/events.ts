@@ -56,18 +56,30 @@ async function switchOver(world: HalfWorld): Promise<void> {
   if ((await world.type(world.b, 'switchover --all')).exitCode === 0) world.primary = world.b;
 }
 
+/** Follows the next step of a failover that a full disk holds up. It must then finish by itself. */
+async function makeRoomForFailover(world: HalfWorld): Promise<void> {
+  fullDisks.clear();
+  await world.scheduler.sleep(startMs);
+  for (const { name, role } of await world.list(world.b)) {
+    if (role !== 'PRIMARY') throw new Violation(`no way forward: the failover of ${name} has not continued`);
+    world.ledgerOf(name).certified(await world.call<LossCertificate>(world.b, 'certificate', { name }));
+  }
+}
+
 /** The old primary returns where it cannot reach the other site, so only the archive can tell it. */
 async function failOver(world: HalfWorld): Promise<void> {
   const { a, b, network, scheduler } = world;
   await world.kill(a);
   await scheduler.sleep(3_000);
-  const { exitCode, tenants = [] } = await world.type(b, 'failover --all');
+  const { exitCode, output, tenants = [] } = await world.type(b, 'failover --all');
   for (const { tenant, certificate } of tenants as readonly {
     tenant: string;
     certificate?: LossCertificate;
   }[])
     if (certificate) world.ledgerOf(tenant).certified(certificate);
-  if (exitCode === 0) {
+  const isHeldUp = output.includes('OBS_ROLE_WAITS_FOR_SPACE');
+  if (isHeldUp) await makeRoomForFailover(world);
+  if (exitCode === 0 || isHeldUp) {
     world.primary = b;
     await world.checkService(false);
   }

@@ -13,6 +13,7 @@ const stride = 4;
 const kept: readonly string[] = [
   'full disk at standby, restart, directory',
   'full disk at standby, switchover, directory',
+  'full disk at standby, failover, bucket',
   'older archive at both, failover, directory',
 ];
 

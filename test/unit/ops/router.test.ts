@@ -58,6 +58,7 @@ function servers(
       },
       wakeAtRoot,
       box,
+      clock: new ManualClock(),
       random: nodeRandom,
       clusterId: 'c',
       clusterName: 'c',
