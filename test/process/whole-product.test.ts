@@ -21,6 +21,7 @@ async function play(deployment: Deployment, { tenant, events: drawn }: Round): P
   const sites = { primary, standby: deployment.otherThan(primary) };
   for (const { name, event, at, random } of drawn) {
     deployment.note(`event: ${name} (${sites[at].name}, the ${at} of ${tenant})`);
+    deployment.backend.admitNewcomers();
     await event.run({ deployment, random, tenant, ...sites, site: sites[at] });
     if (name in faults) deployment.faultedAt = performance.now();
   }
@@ -35,9 +36,14 @@ test.for(seeds)('seed %i keeps the guarantees', { timeout: (events + 3) * deadli
     await deployment.start();
     await recover(deployment);
     for (const round of rounds) {
+      await deployment.backend.start();
       await play(deployment, round);
       await recover(deployment);
     }
+    const { customers } = deployment.backend;
+    const checked = customers.filter(each => each.auditedEpoch !== null && each.acknowledged.length > 0);
+    deployment.note(`${customers.length} customers signed up, ${checked.length} with rows to check`);
+    expect(checked.length).toBeGreaterThan(0);
     for (const tenant of [deployment.cold, ...deployment.sleepers])
       await tenant.write(`127.0.0.1:${deployment.proxy.sqlPort}`);
   } catch (error) {

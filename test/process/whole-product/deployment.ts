@@ -5,12 +5,14 @@
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
+import { freePort } from '../../../src/lab/free-port.ts';
 import { LocalObserver } from '../../../src/lab/local-observer.ts';
 import { LocalProxy } from '../../../src/lab/local-proxy.ts';
 import { sitePassword, untilFollowing } from '../../../src/lab/paired-sites.ts';
 import { runProgram } from '../../support/command.ts';
 import { settingsOfInit } from '../../support/temperature.ts';
 import { until } from '../../support/wait.ts';
+import { Backend, template } from './backend.ts';
 import { ColdTenant } from './cold-tenant.ts';
 import { History } from './history.ts';
 import { hostOf, Site } from './site.ts';
@@ -26,7 +28,7 @@ export interface Layout {
 export const writtenTenants = ['plain', 'sync', 'busy'];
 /** These get no client for several rounds. */
 export const sleepingTenants = ['unused-1', 'unused-2'];
-export const tenants = [...writtenTenants, 'idle', 'cold', ...sleepingTenants];
+export const tenants = [...writtenTenants, 'idle', 'cold', ...sleepingTenants, template];
 export const thresholdMs = 10_000;
 
 export class Deployment {
@@ -41,6 +43,8 @@ export class Deployment {
   /** Is cold whenever a round begins, and gets one row after each. */
   readonly cold = new ColdTenant('cold');
   readonly sleepers = sleepingTenants.map(name => new ColdTenant(name));
+  /** Signs customers up during every round. */
+  readonly backend = new Backend(this);
   readonly trace: string[] = [];
   /** When a fault last began or ended; null if there was none since the deployment was healthy. */
   faultedAt: number | null = null;
@@ -49,6 +53,8 @@ export class Deployment {
   /** Whether a server has lost its disk since then. */
   hasLostDisk = false;
   #isArchiveAway = false;
+  /** The proxy's section, which gets a free port at the start. */
+  readonly #libsql = { port: 0 };
   /** The SQL address of each tenant's leader at each site, as `status` last printed it. */
   readonly #leaders = new Map<string, string>();
 
@@ -57,7 +63,7 @@ export class Deployment {
     this.layout = layout;
     this.sites = [new Site('rome', directory, '127.0.0.2'), new Site('oslo', directory, '127.0.0.3')];
     this.observer = new LocalObserver('observer', directory);
-    this.proxy = new LocalProxy(directory, { workers: 1 });
+    this.proxy = new LocalProxy(directory, { workers: 1, libsql: this.#libsql });
     this.histories = writtenTenants.map(name => new History(name, place => this.#addressOf(name, place)));
   }
 
@@ -88,7 +94,9 @@ export class Deployment {
       await this.mustRun(rome, command, observer.secretFile);
     }
     for (const sleeper of this.sleepers) await sleeper.writeAt(rome);
+    this.#libsql.port = await freePort();
     await this.proxy.start(sites.map(({ cluster }) => cluster));
+    await this.backend.prepare(`http://127.0.0.1:${this.#libsql.port}`);
     for (const { writers } of this.histories) {
       await writers.prepare('proxy');
       writers.start(['rome', 'oslo', 'proxy']);
@@ -156,7 +164,7 @@ export class Deployment {
 
   async close(): Promise<void> {
     await Promise.all([...this.sites.map(site => site.close()), this.observer.kill(), this.proxy.kill()]);
-    await Promise.all(this.histories.map(({ writers }) => writers.stop()));
+    await Promise.all([this.backend.stop(), ...this.histories.map(({ writers }) => writers.stop())]);
   }
 
   async #learnFrom(site: Site, status): Promise<void> {

@@ -21,6 +21,21 @@ export function handovers(acknowledged: Writers['acknowledged']): Writers['ackno
   return chain.slice(1);
 }
 
+/** Whether the certificates count enough lost transactions, and none vouches for the time of a missing row. */
+export function areCertified(
+  missing: readonly { answeredMs: number }[],
+  certificates: readonly LossCertificate[],
+): boolean {
+  const counted = certificates.reduce((sum, each) => sum + (each.lostTransactions ?? Infinity), 0);
+  const isCovered = ({ answeredMs }) => {
+    const time = (performance.timeOrigin + answeredMs) * 1_000;
+    return certificates.some(
+      ({ protection }) => protection?.verdict !== 'certified' || time > protection.asOf,
+    );
+  };
+  return missing.length <= counted * rowsPerTransactionMax && missing.every(isCovered);
+}
+
 const timeOf = (ms: number): string => new Date(performance.timeOrigin + ms).toISOString().slice(11, 23);
 
 export class History {
@@ -80,14 +95,7 @@ export class History {
     const atMs = performance.now();
     const missing = this.missingFrom(await this.rowsAt(primary), atMs);
     const certificates = [...this.#certificates.values()].filter(each => each.newEpoch > this.#audited.epoch);
-    const counted = certificates.reduce((sum, each) => sum + (each.lostTransactions ?? Infinity), 0);
-    const isCovered = ({ answeredMs }) => {
-      const time = (performance.timeOrigin + answeredMs) * 1_000;
-      return certificates.some(
-        ({ protection }) => protection?.verdict !== 'certified' || time > protection.asOf,
-      );
-    };
-    if (missing.length > counted * rowsPerTransactionMax || !missing.every(isCovered))
+    if (!areCertified(missing, certificates))
       assert.fail(`lost commit: ${this.#lackText(missing)}; certificates: ${JSON.stringify(certificates)}`);
     for (const { n } of missing) this.#certifiedLost.add(n);
     for (const period of this.rewound) period.toMs = Math.min(period.toMs, atMs);

@@ -7,7 +7,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { coolDown } from '../../support/temperature.ts';
 import { deadlineMs, until } from '../../support/wait.ts';
 import { type Deployment, sleepingTenants, tenants } from './deployment.ts';
-import type { Site } from './site.ts';
 
 const pauseMs = 2_000;
 
@@ -17,8 +16,10 @@ const pauseMs = 2_000;
  */
 const remedy = new RegExp(
   'obstandby ((?:group )?(?:resume|rollback|reinstate|backup|protection|archive (?:start|enable))' +
-    ` (?:--all|pair|${tenants.join('|')})(?: maximum-[a-z]+)?)(?: at (rome|oslo))?`,
+    ` (?:--all|pair|customer-\\d+|${tenants.join('|')})(?: maximum-[a-z]+)?)(?: at (rome|oslo))?`,
 );
+
+const supersededRemedy = /Save its rows: obstandby tenant export (customer-\d+) /;
 
 const stepsOf = (status): string[] =>
   status.error === undefined
@@ -31,13 +32,15 @@ const epochOf = (statuses, name: string): number =>
 
 /** Returns both sites' status once it exits with 0. A step is followed when it was printed twice in a row. */
 async function followStatus(deployment: Deployment) {
-  const { sites } = deployment;
+  const { sites, backend } = deployment;
   const deadline = performance.now() + 2 * deadlineMs;
   for (let earlier = new Set<string>(); ; await sleep(pauseMs)) {
     const statuses = await Promise.all(sites.map(site => deployment.run(site, 'status')));
     const hasOnePrimary = (name: string) =>
       statuses.filter(status => tenantIn(status, name)?.role === 'PRIMARY').length === 1;
-    if (statuses.every(({ code }) => code === 0) && tenants.every(hasOnePrimary)) return statuses;
+    const customers = backend.customers.flatMap(({ name, token }) => (token === null ? [] : name));
+    if (statuses.every(({ code }) => code === 0) && [...tenants, ...customers].every(hasOnePrimary))
+      return statuses;
     if (performance.now() > deadline) {
       const printed = statuses.map(status => [
         status.findings?.map(({ problem }) => problem),
@@ -45,21 +48,27 @@ async function followStatus(deployment: Deployment) {
       ]);
       assert.fail(`no way forward: ${JSON.stringify(printed, null, 1)}`);
     }
-    const advised = new Map<string, [Site, string]>();
+    const advised = new Map<string, () => Promise<unknown>>();
     for (const [index, status] of statuses.entries())
-      for (const [, command, at] of stepsOf(status).map(step => remedy.exec(step) ?? [])) {
+      for (const step of stepsOf(status)) {
+        const [, command, at] = remedy.exec(step) ?? [];
         const site = sites.find(({ name }) => name === at) ?? sites[index];
-        if (command !== undefined) advised.set(`${site.name} ${command}`, [site, command]);
+        if (command !== undefined)
+          advised.set(`${site.name} ${command}`, () => deployment.run(site, command));
+        const superseded = backend.customers.find(({ name }) => name === supersededRemedy.exec(step)?.[1]);
+        if (superseded !== undefined)
+          advised.set(`${site.name} ${superseded.name}`, () => superseded.saveSuperseded(deployment, site));
       }
-    for (const [key, [site, command]] of advised) if (earlier.has(key)) await deployment.run(site, command);
+    for (const [key, follow] of advised) if (earlier.has(key)) await follow();
     earlier = new Set(advised.keys());
   }
 }
 
 export async function recover(deployment: Deployment): Promise<void> {
-  const { sites, primaries, histories, cold } = deployment;
+  const { sites, primaries, histories, cold, backend } = deployment;
   deployment.note('heal');
   await deployment.heal();
+  backend.admitLastNewcomer();
   const statuses = await followStatus(deployment);
   for (const name of tenants)
     primaries.set(name, sites[statuses.findIndex(status => tenantIn(status, name).role === 'PRIMARY')]);
@@ -83,6 +92,10 @@ export async function recover(deployment: Deployment): Promise<void> {
     () => primaries.get('sync').cluster.call('tenant-show', { name: 'sync' }),
     ({ protection }) => protection?.mode === 'maximum-availability',
   );
+  await backend.finish();
+  // The backend has worked until now, and its last customer needs a standby too.
+  const final = await followStatus(deployment);
+  await backend.audit(name => epochOf(final, name));
   await cold.writeAt(primaries.get(cold.name));
   await coolDown(
     'cold',

@@ -35,8 +35,20 @@ export const outages: Record<string, Event> = {
     async run(scene) {
       const { deployment, primary, standby } = scene;
       await primary.cluster.kill();
-      const { code } = await deployment.mustRun(standby, 'failover --all');
-      assert.equal(code, 0);
+      // A customer who has just signed up may have neither a standby nor a backup. The output then names it.
+      const isNew = (name: string) =>
+        deployment.backend.customers.some(each => each.name === name && each.auditedEpoch === null);
+      const { code, tenants } = await until(
+        `failover --all succeeds at ${standby.name}`,
+        () => deployment.run(standby, 'failover --all'),
+        ({ tenants }) => tenants?.every(({ tenant, error }) => error === undefined || isNew(tenant)),
+      );
+      const left = tenants.filter(({ state }) => state !== 'done' && state !== 'skipped');
+      assert.deepEqual(
+        left.filter(({ tenant }) => !isNew(tenant)),
+        [],
+      );
+      assert.equal(code === 0, left.length === 0, `exit code ${code} with ${JSON.stringify(left)}`);
       deployment.setArchiveAway(true);
       await useSleeper(scene, standby);
     },
