@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { deadlineMs } from '../support/wait.ts';
+import { Customer } from './whole-product/customer.ts';
 import { Deployment } from './whole-product/deployment.ts';
 import { faults } from './whole-product/events.ts';
 import { handovers } from './whole-product/history.ts';
@@ -64,4 +65,23 @@ test('only requests that do not overlap prove a handover', () => {
   const switched = [row('rome', 0, 1), row('oslo', 3, 4), row('rome', 2, 5), row('proxy', 6, 7)];
   expect(handovers(switched).map(({ at }) => at)).toEqual(['oslo']);
   expect(handovers([...switched, row('rome', 8, 9)]).map(({ at }) => at)).toEqual(['oslo', 'rome']);
+});
+
+test("only a new certificate that counts a loss excuses a customer's missing row", async () => {
+  const audit = (rows: object[], certificate: object | null) => {
+    const customer = new Customer('acme', 'secret');
+    customer.acknowledged.push({ n: 1, answeredMs: 0 });
+    customer.auditedEpoch = 2;
+    const deployment = { sites: [{ cluster: { call: async () => certificate } }], note() {} };
+    return customer.audit(deployment, rows, 3);
+  };
+  await audit([{ owner: 'acme', n: 1 }], null);
+  await audit([], { newEpoch: 3, lostTransactions: 1 });
+  for (const certificate of [
+    null,
+    { newEpoch: 2, lostTransactions: 1 },
+    { newEpoch: 3, lostTransactions: 0 },
+  ])
+    await expect(audit([], certificate)).rejects.toThrow('lost customer');
+  await expect(audit([{ owner: 'globex', n: 1 }], null)).rejects.toThrow('has a row of globex');
 });

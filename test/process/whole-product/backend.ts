@@ -77,7 +77,7 @@ export class Backend {
     if (last?.token === null) await until(`${last.name} signs up`, () => this.#signUp(last));
   }
 
-  /** Each token must open its customer's own rows. The deployment must be healthy, and the backend stopped. */
+  /** Each token must open its customer's own rows. Call it after `finish`, on a healthy deployment. */
   async audit(epochOf: (name: string) => number): Promise<void> {
     for (const customer of this.customers) {
       const { name } = customer;

@@ -21,7 +21,7 @@ export function handovers(acknowledged: Writers['acknowledged']): Writers['ackno
   return chain.slice(1);
 }
 
-/** Whether the certificates count enough lost transactions, and none vouches for the time of a missing row. */
+/** Whether the certificates count enough lost transactions, and one admits a loss at the time of each row. */
 export function areCertified(
   missing: readonly { answeredMs: number }[],
   certificates: readonly LossCertificate[],
