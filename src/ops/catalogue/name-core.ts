@@ -109,14 +109,26 @@ export function refusalFor({ record, site, state }: Owner, isRepeat: boolean): O
   });
 }
 
+/**
+ * Whether a tenant has lost its name to its successor, and was not dropped before. Its site records a drop
+ * when it closes such a tenant, but then keeps the fenced copy.
+ */
+export const wasDisplaced = (
+  record: TenantRecord,
+  successor: TenantRecord,
+  copies: readonly Copy[],
+): boolean =>
+  record.drop === null || (record.site !== successor.site && copies.some(({ isFenced }) => isFenced));
+
 /** What is left to do about a tenant that has lost its name. */
 export function supersededFindings(
-  { name, incarnation, archives, drop }: TenantRecord,
+  record: TenantRecord,
   successor: TenantRecord,
   copies: readonly Copy[],
 ): SiteFinding[] {
   // The reconciler reports a dropped tenant's copy, and that its name is in use again.
-  if (drop !== null) return [];
+  if (!wasDisplaced(record, successor, copies)) return [];
+  const { name, incarnation, archives } = record;
   if (copies.some(copy => copy.name === name)) {
     const { message, hint } = new ObError('OBS_SITE_TENANT_SUPERSEDED', { tenant: name });
     return [{ subject: name, problem: message, nextStep: hint }];

@@ -42,6 +42,7 @@ import {
 import { Erasure } from './erasure.ts';
 import { unconfirmedFindings } from './findings.ts';
 import { catalogueTickMs, publishWaitMs, refreshWaitMs } from './limits.ts';
+import { wasDisplaced } from './name-core.ts';
 import { Names } from './names.ts';
 import { type ChangeSome, withNewcomers } from './newcomers.ts';
 import type { CataloguePorts } from './ports.ts';
@@ -293,8 +294,13 @@ export class SiteCatalogue {
     const { store } = this.#ports;
     // A restore brings a tenant back with another incarnation, so the name decides.
     const former = new Set(store.entries.filter(wasPrimaryHere).map(nameOf));
-    const living = store.copies.filter(({ incarnation }) => !tenantOf(store.entry(incarnation))?.drop);
-    const successors = new Set(living.map(copy => this.names.successorOf(copy.incarnation)?.incarnation));
+    const successors = new Set(
+      store.copies.flatMap(copy => {
+        const record = tenantOf(store.entry(copy.incarnation));
+        const successor = this.names.successorOf(copy.incarnation);
+        return record && successor && wasDisplaced(record, successor, [copy]) ? successor.incarnation : [];
+      }),
+    );
     return listed.map(each =>
       this.names.hasEnded(each.incarnation)
         ? { ...each, role: null }

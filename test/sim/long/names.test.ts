@@ -43,6 +43,9 @@ test('a lost tenant is superseded, closed and replaced by a standby', () =>
     // It has its own row, and lacks that of its successor.
     expect(await world.missing(a, 'lost')).toHaveLength(1);
     expect((await run(a, 'reinstate lost')).output).toContain('tenant export lost');
+    expect((await findings(world, a)).filter(({ subject }) => subject === 'lost')).toMatchObject([
+      { nextStep: expect.stringContaining('tenant export lost') },
+    ]);
     await takeStep(world, a, 'lost', 'tenant drop lost --force');
     await world.eventually(
       'a follows',
