@@ -18,7 +18,7 @@ import { sysTenant } from '../cluster/root/root-state.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts';
 import { tenantEntry } from '../cluster/topology-copy.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
-import { silentTenantInfo } from '../replica/tenant-info.ts';
+import { lostTenantInfo, silentTenantInfo } from '../replica/tenant-info.ts';
 import { parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
@@ -127,7 +127,10 @@ export class ClusterStatus {
         if (report?.info.status === 'NORMAL')
           best.set(tenantId, { ...report, info: { ...report.info, status } });
       } else if (tenantId !== sysTenant.id && report === undefined)
-        best.set(tenantId, { info: silentTenantInfo(entry), from: null });
+        best.set(tenantId, {
+          info: (entry.replicas.length === 0 ? lostTenantInfo : silentTenantInfo)(entry),
+          from: null,
+        });
     }
     return [...best.values()]
       .sort((one, other) => one.info.tenantId - other.info.tenantId)

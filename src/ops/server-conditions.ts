@@ -8,6 +8,7 @@ import { clockCheckMs, rootCallMs } from '../base/limits.ts';
 import { bytesText, secondsText } from '../base/quantities.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { type HeldStep, othersAgree } from '../base/steady-time.ts';
+import { leaderDiskRoomBytes } from '../cluster/limits.ts';
 import { type Clock, systemWall, within } from '../platform/clock.ts';
 import { aligned, Periodic } from '../platform/periodic.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
@@ -100,9 +101,10 @@ export class ServerConditions {
 
   async findings(): Promise<SiteFinding[]> {
     const servers = this.#options.servers();
-    return (await this.#ask(servers)).flatMap(({ address, step, shortage }) => {
+    return (await this.#ask(servers)).flatMap(({ address, step, shortage, freeBytes = lowDiskBytes }) => {
       const name = servers.length > 1 ? ` ${address}` : '';
       return [
+        ...(freeBytes < leaderDiskRoomBytes ? [fullDiskFinding(name, freeBytes)] : []),
         ...(step === null ? [] : [stepFinding(name, step)]),
         ...(shortage === null ? [] : [shortageFinding(name, shortage)]),
       ];
@@ -117,7 +119,8 @@ export class ServerConditions {
     for (const { address, configuration, freeBytes = lowDiskBytes } of await this.#ask(servers)) {
       const subject = servers.length > 1 ? `server ${address}` : 'server';
       const keys = configDifferences(configuration?.compared, this.#options.configuration.compared);
-      if (freeBytes < lowDiskBytes) advice.push(diskFinding(subject, freeBytes));
+      if (freeBytes >= leaderDiskRoomBytes && freeBytes < lowDiskBytes)
+        advice.push(diskFinding(subject, freeBytes));
       const aboutLevel = configuration?.levels && levelAdvice(configuration.levels);
       if (aboutLevel) aboutLevels.push({ subject, ...aboutLevel });
       if (configuration?.unapplied)
@@ -189,11 +192,21 @@ const stepFinding = (name: string, { ms, acceptedInMs }: HeldStep): SiteFinding 
   nextStep: `If the system clock is wrong, correct it. If it is right: obstandby cluster accept-clock${name}`,
 });
 
+const diskStep =
+  'Free some space or enlarge the disk. Log is kept for a standby or an archive that is behind: bring it back, or run obstandby standby forget for a standby that is gone.';
+
 const diskFinding = (subject: string, freeBytes: number): SiteFinding => ({
   subject,
   problem: `its disk has only ${bytesText(freeBytes)} free; below 1 GiB, adoptions and restore tests are refused`,
-  nextStep:
-    'Free some space or enlarge the disk. Log is kept for a standby or an archive that is behind: bring it back, or run obstandby standby forget for a standby that is gone.',
+  nextStep: diskStep,
+});
+
+/** A write can fail in the database file or a temporary one, which the tenant's own status does not show. */
+const fullDiskFinding = (name: string, freeBytes: number): SiteFinding => ({
+  subject: `server${name}`,
+  problem: `its disk is full, with ${bytesText(freeBytes)} free`,
+  nextStep: diskStep,
+  cause: 'disk',
 });
 
 const shortageFinding = (name: string, lack: string): SiteFinding => ({

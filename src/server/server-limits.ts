@@ -41,10 +41,11 @@ export function serverWarnings(usage: ServerUsage, now: number): LimitWarning[] 
       tokens.map(({ name, expireTime = Number.POSITIVE_INFINITY }) => ({ name, expireTime })),
       now,
     ),
-    ...certificates.flatMap(each =>
-      each?.validity
-        ? certificateWarnings(`The ${each.listener} certificate of ${address}`, each.validity, now)
-        : [],
+    ...certificates.flatMap(
+      each =>
+        each?.validities?.flatMap(validity =>
+          certificateWarnings({ listener: each.listener, address }, validity, now),
+        ) ?? [],
     ),
     ...countWarnings(
       `SQL connections at ${address}`,

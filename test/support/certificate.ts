@@ -1,8 +1,16 @@
 /**
- * A self-signed X.509 certificate for 127.0.0.1 or a host name (RFC 5280), encoded here because Node can sign
- * one but not build one.
+ * An X.509 certificate for 127.0.0.1 or a host name (RFC 5280), encoded here because Node can sign one but
+ * not build one. Without an issuer it is self-signed.
  */
-import { generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto';
+import {
+  createHash,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  randomBytes,
+  sign,
+  X509Certificate,
+} from 'node:crypto';
 
 const dayMs = 86_400_000;
 
@@ -44,15 +52,26 @@ const altName = (host: string) =>
  * All these certificates have the same name, so a verifier that trusts several tells them apart by key
  * identifier.
  */
-const keyIdentifiers = (id: Buffer) => [
+const keyIdentifiers = (id: Buffer, issuerId: Buffer) => [
   sequence(objectId('551d0e'), octets(octets(id))),
-  sequence(objectId('551d23'), octets(sequence(element(0x80, id)))),
+  sequence(objectId('551d23'), octets(sequence(element(0x80, issuerId)))),
 ];
 
-export function makeCertificate({ expired = false, host = '127.0.0.1' } = {}): {
+interface Pair {
   readonly certificate: string;
   readonly key: string;
-} {
+}
+
+const idOf = (key: KeyObject): Buffer =>
+  createHash('sha1')
+    .update(key.export({ type: 'spki', format: 'der' }))
+    .digest();
+
+export function makeCertificate({
+  expired = false,
+  host = '127.0.0.1',
+  issuer = undefined as Pair | undefined,
+} = {}): Pair {
   const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'prime256v1' });
   const now = Date.now();
   const signed = sequence(
@@ -63,9 +82,16 @@ export function makeCertificate({ expired = false, host = '127.0.0.1' } = {}): {
     sequence(utcTime(now - dayMs), utcTime(expired ? now - 1_000 : now + 2 * dayMs)),
     commonName,
     publicKey.export({ type: 'spki', format: 'der' }),
-    element(0xa3, sequence(isAuthority, altName(host), ...keyIdentifiers(randomBytes(20)))),
+    element(
+      0xa3,
+      sequence(
+        isAuthority,
+        altName(host),
+        ...keyIdentifiers(idOf(publicKey), idOf(issuer ? createPublicKey(issuer.key) : publicKey)),
+      ),
+    ),
   );
-  const der = sequence(signed, ecdsaWithSha256, bits(sign('sha256', signed, privateKey)));
+  const der = sequence(signed, ecdsaWithSha256, bits(sign('sha256', signed, issuer?.key ?? privateKey)));
   return {
     certificate: new X509Certificate(der).toString(),
     key: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),

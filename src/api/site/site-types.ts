@@ -7,6 +7,7 @@ import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import type { InvitationOperations } from './invitation-types.ts';
 import type { OpenDecisionInfo } from './open-types.ts';
 import { protectionInput } from './protection-types.ts';
+import type { CauseCode } from '../status/problem.ts';
 import type { UnreadyTenant } from '../status/readiness.ts';
 import { batchParallelDefault, batchParallelMax, type TenantOutcome } from '../tenant-batch.ts';
 import type { LossCertificate, Progress, StepReport } from '../tenant-types.ts';
@@ -124,6 +125,10 @@ export interface SiteFinding {
   readonly subject: string;
   readonly problem: string;
   readonly nextStep: string;
+  /** Present if it is known what broke. Absent before release 0.6.0. */
+  readonly cause?: CauseCode;
+  /** When the root service first saw the problem, in microseconds since 1970. */
+  readonly since?: number;
 }
 
 export interface SiteInfo {

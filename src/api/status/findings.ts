@@ -52,9 +52,17 @@ export interface SiteFacts {
 export const newFinding = (
   severity: Finding['severity'],
   area: Finding['area'],
-  { problem, nextStep }: Problem,
+  { problem, nextStep, cause }: Problem,
   tenant: string | null = null,
-): Finding => ({ severity, area, tenant, problem, nextStep, commands: commandsIn(nextStep ?? '', tenant) });
+): Finding => ({
+  severity,
+  area,
+  tenant,
+  problem,
+  nextStep,
+  commands: commandsIn(nextStep ?? '', tenant),
+  ...(cause && { cause }),
+});
 
 /** The findings come most urgent first. */
 export function assessSite(facts: SiteFacts): {

@@ -17,9 +17,11 @@ export interface LimitWarning extends Problem {
   readonly isUrgent: boolean;
 }
 
-interface Validity {
+export interface Validity {
   readonly from: Date;
   readonly to: Date;
+  /** The subject of an intermediate or root certificate. Absent for the listener's own. */
+  readonly authority?: string;
 }
 
 /** With less room than this, a write of one small row can fail. */
@@ -54,11 +56,25 @@ export function tokenWarnings(
 export const expiresSoon = ({ from, to }: Validity, now: number): boolean =>
   to.getTime() - now / 1_000 < Math.min(expiryWarningMs, (to.getTime() - from.getTime()) / 4);
 
-export function certificateWarnings(what: string, validity: Validity, now: number): LimitWarning[] {
+/** The word before `certificate` in a message. */
+export const certificateName = (listener: string, { authority }: Validity): string =>
+  authority === undefined ? listener : `${listener} CA (${authority})`;
+
+export function certificateWarnings(
+  { listener, address }: { readonly listener: string; readonly address: string },
+  validity: Validity,
+  now: number,
+): LimitWarning[] {
   if (!expiresSoon(validity, now)) return [];
   const expireTime = validity.to.getTime() * 1_000;
-  const nextStep = 'Replace its files with renewed ones; no restart is needed.';
-  return [{ problem: `${what} ${expiryText(expireTime, now)}`, nextStep, isUrgent: expireTime <= now }];
+  return [
+    {
+      problem: `The ${certificateName(listener, validity)} certificate of ${address} ${expiryText(expireTime, now)}`,
+      nextStep: 'Replace its files with renewed ones; no restart is needed.',
+      isUrgent: expireTime <= now,
+      cause: listener === 'peer' || listener === 'cluster' ? 'link-certificate' : 'certificate',
+    },
+  ];
 }
 
 /** Only the primary's site can act on them. */

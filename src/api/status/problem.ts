@@ -1,16 +1,45 @@
 /** A problem with its next step, and their form as one line of text. */
 import type { SiteFinding } from '../site/site-types.ts';
 
+/** What broke. `other` is a problem that has no known cause beyond itself. */
+export const causeCodes = [
+  'lease',
+  'two-primaries',
+  'no-primary',
+  'disk',
+  'server',
+  'site',
+  'archive',
+  'observer',
+  'proxy',
+  'certificate',
+  'link-certificate',
+  'size-limit',
+  'other',
+] as const;
+export type CauseCode = (typeof causeCodes)[number];
+
 export interface Problem {
   /** It has no full stop at its end. */
   readonly problem: string;
   readonly nextStep: string | null;
+  /** Present if the source of the problem knows what broke. */
+  readonly cause?: CauseCode;
 }
 
 export const problemText = ({ problem, nextStep }: Problem): string =>
   nextStep === null ? problem : `${problem}. ${nextStep}`;
 
-export const ofSubject = ({ subject, problem, nextStep }: SiteFinding): Problem => ({
+export const ofSubject = ({ subject, problem, nextStep, cause }: SiteFinding): Problem => ({
   problem: `${subject}: ${problem}`,
   nextStep,
+  ...(cause && { cause }),
+});
+
+/** The name stays taken until the drop, so neither a restore nor a new standby can come first. */
+export const noReplicaProblem = (name: string): Problem => ({
+  problem: 'it has no replica left',
+  nextStep:
+    `If another site has a standby, run obstandby failover ${name} --force there. Free its name here: obstandby tenant drop ${name} --force. ` +
+    `If it has no standby, then take it from its archive: obstandby tenant undrop ${name}`,
 });

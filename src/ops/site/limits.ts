@@ -10,6 +10,8 @@ export const reconcileMsPerTenant = { min: 2.5, max: 20 };
 export const reconcileRestMsMax = 30_000;
 /** How long a request for the site's status waits for a comparison that was skipped. */
 export const reconcileRefreshMs = 1_000;
+/** A tenant that is a standby at both sites for this long is reported. */
+export const noPrimaryMs = 10_000;
 /** Tenants set up concurrently. A source serves four snapshots at once, and one is left for other uses. */
 export const reconcileParallel = 3;
 /** The pause after a tenant's setup has failed doubles from `reconcileMs` up to this. */

@@ -9,6 +9,7 @@ import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { userOf } from './credential.ts';
 import {
+  noPrimaryMs,
   reconcileMs,
   reconcileMsPerTenant,
   reconcileParallel,
@@ -110,6 +111,8 @@ function pairingPlan(
     matchesGlob(pairing.pattern, each.name),
   )) {
     const own = here.get(name);
+    if (role === 'STANDBY' && own?.incarnation === incarnation && followsOnly(own, pairing))
+      findings.push(withoutPrimary(own, pairing));
     const isSource = role === 'PRIMARY' || pairing.from === null;
     if (!isSource) continue;
     if (own === undefined) {
@@ -141,6 +144,48 @@ export function listedSources({ state, local, remote }: Observation): Map<string
         isListed.set(info.incarnation, listed.has(info.incarnation));
   }
   return isListed;
+}
+
+/**
+ * Whether this standby has no primary if its copy at the paired site is a standby too. That copy may follow a
+ * third site, unless it pulls from here, or this one is cold: cascaded standbys stay warm.
+ */
+const followsOnly = (
+  { role, switchoverStatus, standby, cold, followers }: TenantInfo,
+  { id }: Pairing,
+): boolean =>
+  role === 'STANDBY' &&
+  switchoverStatus === 'NORMAL' &&
+  id !== undefined &&
+  standby?.sourceSite === id &&
+  (cold === true || followers.some(({ site, connected }) => site === id && connected));
+
+const withoutPrimary = ({ name, roleEpoch }: TenantInfo, { site }: Pairing): SiteFinding => ({
+  subject: name,
+  problem: `it is a standby both here and at ${site}, so neither site takes writes`,
+  nextStep: `Its EPOCH here is ${roleEpoch}. At the site with the higher EPOCH, or else the longer LOG, run: obstandby failover ${name} --force`,
+  cause: 'no-primary',
+});
+
+/** Dates the findings of successive comparisons that name their cause. */
+export class FindingAges {
+  #since = new Map<string, number>();
+
+  /**
+   * Leaves out a missing primary until it has lasted: both sites are standbys during every switchover, and
+   * the two are not read at the same moment. `now` is in microseconds since 1970.
+   */
+  dated(findings: readonly SiteFinding[], now: number): SiteFinding[] {
+    const before = this.#since;
+    this.#since = new Map();
+    return findings.flatMap(finding => {
+      if (finding.cause === undefined) return finding;
+      const key = `${finding.cause} ${finding.subject}`;
+      const since = before.get(key) ?? now;
+      this.#since.set(key, since);
+      return finding.cause === 'no-primary' && now - since < noPrimaryMs * 1_000 ? [] : { ...finding, since };
+    });
+  }
 }
 
 const usesCredential = ({ standby }: TenantInfo, { secret }: Pairing): boolean =>

@@ -14,6 +14,7 @@ import { reconcileRefreshMs } from './limits.ts';
 import {
   ComparisonPace,
   ComparisonRest,
+  FindingAges,
   hasBackup,
   hasDestination,
   type Handovers,
@@ -52,6 +53,7 @@ export class Reconciler {
   unready: readonly UnreadyTenant[] = [];
   readonly #options: ReconcilerOptions;
   readonly #queue = new TaskQueue();
+  readonly #ages = new FindingAges();
   #pace = new ComparisonPace();
   #rest = new ComparisonRest();
   #findings: readonly SiteFinding[] = [];
@@ -164,7 +166,11 @@ export class Reconciler {
           } catch (error) {
             if (!isSurvivable(error)) throw error;
             const finding = findingOf(pairing.site, 'its tenants cannot be listed', error);
-            failures.push(isSilence(error) ? { ...finding, nextStep: `${error.hint} ${ifMoved}` } : finding);
+            failures.push(
+              isSilence(error)
+                ? { ...finding, nextStep: `${error.hint} ${ifMoved}`, cause: 'site' }
+                : finding,
+            );
             return null;
           }
         }),
@@ -178,9 +184,10 @@ export class Reconciler {
       // A task that ended while the tenants were read may not show in them yet.
       const stillBusy = new Set(this.#queue.pending);
       this.#queue.plan(tasks.filter(({ name }) => !busy.has(name) || stillBusy.has(name)));
-      this.#findings = [...failures, ...findings];
+      const found = [...failures, ...findings];
+      this.#findings = this.#ages.dated(found, clock.wall());
       this.unready = unreadyOf({ local, remote });
-      const isSettled = tasks.length + busy.size + this.#findings.length + this.unready.length === 0;
+      const isSettled = tasks.length + busy.size + found.length + this.unready.length === 0;
       this.#rest.compared(isSettled ? jointRevision(ownRevision, listings) : null, clock.now());
       this.#startTasks();
       if (!this.#isStopped) await this.#options.onObserved?.({ state: store.state, local, remote });

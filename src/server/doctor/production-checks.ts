@@ -6,6 +6,7 @@ import type { JobList } from '../../api/cluster/job-types.ts';
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import { siteSurvival, survivalIn } from '../../api/status/survival.ts';
 import { questions, questionText } from '../../api/status/survival-types.ts';
+import { certificateName } from '../../api/status/limit-warnings.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { parseStoreLocation } from '../../archive/store/location.ts';
 import { readClusterSecret } from '../../cluster/cluster-secret.ts';
@@ -79,7 +80,9 @@ export function productionChecks(
 function checkCertificates({ sql, libsql, peer, cluster, http }: Certificates): Verdict[] {
   const found = [sql, libsql, peer, cluster, http].filter(each => each !== null);
   return gradeCertificates(
-    found.map(({ listener, validity }) => ({ listener, ...validity })),
+    found.flatMap(({ listener, validities }) =>
+      validities.map(each => ({ ...each, listener: certificateName(listener, each) })),
+    ),
     Date.now(),
   );
 }

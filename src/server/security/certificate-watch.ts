@@ -6,7 +6,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { watch } from 'chokidar';
-import { expiresSoon } from '../../api/status/limit-warnings.ts';
+import { certificateName, expiresSoon } from '../../api/status/limit-warnings.ts';
 import { ObError } from '../../base/errors.ts';
 import type { MonoMs } from '../../base/scalars.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
@@ -47,10 +47,11 @@ export function watchCertificates(
         warnDaily(
           new ObError('OBS_CONFIG_CERTIFICATE_NOT_USED', { door: listener, why: found.problems.join('; ') }),
         );
-      if (certificate.validity === undefined) continue;
-      const { to } = certificate.validity;
-      if (expiresSoon(certificate.validity, clock.wall()))
-        warnDaily(new ObError('OBS_CONFIG_CERTIFICATE_EXPIRES', { door: listener, at: to.toISOString() }));
+      for (const validity of certificate.validities ?? []) {
+        if (!expiresSoon(validity, clock.wall())) continue;
+        const door = certificateName(listener, validity);
+        warnDaily(new ObError('OBS_CONFIG_CERTIFICATE_EXPIRES', { door, at: validity.to.toISOString() }));
+      }
     }
     if (renewed.length > 0) {
       warnedAt.clear();

@@ -7,9 +7,11 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
+import type { Validity } from '../../api/status/limit-warnings.ts';
 import type { ClientTls, ServerTls } from '../../platform/net.ts';
 import { invalidConfig } from '../config/file.ts';
 import type { ServerConfig } from '../config/schema.ts';
+import { chainValidities } from './certificate-chain.ts';
 
 export interface Certificates {
   /** Null means that the listener has no TLS. */
@@ -27,7 +29,8 @@ export interface Renewable {
   /** The name of the files in log records. */
   readonly listener: string;
   readonly paths: readonly string[];
-  readonly validity?: { readonly from: Date; readonly to: Date };
+  /** Of the listener's own certificate, and then of the CAs that it depends on. */
+  readonly validities?: readonly Validity[];
   /** Loads the files if they have changed and are usable together. */
   renew(): { readonly renewed: boolean; readonly problems: readonly string[] };
 }
@@ -76,6 +79,7 @@ export class ListenerCertificate implements Renewable {
   readonly #files: CertificateFiles;
   readonly #listeners: (() => void)[] = [];
   #texts: Texts;
+  #validities: readonly Validity[] | undefined;
 
   constructor(listener: string, files: CertificateFiles, texts: Texts) {
     this.listener = listener;
@@ -90,9 +94,8 @@ export class ListenerCertificate implements Renewable {
     return [tlsCertFile, tlsKeyFile, tlsCaFile].filter(path => path !== null);
   }
 
-  get validity(): { readonly from: Date; readonly to: Date } {
-    const { validFromDate, validToDate } = new X509Certificate(this.#texts.certificate);
-    return { from: validFromDate, to: validToDate };
+  get validities(): readonly Validity[] {
+    return (this.#validities ??= chainValidities(this.#texts.certificate, this.#texts.authorities));
   }
 
   renew(): { readonly renewed: boolean; readonly problems: readonly string[] } {
@@ -102,6 +105,7 @@ export class ListenerCertificate implements Renewable {
     tryTexts(this.listener, texts, problems);
     if (problems.length > 0) return { renewed: false, problems };
     this.#texts = texts;
+    this.#validities = undefined;
     Object.assign(this.server, texts);
     Object.assign(this.client, clientEnd(texts));
     for (const listener of this.#listeners) listener();

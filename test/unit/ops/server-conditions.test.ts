@@ -55,6 +55,13 @@ test('advice names a server whose disk is filling up, and no finding does', asyn
   expect(await conditions.findings()).toEqual([]);
 });
 
+test('a full disk is a finding, and no longer advice', async () => {
+  const { freeBytes, conditions } = await cluster([0, 0]);
+  freeBytes[0] = 0;
+  expect(await conditions.findings()).toMatchObject([{ subject: 'server a:1', cause: 'disk' }]);
+  expect(await conditions.advice()).toEqual([]);
+});
+
 test('a step is reported at every server, until the operator accepts it', async () => {
   const { machines, conditions, pass } = await cluster([0, 0]);
   machines[0].errorMs = hourMs;

@@ -4,7 +4,7 @@ import { serverWarnings } from '../../../src/server/server-limits.ts';
 const day = (number: number): Date => new Date(number * 86_400_000);
 const micros = (number: number): number => day(number).getTime() * 1_000;
 const certificate = (from: number, to: number) => ({
-  certificates: [null, { listener: 'peer', validity: { from: day(from), to: day(to) } }],
+  certificates: [null, { listener: 'peer', validities: [{ from: day(from), to: day(to) }] }],
 });
 const token = (until: number) => ({ tokens: [{ name: 'app', expireTime: micros(until) }] });
 const connections = (all: number, ofShop: number) => ({

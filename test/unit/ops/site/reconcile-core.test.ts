@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { reconcileParallel } from '../../../../src/ops/site/limits.ts';
-import { planOf, ComparisonPace, TaskQueue } from '../../../../src/ops/site/reconcile-core.ts';
+import { planOf, ComparisonPace, FindingAges, TaskQueue } from '../../../../src/ops/site/reconcile-core.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const secret = `obsite_${'1'.repeat(16)}_${'2'.repeat(64)}`;
@@ -38,6 +38,27 @@ function plan(local, listed, pairing = {}, settings = {}) {
     ...findings.map(each => `${each.subject}: ${each.problem}`),
   ];
 }
+
+test.each([
+  ['is cold', { cold: true }, 1],
+  ['is followed by its source', { followers: [{ site: 's1', connected: true }] }, 1],
+  ['is cascaded', {}, 0],
+  ['is being promoted', { cold: true, switchoverStatus: 'PREPARE SWITCHING TO PRIMARY' }, 0],
+])('a standby of a standby that %s', (_, more, count) => {
+  const { standby: source, ...info } = standby('t');
+  const own = { ...info, standby: { ...source, sourceSite: 's1' }, ...more };
+  expect(plan([own], [there('t', 'STANDBY')], { id: 's1' })).toEqual(
+    Array(count).fill(expect.stringContaining('neither site takes writes')),
+  );
+  expect(plan([own], [there('t')], { id: 's1' })).toEqual([]);
+});
+
+test('a missing primary is reported once it has outlasted a switchover, with its beginning', () => {
+  const [ages, found] = [new FindingAges(), [{ subject: 't', cause: 'no-primary' }]];
+  const at = (seconds, findings = found) => ages.dated(findings, seconds * 1e6);
+  expect([at(0), at(5, []), at(11), at(20)]).toEqual([[], [], [], []]);
+  expect(at(21)).toMatchObject([{ subject: 't', since: 11e6 }]);
+});
 
 test('only matching primaries without a copy here get a standby', () => {
   const listed = [

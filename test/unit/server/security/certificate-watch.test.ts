@@ -145,7 +145,7 @@ test('a certificate that expires soon is told once a day', () => {
   put(directory, makeCertificate());
   const tls = read(directory);
   const clock = new ManualClock();
-  const ends = tls.validity.to.getTime();
+  const ends = tls.validities[0].to.getTime();
   const lines = watched(tls, {
     now: () => clock.now(),
     after: (delayMs, run) => clock.after(delayMs, run),
