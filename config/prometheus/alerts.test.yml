@@ -300,3 +300,19 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 70m
         exp_samples: []
+
+  - name: the standby site is lost, and then a disk fills up
+    interval: 1m
+    input_series:
+      - { series: 'obstandby_causes{site="a", instance="a1", cause="site", severity="warning"}', values: '1+0x20' }
+      - { series: 'obstandby_causes{site="a", instance="a1", cause="disk", severity="critical"}', values: '0+0x9 1+0x10' }
+    promql_expr_test:
+      - expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyProtectionLost", cause="site"}', value: 1 }
+      - expr: count by (alertname, cause) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - { labels: '{alertname="ObstandbyProtectionLost", cause="site"}', value: 1 }
+          - { labels: '{alertname="ObstandbyClientsRefused", cause="disk"}', value: 1 }

@@ -1,5 +1,25 @@
 # Alerts for obstandby. See docs/operate/monitoring.md. After a change, run: promtool test rules *.test.yml
 groups:
+  - name: obstandby-causes
+    rules:
+      - alert: ObstandbyClientsRefused
+        expr: max by (site, cause) (obstandby_causes{severity="critical"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          runbook: docs/emergencies/runbooks.md#runbooks
+          summary: "Clients of {{ $labels.site }} are refused; cause: {{ $labels.cause }}"
+          description: "Run obstandby status at that site. Its first lines say what broke, and what to do."
+
+      - alert: ObstandbyProtectionLost
+        expr: max by (site, cause) (obstandby_causes{severity="warning"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          runbook: docs/emergencies/runbooks.md#runbooks
+          summary: "{{ $labels.site }} has less protection than was set up; cause: {{ $labels.cause }}"
+          description: "Run obstandby status at that site. Its first lines say what broke, and what to do."
+
   - name: obstandby-servers
     rules:
       - alert: ObstandbyDown

@@ -44,6 +44,10 @@ export interface AboutServer {
   readonly siteNames: Readonly<Record<string, string>>;
   /** The tenants for which a proxy sees two writable sites. Absent before release 0.4.0. */
   readonly twoPrimaries?: readonly string[];
+  /** The server's clock, in microseconds since 1970. Absent before release 0.6.0. */
+  readonly time?: number;
+  /** The proxies that report to this server. Absent before release 0.6.0. */
+  readonly proxies?: readonly { readonly name: string; readonly isSilent: boolean }[];
   readonly version: string;
   readonly pid: number;
   readonly uptimeSeconds: number;

@@ -42,7 +42,7 @@ function App({ loginError }: { loginError: unknown }): JSX.Element {
   const fragment = useFragment();
   const isLoggedOut = isObError(error, 'OBS_API_UNAUTHORIZED');
   useEffect(() => {
-    const mark = isStale ? '(stale) ' : overview === null || overview.health === 'ok' ? '' : '(!) ';
+    const mark = isStale ? '(stale) ' : overview?.causes?.length ? '(!) ' : '';
     document.title = overview === null ? 'obstandby' : `${mark}${overview.site} · obstandby`;
   });
   return (

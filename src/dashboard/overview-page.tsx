@@ -1,6 +1,7 @@
 /** The first page: what is wrong, what the tenants survive, the servers, the other sites, and the tenants. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { type Cause, causeHarm, causeTitle } from '../api/status/cause.ts';
 import { atRiskWarningSeconds } from '../api/status/lags.ts';
 import type { Overview, RemoteSite } from '../api/status/overview-types.ts';
 import type { Question } from '../api/status/survival-types.ts';
@@ -12,16 +13,30 @@ import { SitePanel } from './site-panel.tsx';
 import { TenantTable } from './tenant-table.tsx';
 import { AdviceList, Named, type PageProps } from './widgets.tsx';
 
-/** Green only if nothing is wrong and every answer is yes. */
-function toneOf({ health, survival }: Overview): string {
-  if (health !== 'ok') return health;
-  const verdicts = Object.values(survival ?? {}).map(({ verdict }) => verdict);
-  if (verdicts.includes('no') || verdicts.includes('partly')) return 'warning';
-  return survival === null || verdicts.includes('unknown') ? 'unknown' : 'ok';
+/** Nothing is broken. A layout that survives less, such as one server, is grey: the operator chose it. */
+function CalmNotice({ headline, nextSteps, survival }: Overview): JSX.Element {
+  const isProtected = survival !== null && Object.values(survival).every(({ verdict }) => verdict === 'yes');
+  return (
+    <section class={`notice ${isProtected ? 'ok' : 'idle'}`}>
+      <h1>
+        <Named text={headline} />
+      </h1>
+      <AdviceList texts={nextSteps} />
+    </section>
+  );
 }
 
+const CauseNotice = ({ cause, time }: { cause: Cause; time: number }): JSX.Element => (
+  <section class={`notice ${cause.severity}`}>
+    <h1>
+      <Named text={causeTitle(cause, time * 1_000)} />
+    </h1>
+    <AdviceList texts={[causeHarm(cause).join(' '), cause.nextStep ?? ''].filter(text => text !== '')} />
+  </section>
+);
+
 export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
-  const { headline, nextSteps, survival, autoFailover, remoteSites, proxies } = overview;
+  const { time, causes = [], survival, autoFailover, remoteSites, proxies } = overview;
   const [lacking, setLacking] = useState<Question>();
   const list = (question: Question): void => {
     setLacking(question);
@@ -29,14 +44,8 @@ export function OverviewPage({ overview, isStale }: PageProps): JSX.Element {
   };
   return (
     <>
-      {!isStale && (
-        <section class={`notice ${toneOf(overview)}`}>
-          <h1>
-            <Named text={headline} />
-          </h1>
-          <AdviceList texts={nextSteps} />
-        </section>
-      )}
+      {!isStale && causes.length === 0 && <CalmNotice {...overview} />}
+      {!isStale && causes.map(cause => <CauseNotice key={cause.problem} cause={cause} time={time} />)}
       {survival !== null && (
         <SiteAnswers survival={survival} autoFailover={autoFailover} isStale={isStale} onList={list} />
       )}

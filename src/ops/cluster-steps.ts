@@ -11,12 +11,15 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
   const steps: Problem[] = [];
   const add = (problem: string, nextStep: string | null = null): void =>
     void steps.push({ problem, nextStep });
+  /** For the symptoms of a server that is down. */
+  const addOutage = (problem: string, nextStep: string | null = null): void =>
+    void steps.push({ problem, nextStep, ...(cluster.silent.length > 0 && { cause: 'server' }) });
   if (cluster.problem !== null)
-    add(`The root service is unreachable, so this status may be stale: ${cluster.problem}`);
+    addOutage(`The root service is unreachable, so this status may be stale: ${cluster.problem}`);
   for (const { nodeId, address, status, stopTime } of cluster.servers) {
     // A server that responded is up, even if the root service has not noticed yet.
     if (status === 'INACTIVE' && cluster.silent.includes(nodeId))
-      add(
+      addOutage(
         `Server ${address} is unreachable`,
         `Start it; if its disk was lost, use an empty data directory and its replicas will be rebuilt. To remove it instead: obstandby cluster remove-server ${address}`,
       );
@@ -51,7 +54,7 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
     const present = reported.get(tenantId) ?? [];
     const degraded = present.find(({ role }) => role === 'LEADER')?.degraded ?? [];
     if (degraded.length > 0)
-      add(
+      addOutage(
         `${name} is running without ${degraded.map(nodeId => addressOf(cluster, nodeId)).join(', ')} (degraded)`,
         'Bring the server back and its replica is upgraded automatically. Until then, new commits are stored only on the remaining replicas.',
       );
@@ -67,9 +70,9 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
     else if (tenant.status === 'NORMAL' && replicas.length === 0)
       add(`${name} has no replica left`, noReplicaProblem(name).nextStep);
     else if (gone.length * 2 >= full.length)
-      add(`${name} has no leader: ${start}a majority of its full replicas must be running`);
+      addOutage(`${name} has no leader: ${start}a majority of its full replicas must be running`);
     else if (!present.some(replica => replica.dormant === true || replica.waking === true))
-      add(`${name} has no leader: an election is in progress`);
+      addOutage(`${name} has no leader: an election is in progress`);
   }
   return steps;
 }

@@ -58,6 +58,10 @@ export const protectionReportMs = 5_000;
 export const protectionStartLagMs = 5_000;
 export const protectionEffectMs = 12_000;
 
+/** The metric of causes is renewed after this many intervals of the dashboard. */
+export const causeSampleIntervals = 20;
+/** A scrape waits this long for that, and then reports the previous causes. */
+export const causeScrapeMs = 250;
 /** `status` waits this long for a server to report its condition. */
 export const conditionCallMs = 500;
 /** `status` advises below this free disk space, which is before the alert at 2 GiB. */

@@ -213,4 +213,5 @@ const shortageFinding = (name: string, lack: string): SiteFinding => ({
   subject: `server${name}`,
   problem: `it refuses work, because it is short of ${lack}`,
   nextStep: catalogue.OBS_SERVER_EXHAUSTED.hint,
+  cause: 'exhausted',
 });

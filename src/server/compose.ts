@@ -596,6 +596,8 @@ async function createHttpBackend(
       siteId: directory.siteId,
       siteNames: siteNames.all(),
       twoPrimaries: twoPrimariesOf(configServer.proxies.list()),
+      time: host.clock.wall(),
+      proxies: configServer.proxies.list().map(({ name, isSilent }) => ({ name, isSilent })),
       version,
       pid: process.pid,
       nodeId: directory.nodeId,

@@ -131,7 +131,7 @@ test('an archive of a newer format asks for an upgrade', async () => {
 
 test('an archive that is gone, or of no tenant, is told', async () => {
   await setSource(location('nowhere'));
-  await expectStatus('NOT AVAILABLE', /nowhere does not exist/);
+  await expectStatus('NOT AVAILABLE', /nowhere is not there/);
 });
 
 test('another tenant behind the address, or none, is told as a tenant that is gone', async () => {

@@ -1,6 +1,6 @@
 /**
- * Everything that is wrong at a site, in one list. `status`, its exit code, `status --watch` and the
- * dashboard only present this list, so they cannot disagree. Pure.
+ * Every symptom at a site, in one list. `causes.ts` folds it into what broke. `status` and the dashboard use
+ * only these two lists, so they cannot disagree. Pure.
  */
 import { countText, secondsText } from '../../base/quantities.ts';
 import {
@@ -14,7 +14,7 @@ import { jobProblem, queueProblems } from './job-attention.ts';
 import { atRiskWarningSeconds, lagsOf } from './lags.ts';
 import { type LimitWarning, tenantWarnings } from './limit-warnings.ts';
 import type { Health } from './overview-types.ts';
-import { ofSubject, type Problem } from './problem.ts';
+import { type CauseCode, ofSubject, type Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
 import type { SiteInfo } from '../site/site-types.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
@@ -107,13 +107,14 @@ function alarms(facts: SiteFacts, autoFailover: AutoFailoverSummary | undefined)
   const lease = leaseAlarm(autoFailover, facts.tenants);
   // No decision opens a tenant while its site has no lease.
   const unanswered = lease === null ? unansweredProblem(facts.tenants) : null;
-  const alarm = (problem: string, nextStep: string, tenant?: string): Finding =>
-    newFinding('critical', 'alarm', { problem, nextStep }, tenant);
+  const alarm = (cause: CauseCode, problem: string, nextStep: string | null, tenant?: string): Finding =>
+    newFinding('critical', 'alarm', { problem, nextStep, cause }, tenant);
   return [
-    ...(lease === null ? [] : [alarm(lease.headline.replace(/\.$/, ''), lease.step)]),
-    ...(unanswered === null ? [] : [newFinding('critical', 'alarm', unanswered)]),
+    ...(lease === null ? [] : [alarm('lease', lease.headline.replace(/\.$/, ''), lease.step)]),
+    ...(unanswered === null ? [] : [alarm('restart-check', unanswered.problem, unanswered.nextStep)]),
     ...[...new Set(facts.twoPrimaries)].map(name =>
       alarm(
+        'two-primaries',
         `A proxy sees two sites that claim to be primary for ${name}`,
         `Run obstandby status ${name} at both sites.`,
         name,
@@ -122,6 +123,7 @@ function alarms(facts: SiteFacts, autoFailover: AutoFailoverSummary | undefined)
     // After a takeover, the findings of automatic failover say more about the lost site.
     ...(autoFailover?.state === 'failed-over' ? [] : lostSources(facts)).map(([name, { length }]) =>
       alarm(
+        'site',
         `This site cannot reach ${name}, which it follows for ${length} tenants`,
         'If that site is lost, see what a failover would lose: obstandby failover --all --plan',
       ),
@@ -130,9 +132,11 @@ function alarms(facts: SiteFacts, autoFailover: AutoFailoverSummary | undefined)
 }
 
 /** The sites that several standbys follow and none reaches. */
-function lostSources({ tenants, siteNames }: SiteFacts): [string, readonly unknown[]][] {
+function lostSources({ tenants, siteNames, site }: SiteFacts): [string, readonly unknown[]][] {
+  const nameOf = (id: string | undefined = ''): string =>
+    siteNames[id] ?? site?.pairings?.find(each => each.id === id)?.site ?? 'its source';
   const standbys = tenants.flatMap(({ standby }) => (standby?.source?.startsWith('SERVICE=') ? standby : []));
-  return [...Map.groupBy(standbys, ({ sourceSite }) => siteNames[sourceSite ?? ''] ?? 'source')].filter(
+  return [...Map.groupBy(standbys, ({ sourceSite }) => nameOf(sourceSite))].filter(
     ([, group]) => group.length > 1 && group.every(({ syncStatus }) => syncStatus === 'CHECK NETWORK'),
   );
 }

@@ -96,6 +96,7 @@ function sizeWarnings(name: string, { usedBytes, limitBytes }: TenantUsage): Lim
       problem: `it is ${isFull ? 'full' : 'nearly full'}: it uses ${bytesText(usedBytes)}, and its size limit is ${bytesText(limitBytes)}`,
       nextStep: `Delete rows, or raise the limit: obstandby tenant limit ${name} --size SIZE`,
       isUrgent: isFull,
+      cause: 'size-limit',
     },
   ];
 }

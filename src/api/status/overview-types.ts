@@ -3,6 +3,7 @@
  * milliseconds since 1970.
  */
 import type { AutoFailoverSummary } from './auto-failover-summary.ts';
+import type { Cause } from './cause.ts';
 import type { ReplicaInfo } from '../cluster/cluster-types.ts';
 import type { Finding } from './findings.ts';
 import type { ProxyReport } from '../proxy/route-protocol.ts';
@@ -82,12 +83,14 @@ export interface Overview {
   /** Site names by id, for texts that mention a site. */
   readonly siteNames: Readonly<Record<string, string>>;
   readonly health: Health;
-  /** One sentence that states the worst problem, or else which failures the tenants survive. */
+  /** The first cause and its harm, or else which failures the tenants survive. */
   readonly headline: string;
   /** Null if there are no tenants. */
   readonly survival: SiteSurvival | null;
   /** Absent unless automatic failover is enabled and the root service has responded. */
   readonly autoFailover?: AutoFailoverSummary;
+  /** What broke, the most harmful first. Absent before release 0.6.0. */
+  readonly causes?: readonly Cause[];
   /** The most urgent ones. Absent before release 0.4.0. */
   readonly findings?: readonly Finding[];
   /** The required actions, most urgent first. */

@@ -71,7 +71,7 @@ export const archiveErrors = {
     hint: 'Free disk space or raise the limit that is named, then run the command again. A newer base backup needs less log.',
   },
   OBS_ARCHIVE_NO_DESTINATION: {
-    message: 'archive {dest} does not exist',
+    message: 'archive {dest} is not there: its location is missing or empty',
     hint: 'Check that the file system is mounted. Create the directory or bucket, or add create=true to the location.',
   },
   OBS_ARCHIVE_URI_INVALID: {

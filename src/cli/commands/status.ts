@@ -2,6 +2,9 @@
 
 import type { ClusterInfo } from '../../api/cluster/cluster-types.ts';
 import type { CheckAges } from '../../api/cluster/job-types.ts';
+import { leaseAlarm } from '../../api/status/auto-failover-summary.ts';
+import { type Cause, causeText } from '../../api/status/cause.ts';
+import { diagnose } from '../../api/status/causes.ts';
 import { assessSite, type Finding, needsAction, newFinding } from '../../api/status/findings.ts';
 import { problemText } from '../../api/status/problem.ts';
 import { isUnprotected, unprotectedText } from '../../api/status/site-attention.ts';
@@ -23,7 +26,7 @@ import { timeText } from '../../client/time-text.ts';
 import { clusterProblems } from '../../server/entry.ts';
 import { abridge, abridgeNames, listAllOption } from '../text/abridge.ts';
 import { archiveCostLines, archiveCostText } from '../text/archive-cost-text.ts';
-import { autoFailoverAlarm, autoFailoverLines } from '../text/auto-failover-lines.ts';
+import { autoFailoverLines } from '../text/auto-failover-lines.ts';
 import type { CliCommand } from '../cli-command.ts';
 import { columnstoreLines, serversText } from '../text/cluster-text.ts';
 import { type CommonOptions, nullOnObError, withTarget } from '../command.ts';
@@ -80,7 +83,8 @@ export function addStatus(program: CliCommand): void {
           siteInfo(api),
           jobReport(api, tenant ?? null),
         ]);
-        const { siteNames, twoPrimaries = [] } = waitMs === 0 ? server : await api.about();
+        const about = waitMs === 0 ? server : await api.about();
+        const { siteNames, twoPrimaries = [], proxies = [], time = Date.now() * 1_000 } = about;
         output.nameSites(withPairings({ siteNames }, site));
         const facts = { tenants: infos, clusterProblems: clusterProblems(cluster), site, jobs };
         const { findings, autoFailover } = assessSite({
@@ -88,7 +92,7 @@ export function addStatus(program: CliCommand): void {
           siteNames,
           twoPrimaries,
           limits: cluster.limits,
-          time: Date.now() * 1_000,
+          time,
         });
         const survivalOf = survivalIn(cluster, jobs, site);
         const tenants = infos.map(info => ({ ...info, survival: survivalOf(info) }));
@@ -106,10 +110,20 @@ export function addStatus(program: CliCommand): void {
         }
         const survival = siteSurvival(tenants);
         const unprotected = tenants.filter(isUnprotected).map(({ name }) => name);
-        const stopped = autoFailoverAlarm(autoFailover, tenants);
-        // The first finding is then the one that is printed above the table.
-        const nextSteps = siteSteps(stopped.length > 0 ? findings.slice(1) : findings);
-        const steps = abridge(output, [...nextSteps, ...tenantSteps(tenants, findings)], text => ({
+        const { causes, folded } = diagnose({
+          ...facts,
+          cluster,
+          siteNames,
+          proxies,
+          findings,
+          autoFailover,
+        });
+        // The released field leaves out the alarm of a missing lease, which is the first finding.
+        const nextSteps = siteSteps(
+          leaseAlarm(autoFailover, tenants) === null ? findings : findings.slice(1),
+        );
+        const rest = findings.filter(each => !folded.has(each));
+        const steps = abridge(output, [...siteSteps(rest), ...tenantSteps(tenants, rest)], text => ({
           name: text.split(':')[0] ?? '',
           text,
           isUrgent: false,
@@ -136,20 +150,29 @@ export function addStatus(program: CliCommand): void {
             survival,
             checks,
             autoFailover,
+            causes,
             findings,
             nextSteps,
           },
-          [...stopped, overviewText(server, tenants, cluster, { survival, findings, output }, lines)].join(
-            '\n',
-          ),
+          [
+            ...causeLines(output, causes, time),
+            overviewText(server, tenants, cluster, { survival, findings, output }, lines),
+          ].join('\n'),
         );
-        return exitCodeOf(findings);
+        // A silent proxy is a cause without a finding.
+        return causes[0]?.severity === 'critical' ? exitCodes.incomplete : exitCodeOf(findings);
       },
     );
 }
 
 const exitCodeOf = (findings: readonly Finding[]): number =>
   findings.some(needsAction) ? exitCodes.incomplete : exitCodes.done;
+
+function causeLines(output: Output, causes: readonly Cause[], now: number): string[] {
+  const lines = causes.map(cause => causeText(cause, now));
+  const { shown, rest } = abridge(output, lines, text => ({ name: '', text, isUrgent: true }));
+  return lines.length === 0 ? [] : [...shown, ...rest, ''];
+}
 
 const siteSteps = (findings: readonly Finding[]): string[] =>
   findings

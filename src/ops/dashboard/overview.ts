@@ -1,5 +1,7 @@
 /** Builds the dashboard's views of a site from the status of its tenants and its cluster. Pure. */
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster/cluster-types.ts';
+import { causeHarm, causeTitle } from '../../api/status/cause.ts';
+import { diagnose } from '../../api/status/causes.ts';
 import { assessSite, type Finding, healthOf } from '../../api/status/findings.ts';
 import { atRiskWarningSeconds, lagsOf } from '../../api/status/lags.ts';
 import type {
@@ -61,6 +63,7 @@ export function overviewOf(
     clusterProblems: clusterProblems(cluster),
     twoPrimaries: twoPrimariesOf(proxies),
   });
+  const { causes } = diagnose({ tenants, site, siteNames, cluster, proxies, findings, autoFailover });
   const alarms = findings.filter(({ area }) => area === 'alarm');
   const others = findings.filter(({ area }) => area !== 'alarm');
   const findingsOf = Map.groupBy(findings, ({ tenant }) => tenant);
@@ -75,23 +78,19 @@ export function overviewOf(
       }),
     )
     .sort(worstFirst);
-  const worst = summaries[0]?.health ?? 'ok';
   const survival = siteSurvival(summaries);
-  const { state, headline: failoverHeadline } = autoFailover ?? {};
   const siteSteps = others.filter(({ tenant }) => tenant === null).map(problemText);
-  // A takeover explains the tenants' problems, so it comes before them.
-  const isFailoverFirst = state === 'failed-over' || (state === 'not-possible' && worst === 'ok');
-  const headline = isFailoverFirst ? failoverHeadline : undefined;
   const withRole = (role: TenantInfo['role']): number => summaries.filter(each => each.role === role).length;
   return {
     site: cluster.clusterName,
     siteNames,
     health: healthOf(findings),
-    headline: alarms[0]
-      ? `${alarms[0].problem}.`
-      : (headline ?? headlineOf(summaries, survival, siteSteps.length > 0)),
+    headline: causes[0]
+      ? [causeTitle(causes[0], time * 1_000), ...causeHarm(causes[0])].join(' ')
+      : calmHeadline(summaries, survival),
     survival,
     ...(autoFailover && { autoFailover }),
+    causes: causes.slice(0, overviewStepsMax),
     findings: findings.slice(0, overviewStepsMax),
     nextSteps: [
       ...new Set([...alarms.flatMap(({ nextStep }) => nextStep ?? []), ...siteSteps, ...tenantSteps(others)]),
@@ -160,19 +159,10 @@ const worstFirst = (one: TenantSummary, other: TenantSummary): number =>
   safety(one) - safety(other) ||
   (one.name < other.name ? -1 : 1);
 
-function headlineOf(
-  tenants: readonly TenantSummary[],
-  survival: SiteSurvival | null,
-  hasSiteSteps: boolean,
-): string {
+function calmHeadline(tenants: readonly TenantSummary[], survival: SiteSurvival | null): string {
   const [worst] = tenants;
   if (worst === undefined || survival === null) return 'This site has no tenants yet.';
-  const troubled = tenants.filter(({ health }) => health !== 'ok').length;
-  if (troubled === 1) return `${worst.name} needs attention: ${worst.problem}.`;
-  if (troubled > 1)
-    return `${troubled} of ${tenants.length} tenants need attention, first ${worst.name}: ${worst.problem}.`;
   const subject = tenants.length === 1 ? `${worst.name} is` : `All ${tenants.length} tenants are`;
-  if (hasSiteSteps) return `${subject} running, but the site needs attention.`;
   const list = (type: Intl.ListFormatType, wanted: readonly Verdict[]): string =>
     new Intl.ListFormat('en-GB', { type }).format(
       questions.filter(each => wanted.includes(survival[each].verdict)).map(each => questionText[each]),

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Registry } from 'prom-client';
 import { withReadiness } from '../../api/status/readiness.ts';
 import { addColumnstoreMetrics } from '../../ops/columnstore-metrics.ts';
+import { addCauseMetrics } from '../../ops/dashboard/cause-metrics.ts';
 import { readHistory, writeHistory } from '../../ops/dashboard/history-file.ts';
 import { LoadMeter } from '../../ops/dashboard/load.ts';
 import { Monitor } from '../../ops/dashboard/monitor.ts';
@@ -48,7 +49,7 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
     onLoopDelay: listener => load?.onSample(listener),
   });
   const historyPath = join(dataDirectory, 'lag-history');
-  return new Monitor({
+  const monitor = new Monitor({
     proxies: () => configServer.proxies.list(),
     registered: () => configServer.feed.routes.all().links,
     operations,
@@ -71,4 +72,12 @@ export async function startMonitoring(options: MonitoringOptions): Promise<Monit
     clock,
     logger,
   });
+  addCauseMetrics(metrics, {
+    overview: () => monitor.overview(),
+    // Without a root service, no server can leave the report to another.
+    isReporter: () => node.problem !== null || node.topology?.root === self,
+    clock,
+    logger,
+  });
+  return monitor;
 }

@@ -9,6 +9,7 @@ import { scn } from '../../../src/base/scalars.ts';
 import { CliCommand } from '../../../src/cli/cli-command.ts';
 import { addEveryCommand } from '../../../src/cli/every-command.ts';
 import { ApiClient } from '../../../src/client/api-client.ts';
+import type { ProxyList } from '../../../src/ops/config-server/proxy-list.ts';
 import type { Serving } from './server.ts';
 
 export interface CommandResult {
@@ -17,13 +18,21 @@ export interface CommandResult {
   readonly output: string;
 }
 
+/** The proxies that report to a server. A simulated one has no HTTP port to get their reports. */
+export const proxiesAt = new WeakMap<Serving, ProxyList>();
+
 const unreachable = (): Error =>
   new ObError('OBS_API_UNREACHABLE', { url: 'simulated', why: 'ECONNREFUSED' });
 
 /** Throws if the command line does not accept the words. */
 export async function runCommand(serving: Serving, words: readonly string[]): Promise<CommandResult> {
-  const { clusterName, siteId, siteNames } = serving.parts.host;
-  const server = { sqlAddress: '127.0.0.1:2881', pid: 4711 };
+  const { clusterName, siteId, siteNames, clock } = serving.parts.host;
+  const server = {
+    sqlAddress: '127.0.0.1:2881',
+    pid: 4711,
+    time: clock.wall(),
+    proxies: proxiesAt.get(serving)?.list(),
+  };
   Object.assign(ApiClient.prototype, {
     about: () =>
       Promise.resolve({ state: 'SERVING', clusterName, siteId, siteNames: siteNames.all(), ...server }),

@@ -1,15 +1,16 @@
 import { expect, test } from 'vitest';
 import {
   autoFailoverStates,
+  leaseAlarm,
   summarizeAutoFailover,
 } from '../../../../src/api/status/auto-failover-summary.ts';
-import { autoFailoverAlarm, autoFailoverLines } from '../../../../src/cli/text/auto-failover-lines.ts';
+import { autoFailoverLines } from '../../../../src/cli/text/auto-failover-lines.ts';
 import { down, failoverInfo, failoverInfos, failoverPlan, staying } from '../../../support/failover-view.ts';
 
 const lines = info => autoFailoverLines(summarizeAutoFailover(info));
 
 test('a site without automatic failover has no line about it', () => {
-  expect([...autoFailoverLines(undefined), ...autoFailoverAlarm(undefined, [{}])]).toEqual([]);
+  expect([autoFailoverLines(undefined), leaseAlarm(undefined, [{}])]).toEqual([[], null]);
 });
 
 test('a ready site says what a failover would promote, and what it would leave', () => {
@@ -28,10 +29,13 @@ test.each(autoFailoverStates)('state %s', state => {
   expect(summary.state).toBe(state);
   expect(summary.steps.length === 0).toBe(['ready', 'observe-only'].includes(state));
   expect(/is lost, oslo promotes/.test(autoFailoverLines(summary).join())).toBe(state === 'ready');
-  expect(autoFailoverAlarm(summary, [])).toEqual(
+  expect(leaseAlarm(summary, [])).toEqual(
     ['no-lease', 'replaced'].includes(state)
-      ? [expect.stringMatching(/^STOPPED: .*acknowledge no writes/), expect.stringContaining('Restore'), '']
-      : [],
+      ? {
+          headline: expect.stringContaining('acknowledge no writes'),
+          step: expect.stringContaining('Restore'),
+        }
+      : null,
   );
 });
 
@@ -40,12 +44,12 @@ test('observe-only mode stops no primary, so it raises no alarm without a lease'
     failoverInfo({ observer: down, peer: down, settings: { observeOnly: true } }),
   );
   expect(summary.state).toBe('observe-only');
-  expect(autoFailoverAlarm(summary, [])).toEqual([]);
+  expect(leaseAlarm(summary, [])).toBeNull();
 });
 
 test('primaries without the lease raise the alarm, whatever the root service says', () => {
   for (const summary of [undefined, summarizeAutoFailover(failoverInfos.ready)])
-    expect(autoFailoverAlarm(summary, [{ lacksLease: true }, {}])[0]).toMatch(/^STOPPED: .* for 1 tenant:/);
+    expect(leaseAlarm(summary, [{ lacksLease: true }, {}]).headline).toMatch(/ for 1 tenant:/);
 });
 
 test('a site whose primary has just fallen silent does not deny the failover that is about to happen', () => {

@@ -13,7 +13,7 @@ const overview = (tenants, differences = {}, jobs = null, proxies = [], autoFail
     {
       time: 100_000,
       jobs,
-      site: { findings: [], interrupted: null, autoFailover },
+      site: { pairings: [], findings: [], interrupted: null, autoFailover },
       proxies,
       registered: [],
       tenants: tenants.map(tenantInfo),
@@ -111,7 +111,7 @@ test('tenants are listed worst first, and the headline and the first step are ab
   expect(tenants.map(({ name }) => name)).toEqual(['closed', 'slow', 'away', 'fine-a', 'fine-b']);
   expect([health, headline]).toEqual([
     'critical',
-    '3 of 5 tenants need attention, first closed: the log disk is full.',
+    'closed: the log disk is full. Clients of 1 of 5 tenants are refused.',
   ]);
   expect(nextSteps[0]).toBe('closed: Free some space.');
   expect(remoteSites).toEqual([
@@ -177,10 +177,13 @@ test('a site that no standby reaches is one problem, not one for each tenant', (
   });
   expect(overview(['b', 'c', 'd'].map(lost))).toMatchObject({
     health: 'critical',
-    headline: 'This site cannot reach oslo, which it follows for 3 tenants.',
+    headline: 'oslo has been unreachable. If it is down, no site takes writes for 3 tenants.',
+    causes: [{ code: 'site', severity: 'critical', tenants: 3 }],
     nextSteps: [expect.stringContaining('failover --all --plan'), 'b and 2 more: Check a: failover b'],
   });
-  expect(overview([lost('b'), lost('c'), standby(unknownLag)]).headline).toMatch(/^3 of 3 tenants/);
+  expect(overview([lost('b'), lost('c'), standby(unknownLag)]).headline).toMatch(
+    /^b: CHECK NETWORK: .* 1 more like it/,
+  );
 });
 
 test('a server that has not heard from a site names it by what that site registered', () => {
@@ -198,7 +201,7 @@ test.each([
   const status = { time: 0, jobs: null, proxies: [], siteNames: {}, cluster, registered: [], tenants, site };
   expect(overviewOf(status, () => [])).toMatchObject({
     health: 'warning',
-    headline: 't1 is running, but the site needs attention.',
+    headline: expect.stringMatching(/(is unfinished|is silent)\. The tenant is served\.$/),
     nextSteps: [expect.stringMatching(/resume --all|Start it/)],
   });
 });
@@ -225,7 +228,7 @@ test('a failed job is a warning, and the last backup is shown by its age', () =>
   const jobs = { queue: { problem: null }, jobs: [{ tenant: 'shop', kind: 'backup', failed: true }] };
   expect(overview([tenant], {}, jobs)).toMatchObject({
     health: 'warning',
-    headline: 'shop needs attention: the backup job failed.',
+    headline: 'shop: the backup job failed. The tenant is served.',
     tenants: [{ backupAgeSeconds: 60 }],
   });
 });
@@ -233,8 +236,8 @@ test('a failed job is a warning, and the last backup is shown by its age', () =>
 test.each([
   ['ready', 'ok', /^t1 is running/, 0],
   ['observe-only', 'ok', /^t1 is running/, 0],
-  ['not-possible', 'warning', /^No automatic failover could happen/, 1],
-  ['failed-over', 'warning', /^This site has taken over from rome/, 1],
+  ['not-possible', 'warning', /^The observer at obs:2889 /, 1],
+  ['failed-over', 'warning', /this site has replaced rome/, 1],
   ['no-lease', 'critical', /^This site has no lease/, 2],
   ['replaced', 'critical', /^This site was replaced by rome/, 1],
 ])('automatic failover in state %s makes the site %s', (state, health, headline, steps) => {

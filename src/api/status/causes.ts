@@ -1,0 +1,128 @@
+/**
+ * Folds a site's findings into one entry for each thing that broke. `status`, the dashboard's banner and the
+ * metric of causes only present this list. Pure. Must never leave out a finding that needs action.
+ */
+import { countText } from '../../base/quantities.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+import { type Cause, causeSeverities } from './cause.ts';
+import { type Finding, needsAction } from './findings.ts';
+import { isRefused, type Outage, type OutageFacts, outagesOf } from './outages.ts';
+import type { CauseCode } from './problem.ts';
+
+/** The causes that refuse clients although each tenant here may look sound. */
+const refusals: Partial<Record<CauseCode, string>> = {
+  'two-primaries': 'Commits at one of them will be lost.',
+  'no-primary': 'Clients can only read.',
+  certificate: 'Clients that verify it are refused.',
+  'size-limit': 'Writes that need more space fail.',
+  exhausted: 'Clients of that server are refused.',
+};
+
+export interface Diagnosis {
+  /** The most harmful first. */
+  readonly causes: readonly Cause[];
+  /** The findings to which `causes` leaves nothing to add. */
+  readonly folded: ReadonlySet<Finding>;
+}
+
+export function diagnose(facts: OutageFacts): Diagnosis {
+  const outages = outagesOf(facts);
+  const byName = new Map(facts.tenants.map(info => [info.name, info]));
+  const affected = new Set(outages.flatMap(({ tenants }) => tenants));
+  const refused = new Set(outages.flatMap(outage => outage.refused ?? []));
+  const isSymptom = (finding: Finding): boolean => {
+    if (finding.area !== 'tenant') return outages.some(({ explains }) => explains(finding));
+    const info = byName.get(finding.tenant ?? '');
+    return (
+      info !== undefined &&
+      affected.has(info) &&
+      !hasOwnFault(info) &&
+      (refused.has(info) || !isRefused(info))
+    );
+  };
+  const folded = new Set(facts.findings.filter(isSymptom));
+  const alike = Map.groupBy(
+    facts.findings.filter(finding => needsAction(finding) && !folded.has(finding)),
+    ({ area, cause, problem }) =>
+      `${area} ${cause} ${problem.replaceAll(/[\w-]+/g, word => (byName.has(word) || /\d/.test(word) ? '#' : word))}`,
+  );
+  const others = [...alike.values()].flatMap(group => {
+    // A cause quotes only the first step of its group, and a tenant's steps are listed under its name.
+    if (group[0]?.tenant === null) folded.add(group[0]);
+    return unexplained(group, byName, facts);
+  });
+  const isAwaited = outages.some(({ cause }) => cause === 'restart-check');
+  const isAllServed = !facts.tenants.some(isRefused) && [...outages, ...others].every(each => !each.refusal);
+  const causes = [...outages.filter(outage => !(isAwaited && outage.isAwaited)), ...others].map(outage =>
+    causeOf(outage, facts.tenants, isAllServed),
+  );
+  const rank = ({ severity }: Cause): number => causeSeverities.indexOf(severity);
+  return { causes: causes.sort((one, other) => rank(one) - rank(other)), folded };
+}
+
+const outageStatuses = [
+  'NORMAL',
+  'NOT AVAILABLE',
+  'CHECK NETWORK',
+  'FETCH LOG TIMEOUT',
+  'STANDBY LOG DISK IS FULL',
+];
+
+/** Such a fault outlasts every outage, so none may hide it. */
+const hasOwnFault = (info: TenantInfo): boolean =>
+  (info.failure ??
+    info.damage ??
+    info.fenced ??
+    info.objection ??
+    info.unfencedArchive ??
+    info.aheadSeconds) !== undefined ||
+  info.switchoverStatus !== 'NORMAL' ||
+  info.standby?.obstacle?.kind === 'stopped' ||
+  !outageStatuses.includes(info.standby?.syncStatus ?? 'NORMAL');
+
+/** Findings that differ only in names and numbers, and that no outage explains. */
+function unexplained(
+  [first, ...more]: readonly Finding[],
+  byName: ReadonlyMap<string, TenantInfo>,
+  { site }: OutageFacts,
+): Outage[] {
+  if (first === undefined) return [];
+  const { area, tenant, problem, nextStep, cause = 'other' } = first;
+  const tenants = [first, ...more].flatMap(each => byName.get(each.tenant ?? '') ?? []);
+  const subject = tenant === null || area === 'alarm' ? '' : `${tenant}: `;
+  return [
+    {
+      cause,
+      problem: `${subject}${problem}${more.length === 0 ? '' : ` (and ${more.length} more like it)`}`,
+      since: site?.findings.find(each => each.cause === cause)?.since,
+      nextStep,
+      tenants,
+      refused: area === 'tenant' ? tenants.filter(isRefused) : [],
+      refusal: refusals[cause],
+      explains: () => false,
+    },
+  ];
+}
+
+function causeOf(outage: Outage, all: readonly TenantInfo[], isAllServed: boolean): Cause {
+  const { cause: code, problem, since = null, nextStep, tenants, refused = [], refusal, risks = [] } = outage;
+  const isCritical = refused.length > 0 || refusal !== undefined || code === 'lease';
+  const service = (): string | null => {
+    if (all.length === 0) return null;
+    if (refused.length > 0)
+      return `Clients of ${refused.length} of ${countText(all.length, 'tenant')} are refused.`;
+    if (!isAllServed) return 'This alone refuses no client.';
+    const subject = all.length === 1 ? 'The tenant is' : `All ${all.length} tenants are`;
+    return `${subject} served${all.some(({ role }) => role === 'PRIMARY') ? '' : ' for reads'}.`;
+  };
+  return {
+    code,
+    severity: isCritical ? 'critical' : 'warning',
+    problem,
+    since,
+    tenants: tenants.length,
+    service: refusal ?? service(),
+    risk: risks.length === 0 ? null : risks.join(' '),
+    nextStep,
+  };
+}

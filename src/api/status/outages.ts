@@ -1,0 +1,362 @@
+/**
+ * Recognises the parts of a deployment that have failed, from the symptoms that a site's status shows. Each
+ * rule says which tenants and findings its outage explains. Pure.
+ */
+import { countText, secondsText } from '../../base/quantities.ts';
+import type { ClusterInfo } from '../cluster/cluster-types.ts';
+import type { TenantInfo } from '../tenant-types.ts';
+import { type AutoFailoverSummary, leaseAlarm } from './auto-failover-summary.ts';
+import type { Finding, SiteFacts } from './findings.ts';
+import { lagsOf } from './lags.ts';
+import type { ProxySummary } from './overview-types.ts';
+import type { CauseCode, Problem } from './problem.ts';
+import { unansweredProblem } from './witnesses.ts';
+
+export interface OutageFacts extends Pick<SiteFacts, 'tenants' | 'site' | 'siteNames'> {
+  readonly cluster: Pick<ClusterInfo, 'servers' | 'silent'>;
+  readonly proxies: readonly Pick<ProxySummary, 'name' | 'isSilent'>[];
+  readonly findings: readonly Finding[];
+  readonly autoFailover: AutoFailoverSummary | undefined;
+}
+
+export interface Outage extends Problem {
+  readonly cause: CauseCode;
+  readonly since?: number | undefined;
+  /** The tenants that show its symptoms. */
+  readonly tenants: readonly TenantInfo[];
+  /** Those of them whose clients it refuses. */
+  readonly refused?: readonly TenantInfo[];
+  /** Present if it refuses clients in a way that the tenants' status does not show. */
+  readonly refusal?: string | undefined;
+  readonly risks?: readonly string[];
+  /** Selects its symptoms among the findings that are not of the area `tenant`. */
+  readonly explains: (finding: Finding) => boolean;
+  /** The outage of the restart check names this one, and has the only step to take. */
+  readonly isAwaited?: boolean;
+}
+
+export const outagesOf = (facts: OutageFacts): Outage[] =>
+  [lease, restartCheck, fullDisks, servers, sites, archives, standbyArchives, observer, proxies].flatMap(
+    rule => rule(facts),
+  );
+
+const isPrimary = ({ role }: TenantInfo): boolean => role === 'PRIMARY';
+
+/** These two modes never acknowledge a commit that the standby would lack for too long. */
+const holdsCommits = ({ role, protection, followers }: TenantInfo): boolean =>
+  role === 'PRIMARY' &&
+  (protection?.mode === 'maximum-protection' || protection?.mode === 'bounded-rpo') &&
+  protection.problem !== null &&
+  !followers.some(({ site, connected }) => connected && site === protection.standby);
+
+/** Whether a client of this copy gets an error or no reply. A request opens a dormant tenant. */
+export const isRefused = (info: TenantInfo): boolean =>
+  info.waking === undefined &&
+  info.dormant === undefined &&
+  (info.roleEpoch === 0 ||
+    info.writesRefused !== null ||
+    info.damage !== undefined ||
+    info.switchoverStatus !== 'NORMAL' ||
+    holdsCommits(info));
+
+function lease({ tenants, autoFailover }: OutageFacts): Outage[] {
+  const alarm = leaseAlarm(autoFailover, tenants);
+  if (alarm === null) return [];
+  const refused = tenants.filter(info => isPrimary(info) && isRefused(info));
+  return [
+    {
+      cause: 'lease',
+      problem: alarm.headline.replace(/\.$/, ''),
+      nextStep: alarm.step,
+      tenants: refused,
+      refused,
+      explains: ({ cause, area }) => cause === 'lease' || area === 'failover',
+    },
+  ];
+}
+
+function restartCheck({ tenants, autoFailover }: OutageFacts): Outage[] {
+  const problem = leaseAlarm(autoFailover, tenants) === null ? unansweredProblem(tenants) : null;
+  if (problem === null) return [];
+  const refused = tenants.filter(({ awaited, waking }) => awaited !== undefined && waking !== true);
+  const explains = ({ cause }: Finding): boolean => cause === 'restart-check';
+  return [{ ...problem, cause: 'restart-check', tenants: refused, refused, explains }];
+}
+
+function fullDisks({ tenants, cluster, findings }: OutageFacts): Outage[] {
+  const full = findings.filter(({ cause }) => cause === 'disk');
+  const [first] = full;
+  if (first === undefined) return [];
+  // With a minority of full disks, the leaders move to the other servers.
+  const stopsWrites = 2 * full.length >= cluster.servers.length;
+  const affected = stopsWrites ? tenants : [];
+  const writes = affected.some(isPrimary);
+  return [
+    {
+      cause: 'disk',
+      problem: full.map(({ problem }) => problem).join('; '),
+      nextStep: first.nextStep,
+      tenants: affected,
+      refused: affected.filter(isPrimary),
+      refusal: writes ? 'Writes that need more space fail.' : undefined,
+      risks: writes ? [] : ['The replicas there fall behind.'],
+      explains: ({ cause, area }) => cause === 'disk' || (stopsWrites && area === 'job'),
+    },
+  ];
+}
+
+function servers({ tenants, cluster, findings }: OutageFacts): Outage[] {
+  const explains = ({ cause }: Finding): boolean => cause === 'server';
+  const down = cluster.servers.filter(({ nodeId }) => cluster.silent.includes(nodeId));
+  // Until there is a finding, the root service takes the silence for a short pause.
+  if (down.length === 0 || !findings.some(explains)) return [];
+  const names = down.map(({ address }) => address).join(', ');
+  const refused = tenants.filter(info => info.roleEpoch === 0 && isRefused(info));
+  const isLastMajority = 2 * (down.length + 1) >= cluster.servers.length;
+  const remove = `To remove it instead: obstandby cluster remove-server ${names}`;
+  return [
+    {
+      cause: 'server',
+      problem: down.length === 1 ? `Server ${names} is unreachable` : `Servers ${names} are unreachable`,
+      nextStep:
+        down.length === 1
+          ? `Start it; if its disk was lost, use an empty data directory and its replicas will be rebuilt. ${remove}`
+          : 'Start them, or repair the network to them.',
+      tenants: refused,
+      refused,
+      risks: refused.length === 0 && isLastMajority ? ['Losing one more server would stop this site.'] : [],
+      explains,
+    },
+  ];
+}
+
+/**
+ * A standby that has fallen back on the archive stays NORMAL while its source is away, but gets a next step.
+ * One without a step may only be reading log that its source has recycled.
+ */
+const isCutOff = ({ standby, nextStep }: TenantInfo): boolean =>
+  standby?.syncStatus === 'CHECK NETWORK' ||
+  standby?.syncStatus === 'FETCH LOG TIMEOUT' ||
+  (standby?.transport === 'archive' && standby.syncStatus === 'NORMAL' && nextStep !== null);
+
+function sites(facts: OutageFacts): Outage[] {
+  const { tenants, site } = facts;
+  const unlisted = (site?.findings ?? []).filter(({ cause }) => cause === 'site');
+  const idOf = (name: string): string => site?.pairings.find(each => each.site === name)?.id ?? name;
+  const ids = [
+    ...unlisted.map(({ subject }) => idOf(subject)),
+    ...tenants.flatMap(({ followers }) => followers.map(follower => follower.site)),
+    ...tenants.flatMap(info => sourceOf(info) ?? []),
+  ];
+  return [...new Set(ids)].flatMap(id =>
+    remoteSite(
+      facts,
+      id,
+      unlisted.find(({ subject }) => idOf(subject) === id),
+    ),
+  );
+}
+
+/** The id of a standby's source site, or its addresses if it was never reached. */
+const sourceOf = ({ standby }: TenantInfo): string | undefined => {
+  const addresses = /^SERVICE="?([^\s"]+)/.exec(standby?.source ?? '')?.[1];
+  return addresses && (standby?.sourceSite ?? addresses);
+};
+
+const latest = (times: readonly (number | null | undefined)[]): number | undefined =>
+  times.reduce<number>((last, time) => Math.max(last, time ?? 0), 0) || undefined;
+
+function remoteSite(
+  { tenants, site, siteNames, autoFailover }: OutageFacts,
+  id: string,
+  unlisted: { readonly subject: string; readonly since?: number } | undefined,
+): Outage[] {
+  const pairing = site?.pairings?.find(each => each.id === id);
+  const name = unlisted?.subject ?? pairing?.site ?? siteNames[id] ?? id;
+  const isAway = (follower: TenantInfo['followers'][number]): boolean =>
+    follower.site === id && (unlisted !== undefined || !follower.connected);
+  // A standby may remember its source as a follower from before a role change.
+  const followed = tenants.filter(
+    info => info.waking !== true && sourceOf(info) !== id && info.followers.some(isAway),
+  );
+  const following = tenants.filter(info => sourceOf(info) === id);
+  // One standby says little about a paired site that still lists its tenants.
+  const isSilent = following.length > (pairing === undefined ? 0 : 1) && following.every(isCutOff);
+  const isLost = unlisted !== undefined || isSilent;
+  if (!isLost && followed.length === 0) return [];
+  const standbys = isLost ? following : [];
+  const primaries = followed.filter(isPrimary);
+  const refused = primaries.filter(holdsCommits);
+  const outage = {
+    cause: 'site',
+    tenants: [...standbys, ...followed],
+    refused,
+    isAwaited: tenants.some(({ awaited }) => awaited?.sites.includes(id)),
+    explains: ({ cause, area }: Finding) => isLost && (cause === 'site' || area === 'failover'),
+  } as const;
+  if (isLost && autoFailover?.state === 'failed-over')
+    return [
+      {
+        ...outage,
+        problem: autoFailover.headline.replace(/\.$/, ''),
+        nextStep: autoFailover.steps[0] ?? null,
+      },
+    ];
+  const lastAck = latest(
+    followed.flatMap(({ followers }) => followers.filter(isAway).map(each => each.ackedTime)),
+  );
+  // With two of three, the archive can answer a restart check in place of the site.
+  const closing = primaries.filter(({ archive }) => !pairing?.restartArchive || archive?.fault !== undefined);
+  const isDecided = site?.openDecisions?.some(decision => decision.sites.includes(id)) === true;
+  return [
+    {
+      ...outage,
+      problem: isLost
+        ? `${name} has been unreachable`
+        : `${name} has not been connected for ${countText(followed.length, 'tenant')}`,
+      since: latest(standbys.map(({ standby }) => standby?.lag.datumTime)) ?? unlisted?.since ?? lastAck,
+      refusal:
+        standbys.length === 0
+          ? undefined
+          : `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
+      risks: [...lossRisk(primaries), ...(isDecided ? [] : restartRisk(closing))],
+      nextStep: isLost
+        ? lostSiteStep(name, standbys, refused)
+        : `Run obstandby status at ${name} to see why.`,
+    },
+  ];
+}
+
+function lostSiteStep(name: string, standbys: readonly TenantInfo[], held: readonly TenantInfo[]): string {
+  const start = `Start ${name}, or repair the network to it.`;
+  if (standbys.some(({ standby }) => standby?.obstacle?.kind === 'refused'))
+    return `${start} If it is lost, repair the archive here first, which a failover needs. Then run: obstandby failover --all --plan`;
+  if (standbys.length === 1 && standbys[0]?.nextStep) return standbys[0].nextStep;
+  if (standbys.length > 0)
+    return `${start} If it is lost, see what a failover would lose: obstandby failover --all --plan`;
+  return held[0] === undefined
+    ? start
+    : `${start} To release a tenant's commits without it: obstandby protection ${held[0].name} maximum-performance`;
+}
+
+function lossRisk(primaries: readonly TenantInfo[]): string[] {
+  if (primaries.length === 0) return [];
+  const lags = primaries.map(info => lagsOf(info).atRisk);
+  const unknown = lags.filter(lag => lag === null).length;
+  if (unknown > 0) return [`No other copy of ${countText(unknown, 'tenant')} is known to be current.`];
+  const behind = lags.filter(lag => lag !== null && lag.bytes > 0).length;
+  const seconds = lags.reduce((most, lag) => Math.max(most, lag?.seconds ?? 0), 0);
+  return [
+    behind === 0
+      ? 'Every commit so far has a copy at that site or in the archive.'
+      : `Losing this site now would lose up to ${secondsText(seconds)} of commits of ${countText(behind, 'tenant')}.`,
+  ];
+}
+
+const restartRisk = (closing: readonly TenantInfo[]): string[] =>
+  closing.length === 0 ? [] : [`A restart here could leave ${countText(closing.length, 'tenant')} closed.`];
+
+const hasFailingArchive = ({ role, archive }: TenantInfo): boolean =>
+  role === 'PRIMARY' && (archive?.fault !== undefined || archive?.state === 'INTERRUPTED');
+
+function archives({ tenants, site }: OutageFacts): Outage[] {
+  const failing = tenants.filter(hasFailingArchive);
+  const groups = Map.groupBy(failing, ({ archive }) => `${archive?.fault} ${archive?.dest}`);
+  const restartsWithout = ({ followers }: TenantInfo): boolean =>
+    followers.some(
+      ({ site: id, connected }) =>
+        connected && site?.pairings?.some(each => each.id === id && each.restartArchive),
+    );
+  return [...groups.values()].flatMap(group => {
+    const [first] = group;
+    if (!first?.archive) return [];
+    const { dest, comment, fault } = first.archive;
+    const names = new Set<string | null>(group.map(({ name }) => name));
+    const isStorage = fault === 'unavailable';
+    const isDecided = site?.openDecisions?.some(decision => decision.archives.includes(dest)) === true;
+    const whom = group.length === 1 ? first.name : `${first.name} and ${group.length - 1} more`;
+    return {
+      cause: 'archive',
+      problem: `Archiving fails for ${whom}: ${comment.includes(dest) ? comment : `${dest}: ${comment}`}`,
+      nextStep: isStorage
+        ? `Repair the archive's storage or its mount; archiving resumes by itself. If it is lost, see: obstandby status ${first.name}`
+        : (first.nextStep ?? `See obstandby archive status ${first.name}`),
+      tenants: group,
+      risks: [
+        'New commits cannot be restored from it.',
+        ...(isStorage && !isDecided ? restartRisk(group.filter(info => !restartsWithout(info))) : []),
+      ],
+      isAwaited: isStorage && tenants.some(({ awaited }) => awaited?.archive === dest),
+      explains: ({ cause, area, tenant }) => cause === 'archive' || (area === 'job' && names.has(tenant)),
+    };
+  });
+}
+
+/** The archive that a failover needs, as this site sees it, or else as the standbys' site has reported. */
+function standbyArchives({ tenants, site, findings }: OutageFacts): Outage[] {
+  const explains = ({ cause }: Finding): boolean => cause === 'archive';
+  const own = tenants.filter(({ standby }) => standby?.obstacle?.kind === 'refused');
+  const remote = (site?.unready ?? []).filter(
+    ({ kind, remote }) => kind === 'refused' && remote !== undefined,
+  );
+  const names = new Set(remote.map(({ tenant }) => tenant));
+  const theirs = tenants.filter(info => isPrimary(info) && names.has(info.name));
+  const there = remote[0]?.remote?.site;
+  const ownProblem = own[0]?.standby?.obstacle?.problem ?? findings.find(explains)?.problem;
+  const isShared = tenants.some(hasFailingArchive);
+  const outages: Outage[] = [];
+  if (ownProblem !== undefined && (own.length > 0 || !isShared))
+    outages.push({
+      cause: 'archive',
+      problem: `This site cannot use the archive: ${ownProblem}`,
+      nextStep: "Repair the archive's storage or its mount at this site.",
+      tenants: own,
+      risks: ['A failover to this site would be refused.'],
+      explains,
+    });
+  if (theirs.length > 0 && !isShared)
+    outages.push({
+      cause: 'archive',
+      problem: `${there} cannot use the archive: ${remote[0]?.problem}`,
+      nextStep: `Run obstandby status at ${there}.`,
+      tenants: theirs,
+      risks: [`A failover to ${there} would be refused.`],
+      explains: () => false,
+    });
+  return outages;
+}
+
+function observer({ site, tenants, autoFailover }: OutageFacts): Outage[] {
+  const info = site?.autoFailover;
+  if (info === undefined || info.reachesObserver || leaseAlarm(autoFailover, tenants) !== null) return [];
+  const stop = ` If ${info.site} is lost too, this site's primaries stop.`;
+  return [
+    {
+      cause: 'observer',
+      problem: `The observer at ${info.observer} does not renew this site's lease`,
+      nextStep:
+        'Start it, or repair the network to it. If it has lost its journal, run obstandby auto-failover enable again.',
+      tenants: [],
+      risks: [`No automatic failover to this site could happen.${info.observeOnly ? '' : stop}`],
+      explains: ({ area }) => area === 'failover',
+    },
+  ];
+}
+
+function proxies(facts: OutageFacts): Outage[] {
+  const silent = facts.proxies.filter(({ isSilent }) => isSilent).map(({ name }) => name);
+  if (silent.length === 0) return [];
+  const isLast = silent.length === facts.proxies.length;
+  return [
+    {
+      cause: 'proxy',
+      problem: `The proxy at ${silent.join(', ')} has stopped reporting`,
+      nextStep:
+        'Start it, or repair the network to it. A proxy that was removed is forgotten after 5 minutes.',
+      tenants: [],
+      refusal: isLast ? 'No other proxy reports, so clients that use one may be refused.' : undefined,
+      risks: isLast ? [] : ['Its clients depend on the other proxies.'],
+      explains: () => false,
+    },
+  ];
+}

@@ -1,0 +1,83 @@
+import { Registry } from 'prom-client';
+import { expect, test } from 'vitest';
+import { causeText } from '../../../../src/api/status/cause.ts';
+import { diagnose } from '../../../../src/api/status/causes.ts';
+import { assessSite } from '../../../../src/api/status/findings.ts';
+import { addCauseMetrics } from '../../../../src/ops/dashboard/cause-metrics.ts';
+import { VirtualTime } from '../../../support/sim/virtual-time.ts';
+import { clusterInfo } from '../../../support/cluster-info.ts';
+import { tenantInfo } from '../../../support/tenant-info.ts';
+
+const { endLsn, endScn } = tenantInfo().log;
+const away = { site: 's2', connected: false, ackedLsn: endLsn - 1, ackedScn: endScn - 1e6 };
+const lost = {
+  subject: 'oslo',
+  problem: 'it is silent',
+  nextStep: 'Pair again.',
+  cause: 'site',
+  since: 60e6,
+};
+const many = (count, more = {}) =>
+  Array.from({ length: count }, (_, at) =>
+    tenantInfo({ name: `t${at}`, syncScn: endScn, followers: [away], ...more }),
+  );
+
+function linesOf(tenants, findings = [lost], proxies = []) {
+  const site = { pairings: [{ site: 'oslo', id: 's2' }], findings, interrupted: null };
+  const facts = { tenants, site, siteNames: {}, clusterProblems: [], jobs: null, twoPrimaries: [], time: 0 };
+  const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies });
+  return causes.map(cause => causeText(cause, 300e6));
+}
+
+test('a lost standby site is one warning, which also names the next outage', () => {
+  expect(linesOf(many(25))).toEqual([
+    'WARNING: oslo has been unreachable since 1970-01-01T00:01:00Z (4 min ago). All 25 tenants are served. ' +
+      'Losing this site now would lose up to 1.0 s of commits of 25 tenants. ' +
+      'A restart here could leave 25 tenants closed. Start oslo, or repair the network to it.',
+  ]);
+});
+
+test('it is critical if commits wait for it', () => {
+  const protection = { mode: 'maximum-protection', standby: 's2', problem: 'commits wait' };
+  expect(linesOf(many(2, { protection }))).toEqual([
+    expect.stringMatching(/^CRITICAL: oslo .* Clients of 2 of 2 tenants are refused.* maximum-performance$/),
+  ]);
+});
+
+test.each([
+  { failure: { message: 'its log is damaged' }, writesRefused: 'it failed to open' },
+  { writesRefused: 'its log is damaged' },
+])('an outage hides no fault that a tenant has by itself: %o', fault => {
+  const [first, ...others] = many(3);
+  expect(linesOf([{ ...first, ...fault }, ...others])).toEqual([
+    expect.stringMatching(/^CRITICAL: t0: .*damaged\. Clients of 1 of 3 tenants are refused/),
+    expect.stringMatching(/^WARNING: oslo .* This alone refuses no client/),
+  ]);
+});
+
+test('one server without a standby or an archive has no cause', () => {
+  expect(linesOf(many(2, { followers: [] }), [])).toEqual([]);
+});
+
+test('a silent proxy is only a warning while another one reports', () => {
+  const proxies = [true, false].map((isSilent, at) => ({ name: `p${at}`, isSilent }));
+  expect(linesOf([], [], proxies)).toEqual([expect.stringMatching(/^WARNING: The proxy at p0 /)]);
+});
+
+test('the metric counts the causes, rarely, and only at the reporting server', async () => {
+  const registry = new Registry();
+  const server = { samples: 0, isReporter: true };
+  addCauseMetrics(registry, {
+    async overview() {
+      server.samples += 1;
+      return { intervalMs: 1_000, causes: [{ code: 'disk', severity: 'critical' }] };
+    },
+    isReporter: () => server.isReporter,
+    clock: new VirtualTime(),
+  });
+  const raised = async () => (await registry.metrics()).match(/^obstandby_causes.* 1$/gm);
+  for (const _ of [1, 2])
+    expect(await raised()).toEqual(['obstandby_causes{cause="disk",severity="critical"} 1']);
+  server.isReporter = false;
+  expect([await raised(), server.samples]).toEqual([null, 1]);
+});
