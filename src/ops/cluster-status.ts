@@ -18,9 +18,10 @@ import { sysTenant } from '../cluster/root/root-state.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts';
 import { tenantEntry } from '../cluster/topology-copy.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
-import { lostTenantInfo, silentTenantInfo } from '../replica/tenant-info.ts';
+import { silentTenantInfo } from '../replica/tenant-info.ts';
 import { parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
+import { noReplicaProblem } from './cluster-steps.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
 
 /** Requests at most `max` tenants with an id greater than `after`. */
@@ -307,6 +308,12 @@ export class ClusterStatus {
     const limits = request.after === 0 ? (this.#options.limits?.() ?? []) : [];
     return limits.length === 0 ? page : { ...page, limits };
   }
+}
+
+/** The status of a tenant whose replicas were all on the servers that `cluster recover` gave up. */
+function lostTenantInfo(entry: TenantEntry): TenantInfo {
+  const { problem: writesRefused, nextStep } = noReplicaProblem(entry.name);
+  return { ...silentTenantInfo(entry), writesRefused, nextStep, settling: false };
 }
 
 /** One page of the ordered `ids`, limited in count and bytes. */

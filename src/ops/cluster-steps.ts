@@ -1,7 +1,7 @@
 /** Derives the actions that an operator must take for the servers and replicas of a cluster. Pure. */
 import { addressOf, failureOf, serverOf } from '../api/cluster/cluster-lookup.ts';
 import type { ClusterInfo, ReplicaInfo } from '../api/cluster/cluster-types.ts';
-import { noReplicaProblem, type Problem, problemText } from '../api/status/problem.ts';
+import { type Problem, problemText } from '../api/status/problem.ts';
 import { localityText, localityWithout, parseLocality } from '../cluster/locality.ts';
 
 /** One line for each required action or change in progress. */
@@ -76,6 +76,14 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
   }
   return steps;
 }
+
+/** The name stays taken until the drop, so neither a restore nor a new standby can come first. */
+export const noReplicaProblem = (name: string): Problem => ({
+  problem: 'it has no replica left',
+  nextStep:
+    `If another site has a standby, run obstandby failover ${name} --force there. Free its name here: obstandby tenant drop ${name} --force. ` +
+    `If it has no standby, then take it from its archive: obstandby tenant undrop ${name}`,
+});
 
 function columnstoreSteps(cluster: ClusterInfo, name: string, present: readonly ReplicaInfo[]): Problem[] {
   return present.flatMap(({ nodeId, columnstore }): Problem[] => {

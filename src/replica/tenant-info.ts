@@ -1,6 +1,5 @@
 /** Collects a tenant's status from its components, without blocking, for `status`, views and metrics. */
 import type { Obstacle } from '../api/status/readiness.ts';
-import { noReplicaProblem } from '../api/status/problem.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { locationToRepeat } from '../archive/store/location.ts';
 import { scnAheadMsMax } from '../base/limits.ts';
@@ -329,12 +328,6 @@ export const silentTenantInfo = ({
   nextStep: 'Start the servers that host its replicas; obstandby cluster status lists them.',
   settling: true,
 });
-
-/** The status of a tenant whose replicas were all on the servers that `cluster recover` gave up. */
-export function lostTenantInfo(entry: Parameters<typeof silentTenantInfo>[0]): TenantInfo {
-  const { problem: writesRefused, nextStep } = noReplicaProblem(entry.name);
-  return { ...silentTenantInfo(entry), writesRefused, nextStep, settling: false };
-}
 
 /** The log as operators see it. */
 export const logInfo = (state: LogState): TenantInfo['log'] => ({

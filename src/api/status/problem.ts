@@ -37,11 +37,3 @@ export const ofSubject = ({ subject, problem, nextStep, cause }: SiteFinding): P
   nextStep,
   ...(cause && { cause }),
 });
-
-/** The name stays taken until the drop, so neither a restore nor a new standby can come first. */
-export const noReplicaProblem = (name: string): Problem => ({
-  problem: 'it has no replica left',
-  nextStep:
-    `If another site has a standby, run obstandby failover ${name} --force there. Free its name here: obstandby tenant drop ${name} --force. ` +
-    `If it has no standby, then take it from its archive: obstandby tenant undrop ${name}`,
-});
