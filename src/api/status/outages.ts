@@ -279,7 +279,7 @@ function archives({ tenants, site }: OutageFacts): Outage[] {
       cause: 'archive',
       problem: `Archiving fails for ${whom}: ${comment.includes(dest) ? comment : `${dest}: ${comment}`}`,
       nextStep: isStorage
-        ? `Repair the archive's storage or its mount; archiving resumes by itself. If it is lost, see: obstandby status ${first.name}`
+        ? `Repair the archive's storage or its mount; archiving resumes by itself. If it is full or lost, see: obstandby status ${first.name}`
         : (first.nextStep ?? `See obstandby archive status ${first.name}`),
       tenants: group,
       risks: [
