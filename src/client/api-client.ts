@@ -90,8 +90,8 @@ const isOwnError = (error: ApiLine['error']): error is NonNullable<ApiLine['erro
   typeof error?.code === 'string' && error.code.startsWith('OBS_');
 const foreignLengthMax = 200;
 
-const outcomeUnknown = (path: string, cause?: unknown): ObError =>
-  new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: path.slice(path.lastIndexOf('/') + 1) }, cause);
+const outcomeUnknown = (path: string, cause?: unknown, nextStep?: string): ObError =>
+  new ObError('OBS_API_OUTCOME_UNKNOWN', { verb: path.slice(path.lastIndexOf('/') + 1), nextStep }, cause);
 
 export class ApiClient {
   readonly #target: ApiTarget;
@@ -248,7 +248,10 @@ export class ApiClient {
           : ` from something other than obstandby: ${JSON.stringify(body).slice(0, foreignLengthMax)}`;
       const details = { url: this.#target.url, why: `status ${response.status}${said}` };
       if (init.method === 'GET' || response.status < 500) throw new ObError('OBS_API_UNREACHABLE', details);
-      throw body === null ? outcomeUnknown(path) : new ObError('OBS_API_GATEWAY', details);
+      const gateway = new ObError('OBS_API_GATEWAY', details);
+      if (body?.error !== undefined) throw gateway;
+      // Programs rely on this code for any other response of a gateway.
+      throw outcomeUnknown(path, undefined, `${gateway.message}. ${gateway.hint}`);
     }
     return response;
   }

@@ -13,6 +13,7 @@ test.each([
   [429, { error: { code: 'RateLimited', message: 'Slow down' } }, 'OBS_API_UNREACHABLE'],
   [404, { error: null }, 'OBS_API_UNREACHABLE'],
   [502, { error: { code: 502 } }, 'OBS_API_GATEWAY'],
+  [504, { message: 'Endpoint request timed out' }, 'OBS_API_OUTCOME_UNKNOWN'],
 ])("a gateway's status %i is shown with its text %j", async (status, body, code) => {
   const gateway = createServer((_, response) => response.writeHead(status).end(JSON.stringify(body)));
   await once(gateway.listen(0, '127.0.0.1'), 'listening');
@@ -20,7 +21,7 @@ test.each([
   const api = new ApiClient({ url: `http://127.0.0.1:${gateway.address().port}`, token: 'token' });
   const error = await api.call('tenant-list', {}).catch(thrown => thrown);
   expect(error.code).toBe(code);
-  expect(error.message).toContain(
+  expect(`${error.message} ${error.hint}`).toContain(
     `status ${status} from something other than obstandby: ${JSON.stringify(body)}`,
   );
 });
