@@ -10,6 +10,7 @@ import type { Finding, SiteFacts } from './findings.ts';
 import { lagsOf } from './lags.ts';
 import type { ProxySummary } from './overview-types.ts';
 import type { CauseCode, Problem } from './problem.ts';
+import type { UnreadyTenant } from './readiness.ts';
 import { unansweredProblem } from './witnesses.ts';
 
 export interface OutageFacts extends Pick<SiteFacts, 'tenants' | 'site' | 'siteNames'> {
@@ -259,6 +260,15 @@ const restartRisk = (closing: readonly TenantInfo[]): string[] =>
 const hasFailingArchive = ({ role, archive }: TenantInfo): boolean =>
   role === 'PRIMARY' && (archive?.fault !== undefined || archive?.state === 'INTERRUPTED');
 
+/** The standbys at paired sites that cannot use the archive which their failover needs. */
+const blockedStandbys = (site: OutageFacts['site']): UnreadyTenant[] =>
+  (site?.unready ?? []).filter(({ kind, remote }) => kind === 'refused' && remote !== undefined);
+
+function primariesOf(standbys: readonly UnreadyTenant[], tenants: readonly TenantInfo[]): TenantInfo[] {
+  const names = new Set(standbys.map(({ tenant }) => tenant));
+  return tenants.filter(info => isPrimary(info) && names.has(info.name));
+}
+
 function archives({ tenants, site }: OutageFacts): Outage[] {
   const failing = tenants.filter(hasFailingArchive);
   const groups = Map.groupBy(failing, ({ archive }) => `${archive?.fault} ${archive?.dest}`);
@@ -281,7 +291,8 @@ function archives({ tenants, site }: OutageFacts): Outage[] {
       nextStep: isStorage
         ? `Repair the archive's storage or its mount; archiving resumes by itself. If it is full or lost, see: obstandby status ${first.name}`
         : (first.nextStep ?? `See obstandby archive status ${first.name}`),
-      tenants: group,
+      // The standbys' site may notice the failure before an idle primary does.
+      tenants: [...new Set([...group, ...primariesOf(blockedStandbys(site), tenants)])],
       risks: [
         'New commits cannot be restored from it.',
         ...(isStorage && !isDecided ? restartRisk(group.filter(info => !restartsWithout(info))) : []),
@@ -296,11 +307,8 @@ function archives({ tenants, site }: OutageFacts): Outage[] {
 function standbyArchives({ tenants, site, findings }: OutageFacts): Outage[] {
   const explains = ({ cause }: Finding): boolean => cause === 'archive';
   const own = tenants.filter(({ standby }) => standby?.obstacle?.kind === 'refused');
-  const remote = (site?.unready ?? []).filter(
-    ({ kind, remote }) => kind === 'refused' && remote !== undefined,
-  );
-  const names = new Set(remote.map(({ tenant }) => tenant));
-  const theirs = tenants.filter(info => isPrimary(info) && names.has(info.name));
+  const remote = blockedStandbys(site);
+  const theirs = primariesOf(remote, tenants);
   const there = remote[0]?.remote?.site;
   const ownProblem = own[0]?.standby?.obstacle?.problem ?? findings.find(explains)?.problem;
   const isShared = tenants.some(hasFailingArchive);

@@ -232,7 +232,7 @@ class World extends ColdSites {
       await this.#untilLine(this[site], line, ms);
       const { exitCode, output } = await run(this[site], 'status');
       expect(exitCode, name).toBe(4);
-      // The states of the archive follow one another in one world, and one can show a second warning.
+      // Each site and job notices a failing archive at its own time, so the number of lines can vary.
       if (!name.startsWith('the archive'))
         expect(output.match(/^(CRITICAL|WARNING): /gm), output).toHaveLength(1);
     }

@@ -22,8 +22,8 @@ const many = (count, more = {}) =>
     tenantInfo({ name: `t${at}`, syncScn: endScn, followers: [away], ...more }),
   );
 
-function linesOf(tenants, findings = [lost], proxies = []) {
-  const site = { pairings: [{ site: 'oslo', id: 's2' }], findings, interrupted: null };
+function linesOf(tenants, findings = [lost], proxies = [], unready = []) {
+  const site = { pairings: [{ site: 'oslo', id: 's2' }], findings, interrupted: null, unready };
   const facts = { tenants, site, siteNames: {}, clusterProblems: [], jobs: null, twoPrimaries: [], time: 0 };
   const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies });
   return causes.map(cause => causeText(cause, 300e6));
@@ -52,6 +52,15 @@ test.each([
   expect(linesOf([{ ...first, ...fault }, ...others])).toEqual([
     expect.stringMatching(/^CRITICAL: t0: .*damaged\. Clients of 1 of 3 tenants are refused/),
     expect.stringMatching(/^WARNING: oslo .* This alone refuses no client/),
+  ]);
+});
+
+test('an archive that fails at both sites is one warning, also before each primary has noticed', () => {
+  const [first, second] = many(2, { followers: [{ ...away, connected: true }] });
+  const archive = { dest: 'file:///a', state: 'INTERRUPTED', fault: 'unavailable', comment: 'it is full' };
+  const unready = [{ tenant: 't1', kind: 'refused', problem: 'it is full', remote: { site: 'oslo' } }];
+  expect(linesOf([{ ...first, archive }, second], [], [], unready)).toEqual([
+    expect.stringMatching(/^WARNING: Archiving fails for t0/),
   ]);
 });
 
