@@ -12,6 +12,9 @@ import { deadlineMs } from './test/support/wait.ts';
 // Without keys, the AWS SDK would ask the instance metadata service. No test may leave this machine.
 process.env['AWS_EC2_METADATA_DISABLED'] = 'true';
 
+// The tests make their own CAs. With the machine's, every server would also scan and watch their directory.
+for (const name of ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE', 'AWS_CA_BUNDLE']) delete process.env[name];
+
 /** Generous: a slow machine must not fail a test, only a hang. */
 const timeouts = { testTimeout: 300_000, hookTimeout: 300_000, expect: { poll: { timeout: deadlineMs } } };
 

@@ -3,53 +3,26 @@
  * and the long tests start hundreds of servers. `use-bundle.ts` makes a test's child processes load the
  * bundle in place of the entry modules.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { build, type Plugin } from 'esbuild';
 import type { TestProject } from 'vitest/node';
+import { entries, writeBundle } from '../../scripts/bundle.js';
 import { fillCompileCache } from './compile-cache.ts';
 
 const root = join(import.meta.dirname, '../..');
 const sources = join(root, 'src/');
-const entries = [
-  'cli/main',
-  'tenant/worker/thread',
-  'sql/translation/thread',
-  'archive/file/media-process',
-  'server/sqlite/template-thread',
-];
 const urlOf = (...names: string[]): string => pathToFileURL(join(...names)).href;
 
-/** Modules find threads, processes and data files beside their source, so each keeps its own URL. */
-const keepUrls: Plugin = {
-  name: 'keep-urls',
-  setup(bundler) {
-    bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
-      loader: 'ts',
-      contents: readFileSync(path, 'utf8').replaceAll('import.meta.url', JSON.stringify(urlOf(path))),
-    }));
-  },
-};
+/** A module that starts a thread or a process finds it in the bundle. The others find the checkout's files. */
+const fixedUrl = (path: string, text: string): string | undefined =>
+  /\b(moduleBeside|startProcess|startThread|workInThread)\(/.test(text) ? undefined : urlOf(path);
 
 /** Returns the environment of a process that uses the bundle. */
-async function writeBundle(directory: string): Promise<Record<string, string>> {
-  await build({
-    entryPoints: entries.map(entry => `${sources}${entry}.ts`),
-    outbase: sources,
-    outdir: directory,
-    outExtension: { '.js': '.mjs' },
-    bundle: true,
-    splitting: true,
-    format: 'esm',
-    platform: 'node',
-    // These have files of their own, or are loaded only on demand. A bundled CommonJS package has no named
-    // exports for `import()`.
-    external: ['better-sqlite3', 'esbuild', 'bullmq', 'ioredis', 'mysql2', 'playwright-core', '@aws-sdk/*'],
-    banner: { js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);" },
-    plugins: [keepUrls],
-  });
-  const bundled = entries.map(entry => [urlOf(sources, `${entry}.ts`), urlOf(directory, `${entry}.mjs`)]);
+async function prepareBundle(directory: string): Promise<Record<string, string>> {
+  await writeBundle(directory, { fixedUrl });
+  writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
+  const bundled = entries.map(entry => [urlOf(sources, `${entry}.ts`), urlOf(directory, `${entry}.js`)]);
   writeFileSync(
     join(directory, 'hook.mjs'),
     `const bundled = new Map(${JSON.stringify(bundled)});
@@ -68,7 +41,7 @@ export default async function setUp(project: TestProject): Promise<() => void> {
   const parent = join(root, 'node_modules/.cache');
   mkdirSync(parent, { recursive: true });
   const directory = mkdtempSync(join(parent, 'obstandby-bundle-'));
-  const environment = await writeBundle(directory);
+  const environment = await prepareBundle(directory);
   await fillCompileCache(environment);
   project.provide('bundleEnvironment', environment);
   return () => rmSync(directory, { recursive: true, force: true });
