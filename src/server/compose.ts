@@ -78,7 +78,7 @@ import { createConfigServer, withRegistration } from './wiring/config-server.ts'
 import { startMonitoring } from './wiring/monitoring.ts';
 import { nodesOf, TenantComponents } from './wiring/tenants.ts';
 
-export interface ServerAddresses {
+interface ServerAddresses {
   readonly sqlAddress: string;
   readonly peerAddress: string;
   readonly httpAddress: string;
