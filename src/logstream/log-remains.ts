@@ -14,7 +14,7 @@ import type { MetaImage } from '../codec/meta-image.ts';
 import { BlockStore, type BlockStoreOptions } from './block-store.ts';
 import type { DurableEnds } from './durable-ends.ts';
 import { blockReadBytes } from './limits.ts';
-import { classifyRest, hasLog } from './log-scanner.ts';
+import { classifyRest, hasLog, scanLog } from './log-scanner.ts';
 import { MetaFile } from './meta-file.ts';
 
 /** What the files hold after a position: zeros, damaged bytes, or also later groups. */
@@ -48,6 +48,13 @@ export class LogRemains {
     if (image.impaired !== null || image.truncateTo !== null) return null;
     const durableEnd = durableEnds?.of(directory).proven(file.stored) ?? image.durableEnd;
     return new LogRemains(new BlockStore({ ...options, blockBytes: image.blockBytes }), image, durableEnd);
+  }
+
+  /** Whether recovery would find the log as a clean stop leaves it. */
+  async isIntact(): Promise<boolean> {
+    const { meta, durableEnd } = this;
+    if (meta === null || durableEnd === null) return false;
+    return (await scanLog(this.#store, { ...meta, durableEnd })).kind === 'ok';
   }
 
   /** The intact groups that follow `start` in its block. Undefined if the next one is not intact. */

@@ -67,8 +67,10 @@ export const idleTenantMs = 3_600_000;
 /**
  * The built-in checks of an unchanged tenant repeat after this many weeks, or after more if the site would
  * otherwise check more tenants a week than its budget. A turn lasts long enough for a second occurrence.
+ * The archive may be the only source for a damaged replica, and a replica the only one for a damaged archive,
+ * so this must stay near the interval of the cold scrub.
  */
-export const checkRotationWeeksMin = 26;
+export const checkRotationWeeksMin = 4;
 export const checkedTenantsPerWeek = 3_500;
 export const checkTurnWeeks = 2;
 /** A built-in job that keeps failing wakes a cold tenant for at least one in this many runs. */

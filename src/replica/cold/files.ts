@@ -1,6 +1,6 @@
 /**
  * Tells whether a cold replica's files have been removed, replaced or written since it closed, without
- * reading them. A disk that changes bytes by itself is found only by the page check of the next wake.
+ * reading them. A disk that changes bytes by itself is found by the scrub, or by the next wake.
  */
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';

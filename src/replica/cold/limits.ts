@@ -31,8 +31,14 @@ export const pendingMsMax = 30_000;
  * A tenant that is cold this long is woken to check its pages and archive. A site wakes one per gap. This
  * outlasts the rotation of the built-in jobs, whose wakes make the same checks.
  */
-export const auditAfterMs = 196 * 86_400_000;
+export const auditAfterMs = 56 * 86_400_000;
 export const auditGapMs = 10_000;
+/**
+ * A server reads each cold replica's files once in this many hours. That is two weeks, so a server that is
+ * down at a replica's turn still reads it within a month. It looks for due replicas at the second interval.
+ */
+export const scrubRotationHours = 336;
+export const scrubPollMs = 60_000;
 /** A watermark lists a woken tenant this long, by when its archiver has stored log or a marker of its own. */
 export const closedTicketMs = 600_000;
 /** A stored watermark this much older than expected shows that the archive was emptied or rolled back. */

@@ -15,7 +15,8 @@ import { ColdRoles, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { aligned, Periodic } from '../../platform/periodic.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
-import { coldCallMs, coldPollMs, coolSweepMs } from '../../replica/cold/limits.ts';
+import { coldCallMs, coldPollMs, coolSweepMs, scrubPollMs } from '../../replica/cold/limits.ts';
+import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import { lackOfRoom } from '../../replica/disk-room.ts';
 import type { TenantHost } from '../../replica/host.ts';
@@ -121,7 +122,9 @@ export class ColdComponents {
       askStandby: (site, request) => this.askSite(site, { kind: 'cool', ...request }),
       onCold: id => this.#review([id]),
     });
+    const scrub = new ColdScrub(host, registry);
     this.#loops = [
+      new Periodic(clock, scrubPollMs, () => scrub.run(), onFatal),
       new Periodic(clock, coldPollMs, () => this.#poll(), onFatal),
       new Periodic(clock, aligned(clock, coolSweepMs), () => cooler.sweep(), onFatal),
     ];

@@ -37,7 +37,7 @@ test('retention wakes a tenant only to delete, even after a switchover', { tags:
     expect(backupsKept(sites)).toBe(2);
     expect(backupsTaken(await sites.live(6))).toBe(0);
     expect(backupsKept(sites)).toBe(1);
-    expect((await sites.live(60, 20)).opened).toEqual([]);
+    expect((await sites.live(40, 20)).opened).toEqual([]);
   }).run();
 });
 
@@ -72,7 +72,7 @@ test('an audit that is due waits for the standby site', { tags: 'shard4' }, asyn
       (await scheduler.costs.during(() => work().then(() => scheduler.sleep(25_000)))).flatMap(
         ({ kind, server }) => (kind === 'open' ? server : []),
       );
-    expect(await opens(() => sites.live(200, 200))).toEqual([]);
+    expect(await opens(() => sites.live(60, 60))).toEqual([]);
     expect(await opens(() => sites.start(b))).toContain(a.servers[0].name);
   }).run();
 });

@@ -178,7 +178,7 @@ test(`day ${lastDay} costs what day ${firstDay} did, and ends with a failover an
     expect.soft(year.overdueObjects).toEqual([]);
     expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t\d, /m);
     const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
-    expect(checks?.oldest?.ageSeconds).toBeLessThan(27 * 7 * 86_400);
+    expect(checks?.oldest?.ageSeconds).toBeLessThan(5 * 7 * 86_400);
     const windowStart = serverOf(primary).process.clock.wall() - (keepDays + stride) * 86_400e6;
     for (const name of names) {
       const { backups } = await sites.call<ArchiveListing>(primary, 'archive-list', { name });

@@ -105,7 +105,7 @@ test('a job that keeps failing stays failed, and wakes its tenant ever more rare
 });
 
 test.each([
-  [2_600, 7, 26, 130],
+  [2_600, 7, 4, 1_400],
   [20_000, null, 6, 7_000],
 ])(
   '%i unchanged tenants last checked %s days ago all get a turn in %i weeks',
