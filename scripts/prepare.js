@@ -1,10 +1,20 @@
 /**
- * npm's `prepare` step: compiles `dist` whenever npm turns this directory into a package (`npm pack`, `npm
+ * npm's `prepare` step: builds `dist` whenever npm turns this directory into a package (`npm pack`, `npm
  * publish`, an install from a git URL). Runs on the user's Node, which may be 20.
  */
 import { execSync } from 'node:child_process';
-import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync, unlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 const {
@@ -12,6 +22,8 @@ const {
   npm_config_local_prefix: project,
   npm_config_global_prefix: prefix = '',
 } = process.env;
+
+const dashboardPackages = ['node_modules/preact', 'node_modules/uplot'];
 
 // Installing this directory's own dependencies needs no build: a checkout runs its sources. For a git URL npm
 // does that in a temporary clone, then runs this script again to pack the clone.
@@ -26,10 +38,29 @@ async function build() {
       'npm ci --global=false --location=project --prefix=. --include=dev --ignore-scripts --no-audit --no-fund',
     );
   rmSync('dist', { recursive: true, force: true });
+  // The client library stays in modules, with its types: `pack-client.js` and users' bundlers pick from them.
   run('tsc -p tsconfig.build.json --noCheck');
+  const { writeBundle } = await import('./bundle.js');
+  const bundled = await writeBundle(resolve('dist'), { sourcemap: true });
   const { bundlePage } = await import(pathToFileURL('dist/ops/dashboard/bundle.js').href);
   mkdirSync('dist/dashboard');
   for (const [name, bytes] of await bundlePage()) writeFileSync(join('dist/dashboard', name), bytes);
+  const notices = [...bundled, ...dashboardPackages].map(licenceOf);
+  writeFileSync('dist/THIRD-PARTY-LICENSES.txt', [...new Set(notices)].sort().join('\n\n'));
+}
+
+/**
+ * A package's name and its licence files. Without such a file, its manifest says what applies.
+ * @param {string} directory
+ */
+function licenceOf(directory) {
+  const read = (/** @type {string} */ file) => readFileSync(join(directory, file), 'utf8');
+  const { name, version, license, author } = JSON.parse(read('package.json'));
+  const texts = readdirSync(directory)
+    .filter(file => /^(licen[cs]e|copying|notice)/i.test(file))
+    .map(read);
+  if (texts.length === 0) texts.push(`By ${author?.name ?? author}. The package has no licence file.\n`);
+  return [`===== ${name} ${version} (${license}) =====`, ...texts].join('\n\n');
 }
 
 /**
