@@ -34,13 +34,15 @@ export const archiveKeysOf = (location: string): string[] =>
 /** Where a failover leaves its notices for the site that has this writer. */
 export const failoverNoticePrefix = (writer: string): string => `${new WriterLayout(writer).prefix}failover-`;
 
-/** The failover notices that a site's root service has not yet acted on and deleted. */
-export async function readFailoverNotices(store: ObjectStore, writer: string): Promise<FailoverNotice[]> {
-  const notices: FailoverNotice[] = [];
+/** The failover notices that a site's root service has not yet acted on and deleted. Null is a damaged one. */
+export async function readFailoverNotices(
+  store: ObjectStore,
+  writer: string,
+): Promise<(FailoverNotice | null)[]> {
+  const notices: (FailoverNotice | null)[] = [];
   for (const key of await listAll(store, new WriterLayout(writer).prefix)) {
     const bytes = key.startsWith(failoverNoticePrefix(writer)) ? await store.get(key) : undefined;
-    const notice = bytes && decodeFailoverNotice(bytes);
-    if (notice !== undefined) notices.push(notice);
+    if (bytes !== undefined) notices.push(decodeFailoverNotice(bytes) ?? null);
   }
   return notices;
 }

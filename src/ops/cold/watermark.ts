@@ -31,8 +31,10 @@ import { readWatermark } from '../../archive/watermark/quiet-markers.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import { type Scn, scn, type TenantId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/logger.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { closedTicketMs, watermarkLostMs } from '../../replica/cold/limits.ts';
+import { isHeard } from '../../replica/cold/report.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import { asClaimed } from '../../role/deferred.ts';
 import { type ColdArchive, type ColdEntry, watermarkKeyOf } from '../../sys/cold-record.ts';
@@ -41,6 +43,7 @@ import { pagesOf } from '../site/cold-standby.ts';
 
 export interface ColdWatermarkOptions {
   readonly clock: Clock;
+  readonly logger: Logger;
   readonly table: ColdTable;
   readonly view: ColdView;
   /** The `watermarkKeyOf` its records. */
@@ -251,10 +254,20 @@ export class ColdWatermark {
     for (const key of notices) {
       const bytes = key.startsWith(failoverNoticePrefix(writer)) ? await store.get(key) : undefined;
       const notice = bytes && decodeFailoverNotice(bytes);
-      if (notice === undefined || (await heedFailover(notice))) heeded.push(key);
+      const isDone = notice ? await heedFailover(notice) : bytes === undefined || this.#mayDeleteDamaged(key);
+      if (isDone) heeded.push(key);
     }
     await view.refresh();
     return heeded;
+  }
+
+  /** A damaged notice may be the only record of a failover, so it stays until the paired sites respond. */
+  #mayDeleteDamaged(key: string): boolean {
+    const { table, clock, logger } = this.#options;
+    const peers = Object.keys(table.site.contacts);
+    if (peers.length === 0 || !peers.every(peer => isHeard(table.site, peer, clock.wall()))) return false;
+    logger.warn({ key }, 'deleting a damaged failover notice, because the paired sites respond');
+    return true;
   }
 
   async #publish(store: ObjectStore, renewMs: number): Promise<void> {

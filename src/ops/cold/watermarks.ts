@@ -88,6 +88,6 @@ export class ColdWatermarks {
     };
     const writer = coldWriterOf(host.siteId, key);
     const options = { ...this.#options, clock: host.clock, key, writer, tenant, open };
-    this.#watermarks.set(key, new ColdWatermark(options));
+    this.#watermarks.set(key, new ColdWatermark({ ...options, logger: options.host.logger }));
   }
 }

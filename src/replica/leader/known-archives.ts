@@ -96,10 +96,13 @@ export class SiteArchives implements KnownArchives {
     return this.#using(publicLocation(location), 'read', undefined, async store => {
       const writers = new Set(archiveKeysOf(location).map(key => coldWriterOf(host.siteId, key)));
       const notices = await Promise.all([...writers].map(writer => readFailoverNotices(store, writer)));
+      // A damaged notice may have named any tenant.
       return notices
         .flat()
-        .some(({ tenants }) =>
-          tenants.some(each => each.incarnation === tenant.incarnation && each.epoch > epoch),
+        .some(
+          notice =>
+            notice?.tenants.some(each => each.incarnation === tenant.incarnation && each.epoch > epoch) ??
+            true,
         );
     });
   }

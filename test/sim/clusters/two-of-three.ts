@@ -2,13 +2,15 @@
  * Restarts and failovers of two paired sites, of which each reaches only some of the other two parties. A seed
  * chooses the script and the tenants' temperature, and from the second round of scripts on also the faults.
  */
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { newestDefaults } from '../../../src/base/defaults-level.ts';
 import { stampMs } from '../../../src/ops/site/limits.ts';
 import { optionalArchiveMs } from '../../../src/replica/cold/limits.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { filesIn } from './footprint.ts';
 import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
 import { enable, protect, untilArmed } from './protected-runs.ts';
@@ -284,6 +286,22 @@ const decision: Script = async ({ world, choose }) => {
   await mustStayClosed(world, a, world.names, 'W19: the decision was for an earlier outage');
 };
 
+/** The notice is the archive's only record that cold tenants were taken over. */
+const damagedNotice: Script = async ({ world, isCold }) => {
+  const { a, b, archive, network, scheduler } = world;
+  world.kill(a);
+  await scheduler.sleep(outageMs);
+  await world.changeRoles(b, { kind: 'failover' });
+  const notices = filesIn(fileURLToPath(archive.location)).filter(path => path.includes('failover-'));
+  check(!isCold || notices.length > 0, 'the failover of cold tenants has left no notice');
+  for (const path of notices) writeFileSync(path, 'damaged');
+  network.partition(a.hosts, b.hosts);
+  await world.start(a);
+  await mustStayClosed(world, a, world.names, 'W19: two primaries after a damaged notice');
+  network.heal();
+  await world.untilAll(a, 'are standbys', ({ role }) => role === 'STANDBY');
+};
+
 const scripts = [
   restarts,
   failover,
@@ -295,6 +313,7 @@ const scripts = [
   olderArchive,
   slowArchive,
   decision,
+  damagedNotice,
 ];
 
 /** The seeds from 1 to this run each script once with cold tenants, and once with warm ones. */
