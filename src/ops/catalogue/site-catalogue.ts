@@ -129,6 +129,11 @@ export class SiteCatalogue {
     this.#ticks = new Periodic(ports.clock, catalogueTickMs, () => this.#tick(), ports.onFatal).start();
   }
 
+  /** The ids of the tenants whose creation or removal has not ended. */
+  get unfinished(): readonly number[] {
+    return this.#ports.root().rootState.unfinishedTenants;
+  }
+
   stop(): void {
     this.#ticks.stop();
   }

@@ -462,7 +462,8 @@ export class SiteControl extends Invitations implements SiteOperations {
 
   async #pageFor(user: string, after: string): Promise<RemoteTenant[]> {
     const all =
-      (after === '' ? undefined : this.#listings.get(user)) ?? listed(await this.#options.ports.tenants());
+      (after === '' ? undefined : this.#listings.get(user)) ??
+      listed(await this.#options.ports.tenants(), this.catalogue.unfinished);
     const tenants = all.filter(({ name }) => name > after).slice(0, listingPageMax);
     if (tenants.length < listingPageMax) this.#listings.delete(user);
     else this.#listings.set(user, all);
@@ -569,8 +570,11 @@ const hasGrown = ({ from, secret }: Pairing, announced: string): boolean =>
   from !== announced &&
   splitAddresses(from ?? '').every(address => splitAddresses(announced).includes(address));
 
-/** Ordered by name. */
-const listed = (tenants: readonly TenantInfo[]): RemoteTenant[] => {
+/**
+ * Ordered by name. A replica that has restarted does not know that its tenant's creation was interrupted. The
+ * root service removes such a tenant, and a standby of it would block the name at the paired site.
+ */
+const listed = (tenants: readonly TenantInfo[], unfinished: readonly number[]): RemoteTenant[] => {
   let problems = 0;
   return tenants
     .toSorted((one, two) => (one.name < two.name ? -1 : 1))
@@ -581,7 +585,11 @@ const listed = (tenants: readonly TenantInfo[]): RemoteTenant[] => {
         ...found,
         problem: ++problems > problemsMax ? 'it is not ready' : found.problem.slice(0, problemLengthMax),
       };
-      const isKnown = status === 'NORMAL' && roleEpoch > 0 && (role === 'PRIMARY' || role === 'STANDBY');
+      const isKnown =
+        status === 'NORMAL' &&
+        !unfinished.includes(info.tenantId) &&
+        roleEpoch > 0 &&
+        (role === 'PRIMARY' || role === 'STANDBY');
       return { name, incarnation, role: isKnown ? role : null, ...(obstacle && { obstacle }) };
     });
 };

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { parseTenantToken } from '../../../src/base/tenant-token.ts';
+import { RootStore } from '../../../src/cluster/root/root-store.ts';
+import { RootTenants } from '../../../src/cluster/root/root-tenants.ts';
 import { RootTasks } from '../../../src/cluster/root/root-tasks.ts';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { doubleHash } from '../../../src/mysql/scrambles.ts';
@@ -197,4 +199,25 @@ test('with one of three servers down, a new tenant has two voters at once, and t
       await world.mustWrite(a, name);
       expect(await world.missing(a, name)).toEqual([]);
     }
+  }));
+
+test('a sign-up that a crash has interrupted gets no standby, and its repetition does', () =>
+  play({}, async world => {
+    const { a, b, scheduler } = world;
+    const crashed = Promise.withResolvers();
+    const crash = vi.spyOn(RootStore.prototype, 'alterLocality').mockImplementationOnce(() => {
+      crashed.resolve();
+      return new Promise(() => {});
+    });
+    const lateSweep = vi.spyOn(RootTenants.prototype, 'removeHalfMade').mockResolvedValue();
+    onTestFinished(() => [crash, lateSweep].forEach(spy => spy.mockRestore()));
+    void signUp(world, a).catch(() => {});
+    await crashed.promise;
+    world.kill(a);
+    await world.start(a);
+    await scheduler.sleep(20_000);
+    expect(replicasOf(a, 'acme')).toHaveLength(1);
+    expect(replicasOf(b, 'acme')).toEqual([]);
+    await signUp(world, a);
+    await world.eventually('b has a standby', async () => replicasOf(b, 'acme').length === 1);
   }));
