@@ -129,6 +129,8 @@ export interface SiteFinding {
   readonly cause?: CauseCode;
   /** When the root service first saw the problem, in microseconds since 1970. */
   readonly since?: number;
+  /** The subject is a closed tenant whose name a newer one has taken. */
+  readonly isSuperseded?: true;
 }
 
 export interface SiteInfo {

@@ -77,6 +77,7 @@ export function assessSite(facts: SiteFacts): {
   const autoFailover = failover && summarizeAutoFailover(failover);
   const standbys = Map.groupBy(remote, ({ tenant }) => tenant);
   const isStopped = isSiteStopped(autoFailover?.state);
+  const superseded = new Set(site?.findings.flatMap(each => (each.isSuperseded ? each.subject : [])));
   const findings = [
     ...alarms(facts, autoFailover),
     ...(failover ? failoverProblems(failover) : []).map(each => newFinding('warning', 'failover', each)),
@@ -89,7 +90,10 @@ export function assessSite(facts: SiteFacts): {
     ...(site ? siteProblems(site) : []).map(each => newFinding('warning', 'site', each)),
     ...(site?.openDecisions ?? []).map(each => newFinding('advice', 'site', decisionProblem(each))),
     ...(site?.advice ?? []).map(each => newFinding('advice', 'site', ofSubject(each))),
-    ...tenants.flatMap(info => tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
+    // The role manager knows only that such a copy is fenced, and would advise waiting or a forced failover.
+    ...tenants.flatMap(info =>
+      superseded.has(info.name) ? [] : (tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
+    ),
     ...limitFindings(facts),
   ];
   const rank = ({ severity }: Finding): number => severities.indexOf(severity);

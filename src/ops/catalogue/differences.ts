@@ -7,6 +7,8 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import { keyOf, type SharedSettings, type SiteRecord } from '../../archive/catalogue/records.ts';
 import { durationText, parseDuration } from '../../base/duration.ts';
 import { shellWord } from '../../base/shell-word.ts';
+import { withoutExpiry } from '../../base/token-expiry.ts';
+import { signUpScopeOf } from '../sign-up.ts';
 import type { SiteState } from '../site/site-store.ts';
 import type { CatalogueStore } from './catalogue-store.ts';
 import { ownTenantOf, type Settings } from './entries.ts';
@@ -146,8 +148,13 @@ function siteDifferences(
     record.kind === 'token' && !record.isRevoked ? record : [],
   );
   const accepted = new Set(tokens.flatMap(token => (store.entry(keyOf(token))?.isHeld ? token.name : [])));
+  // A sign-up token is needed only where its template is primary, and comes here with it.
+  const isNeeded = (hash: string): boolean => {
+    const template = signUpScopeOf(withoutExpiry(hash))?.template;
+    return template === undefined || store.copies.some(copy => copy.name === template && copy.isPrimary);
+  };
   const missing = tokens.flatMap(token =>
-    token.site === theirs.site && !accepted.has(token.name) ? token.name : [],
+    token.site === theirs.site && !accepted.has(token.name) && isNeeded(token.hash) ? token.name : [],
   );
   if (missing.length > 0)
     add(

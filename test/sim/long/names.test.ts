@@ -46,6 +46,7 @@ test('a lost tenant is superseded, closed and replaced by a standby', () =>
     expect((await findings(world, a)).filter(({ subject }) => subject === 'lost')).toMatchObject([
       { nextStep: expect.stringContaining('tenant export lost') },
     ]);
+    expect((await run(a, 'status')).output).not.toContain('failover lost');
     await takeStep(world, a, 'lost', 'tenant drop lost --force');
     await world.eventually(
       'a follows',
