@@ -46,7 +46,11 @@ async function loseSite({ deployment, primary, standby, site }: Scene): Promise<
     const takeover = status.site?.autoFailover?.takeovers.find(({ to }) => to === standby.name);
     const isAutomatic =
       status.autoFailover?.state === 'ready' &&
-      takeover?.staying.every(each => !each.tenants.includes(tenant));
+      takeover !== undefined &&
+      // The lists of tenants that stay are cut short, so the mode decides for those that they leave out.
+      takeover.staying.every(each => !each.tenants.includes(tenant)) &&
+      (status.tenants.find(({ name }) => name === tenant).protection?.mode ?? 'maximum-performance') !==
+        'maximum-performance';
     if (!isAutomatic)
       await deployment.mustRun(standby, tenant === 'busy' ? 'group failover pair' : `failover ${tenant}`);
     await writers.writesAt('proxy', deadlineMs);
