@@ -27,6 +27,8 @@ const { tenants, stride, firstDay, outageDay, lastDay, switchoverDays } = must(f
 const isDaily = stride === 1;
 /** Sign-ups and monthly use repeat after this, so a day's figure is the mean of such a period. */
 const monthDays = 28;
+/** The manual publishes what an unused tenant costs a day. Most of that is its check every four weeks. */
+const unusedRequestsMax = 11;
 
 type Figures = Record<string, number>;
 
@@ -171,7 +173,7 @@ test(`day ${lastDay} costs what day ${firstDay} did, and ends with a failover an
         .soft(Math.abs(last[key] / first[key] - 1), `${key}: ${first[key]}, ${last[key]}`)
         .toBeLessThanOrEqual(0.2);
     for (const name of names.filter((_, index) => index % 3 === 2))
-      expect.soft(dailyRequests[name], name).toBeLessThanOrEqual(4);
+      expect.soft(dailyRequests[name], name).toBeLessThanOrEqual(unusedRequestsMax);
     expect.soft(last['catalogueObjects']).toBeLessThanOrEqual(2 * smallCatalogueObjectsMax);
     // Guards come and go, and a role change adds manifests until the tenant's next backup.
     expect.soft(last['manifests'] - first['manifests'], 'more manifests').toBeLessThanOrEqual(8 * tenants);
