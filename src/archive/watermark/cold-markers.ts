@@ -34,7 +34,7 @@ export const archiveKeysOf = (location: string): string[] =>
 /** Where a failover leaves its notices for the site that has this writer. */
 export const failoverNoticePrefix = (writer: string): string => `${new WriterLayout(writer).prefix}failover-`;
 
-/** The failover notices that a site's root service has not yet acted on and deleted. Null is a damaged one. */
+/** The failover notices that a site's root service has not yet deleted. Null stands for a damaged one. */
 export async function readFailoverNotices(
   store: ObjectStore,
   writer: string,

@@ -4,7 +4,7 @@ import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
 import { pinSchema } from '../../api/proxy/proxy-access.ts';
 import { wakeTenant } from '../../api/status/awake-status.ts';
-import { obstacleKinds, obstacleOf, type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
+import { type UnreadyTenant, withReadiness } from '../../api/status/readiness.ts';
 import type {
   AcceptedArchive,
   FollowRequest,
@@ -37,6 +37,7 @@ import { type InvitationPorts, Invitations } from './invitations.ts';
 import { listingMax, listingPageMax, standbyPollMs } from './limits.ts';
 import type { PromiseKeeper } from './promise-keeper.ts';
 import { PolicyKeeper, sharedPolicy } from './protection-policy.ts';
+import { listed, listedObstacle } from './listed-tenants.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 import { Reconciler, type SiteListing } from './reconciler.ts';
 import { RoleBatch, type RoleBatchOptions } from './role-batch.ts';
@@ -106,14 +107,6 @@ const listingRequest = z.object({
   omitsTenants: z.boolean().optional(),
   protection: sharedPolicy.optional(),
 });
-/** A full page of tenants with obstacles must fit one message, so only the first ones have their text. */
-const problemLengthMax = 100;
-const problemsMax = 100;
-/** An obstacle of a kind that a later release adds is ignored. */
-const listedObstacle = z
-  .object({ kind: z.enum(obstacleKinds), problem: z.string().max(problemLengthMax) })
-  .optional()
-  .catch(undefined);
 const listing = z.object({
   /** Absent before release 0.4.0. */
   id: z.string().max(128).optional(),
@@ -569,30 +562,6 @@ const hasGrown = ({ from, secret }: Pairing, announced: string): boolean =>
   isPinned(secret) &&
   from !== announced &&
   splitAddresses(from ?? '').every(address => splitAddresses(announced).includes(address));
-
-/**
- * Ordered by name. A replica that has restarted does not know that its tenant's creation was interrupted. The
- * root service removes such a tenant, and a standby of it would block the name at the paired site.
- */
-const listed = (tenants: readonly TenantInfo[], unfinished: readonly number[]): RemoteTenant[] => {
-  let problems = 0;
-  return tenants
-    .toSorted((one, two) => (one.name < two.name ? -1 : 1))
-    .map(info => {
-      const { name, incarnation, role, roleEpoch, status } = info;
-      const found = obstacleOf(info);
-      const obstacle = found && {
-        ...found,
-        problem: ++problems > problemsMax ? 'it is not ready' : found.problem.slice(0, problemLengthMax),
-      };
-      const isKnown =
-        status === 'NORMAL' &&
-        !unfinished.includes(info.tenantId) &&
-        roleEpoch > 0 &&
-        (role === 'PRIMARY' || role === 'STANDBY');
-      return { name, incarnation, role: isKnown ? role : null, ...(obstacle && { obstacle }) };
-    });
-};
 
 const withoutKeys = (location: string | null): string | null =>
   location === null ? null : publicLocation(location);

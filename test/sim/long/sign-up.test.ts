@@ -215,6 +215,9 @@ test('a sign-up that a crash has interrupted gets no standby, and its repetition
     await crashed.promise;
     world.kill(a);
     await world.start(a);
+    await scheduler.sleep(5_000);
+    const { registry } = a.servers[0].serving.parts;
+    registry.want(registry.replica('acme').id, 'owed');
     await scheduler.sleep(20_000);
     expect(replicasOf(a, 'acme')).toHaveLength(1);
     expect(replicasOf(b, 'acme')).toEqual([]);
