@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { parseTenantToken } from '../../../src/base/tenant-token.ts';
+import { ClusterNode } from '../../../src/cluster/cluster-node.ts';
 import { RootStore } from '../../../src/cluster/root/root-store.ts';
 import { RootTenants } from '../../../src/cluster/root/root-tenants.ts';
 import { RootTasks } from '../../../src/cluster/root/root-tasks.ts';
@@ -205,22 +206,25 @@ test('a sign-up that a crash has interrupted gets no standby, and its repetition
   play({}, async world => {
     const { a, b, scheduler } = world;
     const crashed = Promise.withResolvers();
-    const crash = vi.spyOn(RootStore.prototype, 'alterLocality').mockImplementationOnce(() => {
+    vi.spyOn(RootStore.prototype, 'alterLocality').mockImplementationOnce(() => {
       crashed.resolve();
       return new Promise(() => {});
     });
-    const lateSweep = vi.spyOn(RootTenants.prototype, 'removeHalfMade').mockResolvedValue();
-    onTestFinished(() => [crash, lateSweep].forEach(spy => spy.mockRestore()));
+    vi.spyOn(RootTenants.prototype, 'removeHalfMade').mockResolvedValue();
+    onTestFinished(() => void vi.restoreAllMocks());
     void signUp(world, a).catch(() => {});
     await crashed.promise;
     world.kill(a);
     await world.start(a);
     await scheduler.sleep(5_000);
+    // A server that is still starting has no topology, and reports what its replicas say.
+    const starting = vi.spyOn(ClusterNode.prototype, 'freshTopology').mockResolvedValue(null);
     const { registry } = a.servers[0].serving.parts;
     registry.want(registry.replica('acme').id, 'owed');
     await scheduler.sleep(20_000);
     expect(replicasOf(a, 'acme')).toHaveLength(1);
-    expect(replicasOf(b, 'acme')).toEqual([]);
+    expect(replicasOf(b, 'acme')).toHaveLength(0);
+    starting.mockRestore();
     await signUp(world, a);
     await world.eventually('b has a standby', async () => replicasOf(b, 'acme').length === 1);
   }));
