@@ -30,6 +30,11 @@ server:
   # Set no CPU limit: a throttled server misses its leases.
   resources:
     requests: { cpu: "1", memory: 1Gi }
+  # An existing service account, for example one with a cloud role for the archive.
+  serviceAccountName: ""
+  podAnnotations: {}
+  # Overrides keys of the pod's securityContext, such as runAsUser, runAsGroup and fsGroup (all 1000).
+  securityContext: {}
   env: {}
   nodeSelector: {}
   tolerations: []

@@ -38,6 +38,9 @@ const user = 'obstandby';
 /** While a program joins, its log goes to the operator's terminal. */
 const quiet = { OBSTANDBY_LOG_LEVEL: 'warn', OBSTANDBY_OBSERVER_LOG_LEVEL: 'warn' };
 
+/** The unit's `ProtectHome`, `PrivateTmp` and `PrivateDevices` hide these, whatever `ReadWritePaths` says. */
+const hiddenPaths = /^\/(home|root|run\/user|tmp|var\/tmp|dev)(?=\/|$)/;
+
 const thisMachine: Machine = {
   root: '/',
   // Where systemd looks for the programs of a unit.
@@ -179,12 +182,23 @@ class Service {
     if (variables.length > 0 && !existsSync(file)) write(file, variables.join(''), 0o600);
     if (variables.some(line => !readFileSync(file, 'utf8').includes(line)))
       output.note(`${file} exists, so it counts instead of this command's AWS variables.`);
+    if (existsSync(file) && /^AWS_SESSION_TOKEN=/m.test(readFileSync(file, 'utf8')))
+      output.note(
+        `${file} has an AWS_SESSION_TOKEN. The service never renews it, so archiving stops when it expires. ` +
+          `Put lasting keys in that file, or delete it to use an instance role. Then run: systemctl restart ${this.unit}`,
+      );
     const config = readConfig(this.config, { variables: {} });
     // A location in S3 could not be checked without its credentials.
     const store = config.archive.location?.startsWith('file:') === true ? checkedArchive(config) : null;
     if (store?.kind !== 'file') return [];
     // The service's user can edit the configuration, and must not be able to add lines to the unit.
     if (/\p{Cc}/u.test(store.directory)) throw usageError('archive.location contains a control character');
+    const [hidden] = hiddenPaths.exec(store.directory) ?? [];
+    if (hidden !== undefined)
+      output.note(
+        `The unit hides ${hidden}, so the service cannot use the archive ${store.directory}. Use a directory elsewhere, ` +
+          `such as under /srv or /mnt, or allow this one with: systemctl edit ${this.unit}`,
+      );
     // With the dash, the service also starts while the directory is missing.
     return [`ReadWritePaths=${quoted(`-${store.directory.replaceAll('%', '%%')}`)}`];
   }

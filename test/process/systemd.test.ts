@@ -116,6 +116,20 @@ describe.runIf(isPresent('the systemd test', programs))('under systemd', () => {
     expect(init).toThrow('installed by hand');
   });
 
+  test('init --systemd warns of an archive that the unit hides, and of a session token', () => {
+    vi.stubEnv('AWS_SESSION_TOKEN', 'temporary');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const archive = mkdtempSync('/tmp/obstandby-test-');
+    onTestFinished(() => rmSync(archive, { recursive: true }));
+    const output = { ...silent, note: vi.fn() };
+    const options = { name: 'rome', archive, systemd: true };
+    installService(output, { program: 'server', command: 'init', options }, machineWithStandIns());
+    expect(output.note.mock.calls.flat()).toEqual([
+      expect.stringContaining('AWS_SESSION_TOKEN'),
+      expect.stringContaining('The unit hides /tmp'),
+    ]);
+  });
+
   test('join --systemd returns when the machine has joined', {
     tags: 'shard1',
     timeout: 600_000,

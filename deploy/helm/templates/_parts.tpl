@@ -16,14 +16,10 @@ enableServiceLinks: false
 imagePullSecrets: {{ toJson $values.imagePullSecrets }}
 nodeSelector: {{ toJson $part.nodeSelector }}
 tolerations: {{ toJson $part.tolerations }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 1000
-  runAsGroup: 1000
-  fsGroup: 1000
-  # Otherwise every start makes the private files readable for the group.
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: { type: RuntimeDefault }
+{{- /* Without OnRootMismatch, every start makes the private files readable for the group. */}}
+{{- $security := dict "runAsNonRoot" true "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000
+  "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+securityContext: {{ toJson (mergeOverwrite $security ($part.securityContext | default dict)) }}
 {{- end }}
 
 {{/* Takes the root context. */}}

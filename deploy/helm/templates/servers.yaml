@@ -65,8 +65,14 @@ spec:
   template:
     metadata:
       labels: {{ $labels }}
+      {{- with .Values.server.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec:
       {{- include "obstandby.pod" (list . "server") | nindent 6 }}
+      {{- with .Values.server.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       automountServiceAccountToken: false
       affinity:
         podAntiAffinity:
