@@ -36,9 +36,10 @@ export function chainValidities(certificate: string, authorities = ''): Validity
   const anchor = longestLived(trusted);
   const isAnchored = trusted.some(each => chain.some(({ raw }) => raw.equals(each.raw)));
   if (anchor !== undefined && !isAnchored) chain.push(anchor);
-  return chain.map(({ validFromDate: from, validToDate: to, subject = '' }, index) => ({
+  return chain.map(({ validFromDate: from, validToDate: to, subject }, index) => ({
     from,
     to,
-    ...(index > 0 && { authority: subject.replaceAll('\n', ', ') }),
+    // Despite its type, a certificate with an empty subject has none.
+    ...(index > 0 && { authority: ((subject as string | undefined) ?? '').replaceAll('\n', ', ') }),
   }));
 }
