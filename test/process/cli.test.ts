@@ -71,7 +71,9 @@ describe('help', () => {
     // In this process: one process for each command would starve the servers of other tests.
     const program = new CliCommand('obstandby');
     addEveryCommand(program);
-    expect(commandsIn(output.split('After a mistake')[0])).toEqual(program.commands.map(command => command.name()).sort());
+    expect(commandsIn(output.split('After a mistake')[0])).toEqual(
+      program.commands.map(command => command.name()).sort(),
+    );
     const helpsBelow = (command, path) => {
       if (command.commands.length > 0)
         return command.commands.flatMap(child => helpsBelow(child, `${path} ${child.name()}`.trim()));
