@@ -11,7 +11,7 @@
  * Runs in a child process, where a hung call does not affect the server (`media.ts`).
  */
 import { chmod, link, mkdir, readdir, rmdir, stat, unlink } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { codeOf } from '../../platform/disk.ts';
 import { nodeRandom } from '../../platform/random.ts';
@@ -206,13 +206,28 @@ export class ObjectDirectory {
   /** Below the root only; the entries are durable when it resolves. */
   async #makeDirectory(path: string): Promise<void> {
     if (this.#knownDirectories.has(path)) return;
-    const first = await mkdir(path, { recursive: true, mode: await this.#mode() });
-    if (first !== undefined) {
-      for (let made = path; made.length >= first.length; made = dirname(made))
-        await flushDirectory(dirname(made));
-    }
+    await this.#makeBelowRoot(path);
     if (this.#knownDirectories.size >= knownDirectoriesMax) this.#knownDirectories.clear();
     this.#knownDirectories.add(path);
+  }
+
+  /** A recursive `mkdir` would also make the root again, if that has been unmounted or moved just now. */
+  async #makeBelowRoot(path: string): Promise<void> {
+    if (resolve(path) === resolve(this.#directory)) return;
+    const make = async (): Promise<void> => {
+      try {
+        await mkdir(path, { mode: await this.#mode() });
+      } catch (error) {
+        if (codeOf(error) === 'EEXIST' && (await stat(path)).isDirectory()) return;
+        throw error;
+      }
+      await flushDirectory(dirname(path));
+    };
+    await make().catch(async (error: unknown) => {
+      if (codeOf(error) !== 'ENOENT') throw error;
+      await this.#makeBelowRoot(dirname(path));
+      await make();
+    });
   }
 
   async #walk(
