@@ -80,6 +80,8 @@ export class OrdinaryDay extends ColdSites {
     await this.pair();
     // The last one stays cold, so that the work for cold tenants goes on in every window.
     await this.populate(this.#tenants + 1);
+    // If virtual time passed during file calls, the machine's load could shift a poll to another window.
+    scheduler.waitsForFiles = true;
     // The background work slows down for a while after the last change.
     await scheduler.sleep(windowMs);
     const rest = await this.#count(() => scheduler.sleep(windowMs));

@@ -19,7 +19,7 @@ test('60 tenants pay for their commits, and nothing while idle', { tags: 'shard1
   for (const [kind, budget] of Object.entries(commitBudgets)) {
     for (const load of ['commitEvery1s', 'commitEvery10s'] as const)
       expect.soft(day.work[load][kind], `${kind} of ${load}`).toBeLessThanOrEqual(budget);
-    expect.soft(day.work.idle[kind], `${kind} of an idle tenant`).toBe(0);
+    expect.soft(day.work.idle[kind], `${kind} of an idle tenant: ${day.details.idle.join()}`).toBe(0);
   }
   expect(day.work.commitEvery10s.flush).toBeGreaterThanOrEqual(4);
 });
