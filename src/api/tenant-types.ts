@@ -17,6 +17,7 @@ import type { StepReport } from '../role/steps.ts';
 import type { StandbyLag, SyncStatus } from '../standby/sync-status.ts';
 import type { ArbitrationState } from './cluster/parameters.ts';
 import type { ProtectionInfo } from './site/protection-types.ts';
+import type { AdviceCode } from './status/advice.ts';
 import type { Obstacle } from './status/readiness.ts';
 
 export type { RoleChange } from '../role/history.ts';
@@ -30,6 +31,7 @@ export interface ReplicaFailure {
   readonly hint: string;
 }
 
+/** The released JSON of a tenant's status. `status/tenant-state.ts` says which fields can be placeholders. */
 export interface TenantInfo {
   readonly tenantId: TenantId;
   readonly name: string;
@@ -75,6 +77,8 @@ export interface TenantInfo {
   /** Present while the tenant's SCNs are ahead of the clock of the server that reports it. */
   readonly aheadSeconds?: number;
   readonly nextStep: string | null;
+  /** Present with a next step, whose wording may change. Absent before release 0.6.0. */
+  readonly nextStepCode?: AdviceCode;
   /** Present until the archive that a forced failover could not use has been fenced. */
   readonly unfencedArchive?: UnfencedArchiveInfo;
   /** The tenant has no leader yet, or its leader is about to accept writes. No action is required. */

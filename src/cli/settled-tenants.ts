@@ -3,14 +3,15 @@
  * restart check, or starting the archiver.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { advisesWaiting } from '../api/status/advice.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 
 const pollMs = 200;
 
-const isTransient = ({ settling, nextStep, standby, awaited }: TenantInfo): boolean =>
-  settling ||
-  awaited?.isPending === true ||
-  (nextStep === null ? standby?.syncStatus === 'NOT AVAILABLE' : nextStep.startsWith('Wait'));
+const isTransient = (info: TenantInfo): boolean =>
+  info.settling ||
+  info.awaited?.isPending === true ||
+  (info.nextStep === null ? info.standby?.syncStatus === 'NOT AVAILABLE' : advisesWaiting(info));
 
 /** An archiver that fails or hangs leaves these states for `INTERRUPTED`. */
 const isStartingArchiver = ({ role, cold, writesRefused, archive }: TenantInfo): boolean =>

@@ -9,6 +9,7 @@ import type { ColumnstoreInfo } from '../api/columnstore-types.ts';
 import { lagsOf } from '../api/status/lags.ts';
 import type { LimitWarning } from '../api/status/limit-warnings.ts';
 import type { Lags } from '../api/status/overview-types.ts';
+import { isLed, stateOf, type TenantState } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isObError, ObError } from '../base/errors.ts';
 import { rootCallMs } from '../base/limits.ts';
@@ -18,10 +19,10 @@ import { sysTenant } from '../cluster/root/root-state.ts';
 import type { ServerEntry, TenantEntry, Topology } from '../cluster/topology.ts';
 import { tenantEntry } from '../cluster/topology-copy.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
-import { silentTenantInfo } from '../replica/tenant-info.ts';
+import { tenantJson } from '../replica/status/tenant-json.ts';
 import { parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
-import { noReplicaProblem } from './cluster-steps.ts';
+import { noReplicaStep } from './cluster-steps.ts';
 import { nodeTenantsBytes, nodeTenantsMax } from './limits.ts';
 
 /** Requests at most `max` tenants with an id greater than `after`. */
@@ -111,11 +112,11 @@ export class ClusterStatus {
         : { withFollowers: true, only: [id] };
     const best = await this.#bestReports(topology, first, lost);
     // The reports of followers matter only for a tenant that has no leader.
-    const isLed = ({ tenantId }: TenantEntry): boolean => {
+    const hasLeader = ({ tenantId }: TenantEntry): boolean => {
       const report = best.get(tenantId);
-      return tenantId === sysTenant.id || (report !== undefined && rank(report.info) === 0);
+      return tenantId === sysTenant.id || (report !== undefined && isLed(report.info));
     };
-    const only = entries.filter(entry => !isLed(entry)).map(({ tenantId }) => tenantId);
+    const only = entries.filter(entry => !hasLeader(entry)).map(({ tenantId }) => tenantId);
     if (!first.withFollowers && only.length > 0)
       for (const [unled, report] of await this.#bestReports(topology, { withFollowers: true, only }, lost))
         best.set(unled, report);
@@ -128,10 +129,7 @@ export class ClusterStatus {
         if (report?.info.status === 'NORMAL')
           best.set(tenantId, { ...report, info: { ...report.info, status } });
       } else if (tenantId !== sysTenant.id && report === undefined)
-        best.set(tenantId, {
-          info: (entry.replicas.length === 0 ? lostTenantInfo : silentTenantInfo)(entry),
-          from: null,
-        });
+        best.set(tenantId, { info: tenantJson(unreachableState(entry)), from: null });
     }
     return [...best.values()]
       .sort((one, other) => one.info.tenantId - other.info.tenantId)
@@ -183,7 +181,7 @@ export class ClusterStatus {
       const body = { after: id - 1, max: 1, only: [id] };
       const response = await calls.request(server, 'node.tenants', body, { timeoutMs: rootCallMs });
       const [info] = (response as Page<TenantInfo>).infos;
-      return info !== undefined && info.tenantId === id && rank(info) === 0 ? info : null;
+      return info !== undefined && info.tenantId === id && isLed(info) ? info : null;
     } catch (error) {
       if (isObError(error)) return null;
       throw error;
@@ -262,7 +260,7 @@ export class ClusterStatus {
     const entry = tenantEntry(topology, info.tenantId);
     if (entry === undefined) return info;
     // The cached leader may have failed since it was last polled.
-    const leader = rank(info) === 0 ? from : this.#options.node.leaders.leaderOf(info.tenantId);
+    const leader = isLed(info) ? from : this.#options.node.leaders.leaderOf(info.tenantId);
     const server = topology?.servers.find(({ nodeId }) => nodeId === leader && info.dormant === undefined);
     const { locality, previousLocality, primaryZone, arbitration } = entry;
     return {
@@ -293,7 +291,7 @@ export class ClusterStatus {
     const { local } = this.#options;
     return pageOf(this.#idsFor(request), request, tenantId => {
       const info = local.tenantInfo(tenantId, false);
-      return info === undefined || rank(info) > 0
+      return info === undefined || !isLed(info)
         ? undefined
         : { tenantId, lags: lagsOf(info), ...(info.cold && { cold: true }) };
     });
@@ -310,10 +308,25 @@ export class ClusterStatus {
   }
 }
 
-/** The status of a tenant whose replicas were all on the servers that `cluster recover` gave up. */
-function lostTenantInfo(entry: TenantEntry): TenantInfo {
-  const { problem: writesRefused, nextStep } = noReplicaProblem(entry.name);
-  return { ...silentTenantInfo(entry), writesRefused, nextStep, settling: false };
+function unreachableState({ tenantId, name, incarnation, status, replicas }: TenantEntry): TenantState {
+  const tenant = { tenantId, name, incarnation, status };
+  // `cluster recover` has given up all servers that had its replicas.
+  if (replicas.length === 0)
+    return {
+      kind: 'unreachable',
+      tenant,
+      why: 'it has no replica left',
+      advice: { code: 'no-replica', text: noReplicaStep(name) },
+    };
+  return {
+    kind: 'unreachable',
+    tenant,
+    why: 'no replica is reachable, so the role is unknown',
+    advice: {
+      code: 'servers-unreachable',
+      text: 'Start the servers that host its replicas; obstandby cluster status lists them.',
+    },
+  };
 }
 
 /** One page of the ordered `ids`, limited in count and bytes. */
@@ -335,9 +348,16 @@ function pageOf<Info>(
   return { infos, isLast: true };
 }
 
-/** Ranks reports, lowest for the most complete: leader, follower, unopened replica, then failed to open. */
-const rank = ({ failure, roleEpoch, dormant }: TenantInfo): number =>
-  failure !== null ? 3 : dormant === 'unopened' ? 2 : roleEpoch > 0 ? 0 : 1;
+/** Several servers report each tenant. The report with the lowest rank is the most complete. */
+const ranks: Record<TenantState['kind'], number> = {
+  leading: 0,
+  cold: 0,
+  following: 1,
+  dormant: 2,
+  failed: 3,
+  unreachable: 4,
+};
+const rank = (info: TenantInfo): number => ranks[stateOf(info)];
 
 function replicaInfo(replica: LocalReplica, self: NodeId): ReplicaInfo {
   const state = replica.state();

@@ -68,7 +68,7 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
       down.length === 0 ? '' : `start ${down.map(nodeId => addressOf(cluster, nodeId)).join(', ')}; `;
     if (tenant.status === 'CREATING' && down.length === 0) add(`${name} is still being created`);
     else if (tenant.status === 'NORMAL' && replicas.length === 0)
-      add(`${name} has no replica left`, noReplicaProblem(name).nextStep);
+      add(`${name} has no replica left`, noReplicaStep(name));
     else if (gone.length * 2 >= full.length)
       addOutage(`${name} has no leader: ${start}a majority of its full replicas must be running`);
     else if (!present.some(replica => replica.dormant === true || replica.waking === true))
@@ -78,12 +78,9 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
 }
 
 /** The name stays taken until the drop, so neither a restore nor a new standby can come first. */
-export const noReplicaProblem = (name: string): Problem => ({
-  problem: 'it has no replica left',
-  nextStep:
-    `If another site has a standby, run obstandby failover ${name} --force there. Free its name here: obstandby tenant drop ${name} --force. ` +
-    `If it has no standby, then take it from its archive: obstandby tenant undrop ${name}`,
-});
+export const noReplicaStep = (name: string): string =>
+  `If another site has a standby, run obstandby failover ${name} --force there. Free its name here: obstandby tenant drop ${name} --force. ` +
+  `If it has no standby, then take it from its archive: obstandby tenant undrop ${name}`;
 
 function columnstoreSteps(cluster: ClusterInfo, name: string, present: readonly ReplicaInfo[]): Problem[] {
   return present.flatMap(({ nodeId, columnstore }): Problem[] => {

@@ -5,16 +5,11 @@
 
 import type { Registry } from 'prom-client';
 import { lagsOf } from '../api/status/lags.ts';
+import { isLed, knowsRole } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { isSynchronous } from '../role/protection/record.ts';
 import { isBackupCurrent } from './jobs/idle-tenants.ts';
 
-/**
- * True for the leader, and for a sole replica that failed to open. Only such a replica reports the role, the
- * standbys and the archive. The failed replica reports because an alert does not fire on a missing series.
- */
-const knowsRole = (info: TenantInfo): boolean => info.roleEpoch > 0;
-const leads = (info: TenantInfo): boolean => knowsRole(info) && info.failure === null;
 const isStandby = (info: TenantInfo): boolean =>
   info.standby !== null || (knowsRole(info) && info.role === 'STANDBY');
 
@@ -22,6 +17,10 @@ const isStandby = (info: TenantInfo): boolean =>
 const lagSeconds = (info: TenantInfo, stage: 'transport' | 'flush' | 'apply'): number | undefined =>
   isStandby(info) ? (info.standby?.lag[stage].seconds ?? Number.POSITIVE_INFINITY) : undefined;
 
+/**
+ * Only the leader, and a sole replica that failed to open, report the role, the standbys and the archive. The
+ * failed replica reports because an alert does not fire on a missing series.
+ */
 const ofRole = (info: TenantInfo, value: number): number | undefined => (knowsRole(info) ? value : undefined);
 
 interface TenantGauge {
@@ -37,7 +36,7 @@ const tenantGauges: readonly TenantGauge[] = [
   {
     name: 'obstandby_tenant_primary',
     help: '1 if the tenant is primary at this site. Reported by the leader; 0 if the tenant failed to open.',
-    value: info => ofRole(info, Number(leads(info) && info.role === 'PRIMARY')),
+    value: info => ofRole(info, Number(isLed(info) && info.role === 'PRIMARY')),
   },
   {
     name: 'obstandby_tenant_writable',
@@ -47,7 +46,7 @@ const tenantGauges: readonly TenantGauge[] = [
   {
     name: 'obstandby_replica_leads',
     help: '1 if the replica on this server is the leader.',
-    value: info => Number(leads(info)),
+    value: info => Number(isLed(info)),
     isAlwaysKnown: true,
   },
   {

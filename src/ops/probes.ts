@@ -64,10 +64,11 @@ export function addProbes(app: FastifyInstance, backend: () => ProbeBackend, clo
 /** Null while the replica is dormant, closed, fenced or being rebuilt. */
 export function servingRole(registry: TenantRegistry, name: string, cold?: ColdReports): ServingRole | null {
   const id = registry.replica(name)?.id;
-  const coldInfo = id === undefined ? undefined : cold?.info(id, true);
+  const coldState = id === undefined ? undefined : cold?.state(id, true);
   // A cold tenant serves its first client, so a probe need not wake it.
-  if (coldInfo !== undefined) {
-    const { role, writesRefused, awaited } = coldInfo;
+  if (coldState?.kind === 'following') return 'replica';
+  if (coldState !== undefined) {
+    const { role, writesRefused, awaited } = coldState.report;
     return role === 'PRIMARY' && (writesRefused === null || awaited?.isPending === true)
       ? 'primary'
       : 'replica';

@@ -41,13 +41,9 @@ import { refuseDeferred } from '../replica/leader/tenant-archive.ts';
 import { expireTenantCells } from '../replica/cell-expiry.ts';
 import { Drills } from '../replica/rejoin/drill.ts';
 import { RestoreTests } from '../replica/creation/restore-test.ts';
-import {
-  failedTenantInfo,
-  dormantTenantInfo,
-  tenantInfo,
-  unfencedArchiveInfo,
-} from '../replica/tenant-info.ts';
+import { replicaState, unfencedArchiveInfo } from '../replica/status/replica-state.ts';
 import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
+import { tenantJson } from '../replica/status/tenant-json.ts';
 import { type WhileAwake, wakeGate } from './while-awake.ts';
 import { ScratchWork } from '../replica/creation/scratch-work.ts';
 import { rewindTenant } from '../replica/transfer/rewind.ts';
@@ -128,19 +124,8 @@ export class TenantHandlers implements LocalOperations {
 
   tenantInfo(id: TenantId, withFollowers = true): TenantInfo | undefined {
     const replica = this.#registry.replica(id);
-    const cold = replica?.cold && this.#host.cold().info(id, withFollowers);
-    if (cold !== undefined) return cold;
-    if (replica?.dormant !== undefined)
-      return withFollowers
-        ? {
-            ...dormantTenantInfo(replica.file, replica.dormant.role),
-            databaseBytes: replica.dormant.databaseBytes,
-          }
-        : undefined;
-    const userTenant = replica?.userTenant;
-    if (userTenant !== undefined)
-      return withFollowers || userTenant.leadership !== null ? tenantInfo(this.#host, userTenant) : undefined;
-    return replica?.failed && failedTenantInfo(replica.failed);
+    const state = replica && replicaState(this.#host, replica, withFollowers);
+    return state && tenantJson(state);
   }
 
   columnstoreInfo(id: TenantId): ColumnstoreInfo | undefined {

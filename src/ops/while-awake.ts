@@ -14,7 +14,7 @@ import { protectionOf } from '../role/protection/record.ts';
 import { decidedOrder } from '../role/row.ts';
 import type { TenantHost } from '../replica/host.ts';
 import type { TenantLeader } from '../replica/leader/tenant-leader.ts';
-import { isSettling } from '../replica/tenant-info.ts';
+import { isSettling } from '../replica/status/replica-state.ts';
 import type { UserTenant } from '../replica/user-tenant.ts';
 import type { TenantRegistry } from '../replica/lifecycle/tenant-registry.ts';
 

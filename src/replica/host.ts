@@ -2,7 +2,7 @@
  * The dependencies that a server provides to each tenant: the platform, links to the other cluster members,
  * the site identity, the settings and the sys tenant's tables.
  */
-import type { TenantInfo } from '../api/tenant-types.ts';
+import type { FollowingState, LedState } from '../api/status/tenant-state.ts';
 import type { ConversionScope } from '../archive/conversions.ts';
 import type { DefaultsLevel } from '../base/defaults-level.ts';
 import type { NodeId, Scn, TenantId } from '../base/scalars.ts';
@@ -115,7 +115,7 @@ export interface GroupServices {
 export interface ColdReports {
   /** Null unless the replica is cold, the root service says so, and a majority could wake it. */
   standing(id: TenantId): ColdStanding | null;
-  info(id: TenantId, withFollowers: boolean): TenantInfo | undefined;
+  state(id: TenantId, withFollowers: boolean): LedState | FollowingState | undefined;
   noteProbe(id: TenantId): void;
 }
 

@@ -3,14 +3,13 @@
  * remote sites see only user tenants. If another server leads the tenant, or it has no replica here, the
  * error says where to find it.
  */
+import type { LeaderReport } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError } from '../base/errors.ts';
 import {
-  lsn,
   type NodeId,
   roleEpoch,
   scn,
-  scnUnlimited,
   sysTenantId,
   type TenantId,
   tenantId,
@@ -18,8 +17,9 @@ import {
 } from '../base/scalars.ts';
 import { noReplica } from '../mysql/proxy-frames.ts';
 import type { NodeEndpoints, TenantHost } from '../replica/host.ts';
+import { tenantJson, withoutReplica } from '../replica/status/tenant-json.ts';
 import type { SysTenant } from '../replica/sys-tenant.ts';
-import { logInfo, tenantInfo } from '../replica/tenant-info.ts';
+import { logInfo, tenantInfo } from '../replica/status/replica-state.ts';
 import type { TenantReplica } from '../replica/tenant-replica.ts';
 import type { TenantAccess, TenantDirectory, TenantInterest } from '../sql/directory.ts';
 import { verifierFor } from '../sql/users.ts';
@@ -274,38 +274,18 @@ function sysInfo({ replica }: SysTenant): TenantInfo {
 
 /** What is known of it without a replica. */
 function awaySysInfo(incarnation: string): TenantInfo {
-  const [none, never] = [lsn(0), scn(0)];
-  return {
+  const report: LeaderReport = {
+    ...withoutReplica,
     tenantId: sysTenantId,
     name: 'sys',
     incarnation,
     createTime: wallMicros(0),
     status: 'NORMAL',
     role: 'PRIMARY',
-    switchoverStatus: 'NORMAL',
     roleEpoch: roleEpoch(1),
-    syncScn: never,
-    replayableScn: never,
-    readableScn: never,
-    recoveryUntilScn: scnUnlimited,
-    logMode: 'NOARCHIVELOG',
-    failure: null,
     writesRefused: null,
-    nextStep: null,
     settling: false,
-    placement: null,
-    log: {
-      accessMode: 'APPEND',
-      proposalId: 0,
-      beginLsn: none,
-      endLsn: none,
-      endScn: never,
-      checksum: 0,
-      proposalHistory: [],
-    },
-    applied: { lsn: none, checkpointLsn: none },
-    standby: null,
-    archive: null,
-    followers: [],
+    log: { ...withoutReplica.log, accessMode: 'APPEND' },
   };
+  return tenantJson({ kind: 'leading', report, advice: null });
 }

@@ -7,7 +7,7 @@ import { FileObjectStore } from '../../src/archive/file/object-store.ts';
 import { scn } from '../../src/base/scalars.ts';
 import { SerialQueue } from '../../src/base/serial-queue.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
-import { tenantInfo } from '../../src/replica/tenant-info.ts';
+import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
 import { withInternalSession } from '../../src/sql/internal-session.ts';
 import { createInitialUsers } from '../../src/sql/users.ts';

@@ -7,7 +7,7 @@ import { must } from '../../src/base/assert.ts';
 import { createMetrics } from '../../src/ops/metrics.ts';
 import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import type { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
-import { tenantInfo } from '../../src/replica/tenant-info.ts';
+import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { checksumsPath } from '../../src/tenant/database-path.ts';
 import { flipIn } from '../support/checked-replica.ts';

@@ -14,7 +14,7 @@ import { nodeClock } from '../../src/platform/clock.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import { finalSeal } from '../../src/replica/leader/log-suffix.ts';
 import { RolePeers } from '../../src/replica/leader/role-peers.ts';
-import { tenantInfo } from '../../src/replica/tenant-info.ts';
+import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { rows, run, TenantNodes } from '../support/tenant-nodes.ts';
 

@@ -6,7 +6,7 @@ import { TenantHandlers } from '../../src/ops/tenant-handlers.ts';
 import { setProtection } from '../../src/ops/tenant-protection.ts';
 import { PeerLink } from '../../src/replica/leader/peer-link.ts';
 import { refreshFollowerScns } from '../../src/replica/follower/follower-scns.ts';
-import { tenantInfo } from '../../src/replica/tenant-info.ts';
+import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { Subscription } from '../../src/standby/network/subscription.ts';
 import { type NodesOptions, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
 

@@ -11,7 +11,7 @@ import { isObError, ObError } from '../../src/base/errors.ts';
 import { roleEpoch } from '../../src/base/scalars.ts';
 import { tailBytesMax } from '../../src/logstream/limits.ts';
 import { type Disk, type DiskFile, nodeDisk } from '../../src/platform/disk.ts';
-import { tenantInfo } from '../../src/replica/tenant-info.ts';
+import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';

@@ -8,7 +8,7 @@ import { addressText } from '../../src/base/address.ts';
 import { must } from '../../src/base/assert.ts';
 import { isObError } from '../../src/base/errors.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
-import { tenantInfo } from '../../src/replica/tenant-info.ts';
+import { tenantInfo } from '../../src/replica/status/replica-state.ts';
 import type { RoleView } from '../../src/role/core.ts';
 import { makeArchivePlace } from '../support/archive-place.ts';
 import { FakeS3 } from '../support/fake-s3.ts';

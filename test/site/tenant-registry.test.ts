@@ -16,7 +16,8 @@ import type { Logger } from '../../src/platform/logger.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
 import type { TenantHost } from '../../src/replica/host.ts';
 import type { ReplicaSpec } from '../../src/replica/lifecycle/local-replicas.ts';
-import { failedTenantInfo } from '../../src/replica/tenant-info.ts';
+import { failedState } from '../../src/replica/status/replica-state.ts';
+import { tenantJson } from '../../src/replica/status/tenant-json.ts';
 import { tenantPaths } from '../../src/replica/storage/tenant-paths.ts';
 import { TenantRegistry } from '../../src/replica/lifecycle/tenant-registry.ts';
 import { newPrimaryRow } from '../../src/role/row.ts';
@@ -279,7 +280,9 @@ test('a tenant whose database another program had open at the start opens when t
     const { pass, lines } = await startAgain();
     const [closed] = registry.failed;
     expect(closed?.failure.code).toBe('OBS_TENANT_FILE_IN_USE');
-    expect(failedTenantInfo(must(closed, 'a closed tenant')).nextStep).toContain('opens automatically');
+    expect(tenantJson(failedState(must(closed, 'a closed tenant'))).nextStep).toContain(
+      'opens automatically',
+    );
     for (let time = 0; time < 3; time++) {
       const before = registry.failed[0];
       pass(5_000);

@@ -63,7 +63,7 @@ export function hostDefaults(clock: Clock, onFatal: (error: unknown) => void) {
     sightings: new SiteSightings(clock),
     sourceContacts: { latest: (_key, stored) => stored, track: () => () => {} },
     groups: () => ({ olderServer: () => 'this server', progress: { completeScn: async () => scn(0) } }),
-    cold: () => ({ standing: () => null, info: () => undefined, noteProbe: () => {} }),
+    cold: () => ({ standing: () => null, state: () => undefined, noteProbe: () => {} }),
     catalogue: { refresh: async () => {}, noteBackup: async () => {}, withKeys: async name => name },
   };
 }

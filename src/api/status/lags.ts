@@ -1,13 +1,14 @@
 /** The lags of a tenant, from its status. Pure. Must never report an unknown lag as zero. */
 import type { Lag, Lags } from './overview-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { knowsRole } from './tenant-state.ts';
 
 /** More data at risk than this is shown as a warning. */
 export const atRiskWarningSeconds = 30;
 
 /** A standby reports its own lag. A primary reports its closest standby's, based on acknowledgements. */
 export function lagsOf(info: TenantInfo): Lags {
-  const { log, syncScn, standby, archive, followers, role, roleEpoch } = info;
+  const { log, syncScn, standby, archive, followers, role } = info;
   const behind = (lsn: number | undefined, scn: number | undefined): Lag | null => {
     // A server of an older release does not report every position.
     if (lsn === undefined || scn === undefined || scn === 0) return null;
@@ -22,7 +23,7 @@ export function lagsOf(info: TenantInfo): Lags {
     ].map(({ seconds, bytes }) => (seconds === null || bytes === null ? null : { seconds, bytes }));
     return { atRisk: failoverLag(info, { flush, apply }), transport, flush, apply, archive: null };
   }
-  if (role !== 'PRIMARY' || roleEpoch === 0)
+  if (role !== 'PRIMARY' || !knowsRole(info))
     return { atRisk: null, transport: null, flush: null, apply: null, archive: null };
   const flush = least(followers.map(({ ackedLsn, ackedScn }) => behind(ackedLsn, ackedScn)));
   const apply = least(followers.map(({ appliedLsn, appliedScn }) => behind(appliedLsn, appliedScn)));

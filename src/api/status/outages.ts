@@ -11,6 +11,7 @@ import { lagsOf } from './lags.ts';
 import type { ProxySummary } from './overview-types.ts';
 import type { CauseCode, Problem } from './problem.ts';
 import type { UnreadyTenant } from './readiness.ts';
+import { knowsRole } from './tenant-state.ts';
 import { unansweredProblem } from './witnesses.ts';
 
 export interface OutageFacts extends Pick<SiteFacts, 'tenants' | 'site' | 'siteNames'> {
@@ -54,7 +55,7 @@ const holdsCommits = ({ role, protection, followers }: TenantInfo): boolean =>
 export const isRefused = (info: TenantInfo): boolean =>
   info.waking === undefined &&
   info.dormant === undefined &&
-  (info.roleEpoch === 0 ||
+  (!knowsRole(info) ||
     info.writesRefused !== null ||
     info.damage !== undefined ||
     info.switchoverStatus !== 'NORMAL' ||
@@ -112,7 +113,7 @@ function servers({ tenants, cluster, findings }: OutageFacts): Outage[] {
   // Until there is a finding, the root service takes the silence for a short pause.
   if (down.length === 0 || !findings.some(explains)) return [];
   const names = down.map(({ address }) => address).join(', ');
-  const refused = tenants.filter(info => info.roleEpoch === 0 && isRefused(info));
+  const refused = tenants.filter(info => !knowsRole(info) && isRefused(info));
   const isLastMajority = 2 * (down.length + 1) >= cluster.servers.length;
   const remove = `To remove it instead: obstandby cluster remove-server ${names}`;
   return [

@@ -2,6 +2,7 @@
 import { scnUnlimited } from '../../base/scalars.ts';
 import type { AutoFailoverInfo } from '../site/auto-failover-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { knowsRole } from './tenant-state.ts';
 
 /**
  * `closed`: it has no leader, or is a primary that takes no writes. `stopped`: a standby applies no log.
@@ -23,12 +24,12 @@ export interface UnreadyTenant extends Obstacle {
 }
 
 export function obstacleOf(info: TenantInfo): Obstacle | null {
-  const { status, dormant, role, roleEpoch, failure, writesRefused, standby } = info;
+  const { status, dormant, role, failure, writesRefused, standby } = info;
   // A missing lease and a fenced copy are reported by automatic failover itself.
   if (status !== 'NORMAL' || dormant !== undefined || info.lacksLease || info.fenced) return null;
   if (info.waking) return null;
   if (failure !== null) return { kind: 'closed', problem: 'it failed to open' };
-  if (roleEpoch === 0) return { kind: 'closed', problem: 'it has no leader' };
+  if (!knowsRole(info)) return { kind: 'closed', problem: 'it has no leader' };
   if (role === 'PRIMARY')
     return writesRefused === null ? null : { kind: 'closed', problem: 'it takes no writes' };
   if (standby?.obstacle !== undefined) return standby.obstacle;

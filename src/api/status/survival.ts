@@ -20,6 +20,7 @@ import {
   verdicts,
 } from './survival-types.ts';
 import type { TenantInfo } from '../tenant-types.ts';
+import { isLed } from './tenant-state.ts';
 
 /** Failed and overdue jobs, and the restore tests; null if the scheduler has not responded. */
 export type JobReport = Pick<JobList, 'queue' | 'jobs' | 'restoreTestTimes' | 'checks'> | null;
@@ -53,9 +54,9 @@ export function survivalIn(
     quorumAnswer(cluster, name, replicas.get(id) ?? []);
   const sys = quorumOf(sysTenantId, 'sys');
   return info => {
-    const { tenantId, name, roleEpoch, failure, dormant } = info;
+    const { tenantId, name, dormant } = info;
     // Without a leader, the role, the standbys and the archive in this status are placeholders.
-    if (roleEpoch === 0 || failure !== null || dormant !== undefined) {
+    if (!isLed(info) || dormant !== undefined) {
       const answer =
         dormant === undefined
           ? unknown('No leader reports on the tenant.', seeCluster)

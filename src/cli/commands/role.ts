@@ -5,6 +5,7 @@
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import type { OperationInput, OperationName, OperationResult } from '../../api/operations.ts';
 import type { BatchReport } from '../../api/site/site-types.ts';
+import { awaitsRevocation } from '../../api/status/advice.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { StepReport } from '../../api/tenant-types.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
@@ -93,7 +94,7 @@ async function notingLeaseWait<Result>(
     if (!isRunning || !enrolment || enrolment.observeOnly || enrolment.replaced !== null) return;
     const tenants = await api.call('tenant-list', {});
     if (!isRunning) return;
-    if (!tenants.some(({ nextStep }) => nextStep === leaseWaitStep)) return void timer.refresh();
+    if (!tenants.some(awaitsRevocation)) return void timer.refresh();
     const clear = process.stderr.isTTY ? '\r\u001b[K' : '';
     output.note(`${clear}${leaseWaitStep} The threshold is ${enrolment.thresholdMs / 1_000} s.`);
   };

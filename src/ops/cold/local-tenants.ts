@@ -1,13 +1,14 @@
 /** Reports this server's cold replicas without waking them, and wakes those whose records are gone or due. */
+import type { FollowingState, LedState } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
-import { asFollower, type ColdStanding, coldInfo, isHeard } from '../../replica/cold/report.ts';
+import { asFollower, type ColdStanding, coldState, isHeard } from '../../replica/cold/report.ts';
 import { forecastRestartCheck, isArchiveRead, passingCheck } from '../../replica/cold/restart-forecast.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
 import type { ColdReports, TenantHost } from '../../replica/host.ts';
-import { withLease } from '../../replica/tenant-info.ts';
+import { withLease } from '../../replica/status/replica-state.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { speakerOf } from './placement.ts';
 import { StandbyArchives } from './standby-archives.ts';
@@ -55,18 +56,19 @@ export class LocalColdTenants implements ColdReports {
     };
   }
 
-  info(id: TenantId, withFollowers: boolean): TenantInfo | undefined {
+  state(id: TenantId, withFollowers: boolean): LedState | FollowingState | undefined {
     const { host, registry } = this.#options;
     const standing = this.standing(id);
     const speaks = standing?.speaker === host.self;
     const snapshot = speaks || withFollowers ? registry.replica(id)?.snapshot : undefined;
     if (standing === null || snapshot === undefined) return undefined;
-    const info = coldInfo(
+    const state = coldState(
       withDefaultLimit(snapshot.info, host.settings.engine.sizeBytesMax),
       standing,
       host.clock.wall(),
     );
-    return speaks ? withLease(host, this.#archives.withObstacle(info, standing.entry)) : asFollower(info);
+    if (!speaks) return asFollower(state);
+    return withLease(host, { ...state, report: this.#archives.withObstacle(state.report, standing.entry) });
   }
 
   /**

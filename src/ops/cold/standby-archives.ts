@@ -3,7 +3,7 @@
  * warm standbys use. A location may hold keys, so it is read from the sys tenant. Must never read it for each
  * tenant (Z8): the standbys that show the same archive settings share one result.
  */
-import type { TenantInfo } from '../../api/tenant-types.ts';
+import type { LeaderReport } from '../../api/status/tenant-state.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { locationKeptMs } from '../../replica/cold/limits.ts';
@@ -28,7 +28,10 @@ export class StandbyArchives {
   }
 
   /** Uses the last check, without waiting. */
-  withObstacle(info: TenantInfo, { id, archived, givenTo, peer }: ColdEntry): TenantInfo {
+  withObstacle<Report extends LeaderReport>(
+    info: Report,
+    { id, archived, givenTo, peer }: ColdEntry,
+  ): Report {
     if (info.standby === null) return info;
     const { obstacle: _whenCooled, ...standby } = info.standby;
     const places = [archived?.location, info.archive?.dest, standby.source?.match(/LOCATION=[^?\s]*/)?.[0]];

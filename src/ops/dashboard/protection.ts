@@ -3,6 +3,7 @@ import { type Finding, healthOf } from '../../api/status/findings.ts';
 import { lagsOf } from '../../api/status/lags.ts';
 import type { TenantSummary } from '../../api/status/overview-types.ts';
 import { isUnprotected } from '../../api/status/site-attention.ts';
+import { knowsRole } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 
 export interface TenantContext {
@@ -24,7 +25,7 @@ export function summarize(
   return {
     tenantId: info.tenantId,
     name: info.name,
-    role: info.roleEpoch === 0 ? null : info.role,
+    role: knowsRole(info) ? info.role : null,
     health: healthOf(findings),
     isUnprotected: isUnprotected(info),
     survival,

@@ -1,5 +1,6 @@
 /** Describes a group from the role rows and the status of its members. Pure. */
 import type { GroupCertificate, GroupInfo } from '../../api/site/group-types.ts';
+import { knowsRole } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { scn } from '../../base/scalars.ts';
@@ -26,7 +27,7 @@ export function groupInfo(all: readonly RoleRow[], tenants: ReadonlyMap<string, 
   const missing = missingMembers(group, rows);
   const members = rows.map(({ tenant: name, role, switchoverStatus, epoch: roleEpoch }) => {
     const info = tenants.get(name);
-    const { syncScn = null, readableScn = null } = info?.roleEpoch === 0 ? {} : (info ?? {});
+    const { syncScn = null, readableScn = null } = info !== undefined && knowsRole(info) ? info : {};
     return { name, role, switchoverStatus, roleEpoch, syncScn, readableScn };
   });
   const scns = members.flatMap(({ syncScn }) => syncScn ?? []);

@@ -1,6 +1,7 @@
 /** Implements the job kinds. Each calls one operation and turns its result or error into a run report. */
 import type { JobKind } from '../../api/cluster/job-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
+import { isLed } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { AssertionError } from '../../base/assert.ts';
 import { isObError, ObError } from '../../base/errors.ts';
@@ -160,7 +161,7 @@ export async function executeJob(operations: JobOperations, assignment: Assignme
     const isPatient = assignment.scheduled !== undefined && assignment.attempt <= patientAttempts;
     const tenant = seen.dormant === undefined || isPatient ? seen : await awakeStatus(operations, seen.name);
     // Without a leader, the role and the archive in this report are placeholders.
-    if (tenant.roleEpoch === 0 || tenant.failure !== null || (isPatient && tenant.dormant !== undefined)) {
+    if (!isLed(tenant) || (isPatient && tenant.dormant !== undefined)) {
       const why = tenant.failure?.message ?? 'no replica leads';
       throw new ObError('OBS_CLUSTER_NO_LEADER', { what: `tenant '${tenant.name}'`, why });
     }

@@ -1,6 +1,7 @@
 /** What a site tells a paired site about each of its tenants. */
 import { z } from 'zod';
 import { obstacleKinds, obstacleOf } from '../../api/status/readiness.ts';
+import { knowsRole } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { RemoteTenant } from './reconcile-core.ts';
 
@@ -22,7 +23,7 @@ export const listed = (tenants: readonly TenantInfo[], unfinished: readonly numb
   return tenants
     .toSorted((one, two) => (one.name < two.name ? -1 : 1))
     .map(info => {
-      const { name, incarnation, role, roleEpoch, status } = info;
+      const { name, incarnation, role, status } = info;
       const found = obstacleOf(info);
       const obstacle = found && {
         ...found,
@@ -31,7 +32,7 @@ export const listed = (tenants: readonly TenantInfo[], unfinished: readonly numb
       const isKnown =
         status === 'NORMAL' &&
         !unfinished.includes(info.tenantId) &&
-        roleEpoch > 0 &&
+        knowsRole(info) &&
         (role === 'PRIMARY' || role === 'STANDBY');
       return { name, incarnation, role: isKnown ? role : null, ...(obstacle && { obstacle }) };
     });

@@ -5,6 +5,7 @@
  */
 import { type Obstacle, type UnreadyTenant, unreadyAmong } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
+import { knowsRole } from '../../api/status/tenant-state.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { userOf } from './credential.ts';
@@ -253,12 +254,12 @@ function tenantsToArchive(
 function archiveTasks(observation: Observation): Task[] {
   const { state, local } = observation;
   const primaries = local.filter(
-    ({ role, roleEpoch, status, switchoverStatus, writesRefused }) =>
-      role === 'PRIMARY' &&
-      roleEpoch > 0 &&
-      status === 'NORMAL' &&
-      switchoverStatus === 'NORMAL' &&
-      writesRefused === null,
+    info =>
+      knowsRole(info) &&
+      info.role === 'PRIMARY' &&
+      info.status === 'NORMAL' &&
+      info.switchoverStatus === 'NORMAL' &&
+      info.writesRefused === null,
   );
   const inherited = new Map(
     state.pairings.toReversed().flatMap(pairing => {

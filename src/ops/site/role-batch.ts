@@ -9,6 +9,7 @@ import {
   type SiteInfo,
   type SiteRoleChange,
 } from '../../api/site/site-types.ts';
+import { knowsRole } from '../../api/status/tenant-state.ts';
 import { selectTenants } from '../../api/tenant-batch.ts';
 import type { Progress, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
@@ -100,7 +101,7 @@ export class RoleBatch {
   async #begin(request: Order, tenants: readonly TenantInfo[], stored: StoredRoles): Promise<void> {
     const { store, clock } = this.#options;
     const entries = tenants.flatMap((listed): JournalEntry[] => {
-      const wasDormant = listed.roleEpoch === 0;
+      const wasDormant = !knowsRole(listed);
       const info = wasDormant ? { ...listed, ...stored.get(listed.tenantId) } : listed;
       const { name, incarnation, roleEpoch: epoch } = info;
       return whyNotPromoted(info) === null

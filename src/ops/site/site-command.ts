@@ -6,6 +6,7 @@
  */
 import type { ServerOperations } from '../../api/operations.ts';
 import { awakeStatus } from '../../api/status/awake-status.ts';
+import { knowsRole } from '../../api/status/tenant-state.ts';
 import { matchesGlob, whyNotFollowing } from '../../api/tenant-batch.ts';
 import type { SilentSite, StepReport, TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
@@ -146,7 +147,7 @@ export class SiteCommand implements Authority {
     const { operations } = this.#options;
     const isPromotion = kind === 'switchover' || kind === 'failover';
     // The plan of a resume or a rollback needs no leader.
-    const mustWake = listed.roleEpoch === 0 && (isPromotion || !planOnly);
+    const mustWake = !knowsRole(listed) && (isPromotion || !planOnly);
     const info = mustWake ? await awakeStatus(operations, listed.name) : listed;
     if (isPromotion) return this.#promote(info, request, roles);
     const owed =
@@ -259,10 +260,10 @@ async function rollBack(info: TenantInfo, wasOwed: boolean, roles: RoleOperation
   return skipped(info.role === 'PRIMARY' ? 'primary here; nothing to undo' : 'nothing to undo');
 }
 
-/** Null if a site switchover or failover applies to the tenant. Epoch 0 means that its role is unknown. */
+/** Null if a site switchover or failover applies to the tenant, or may, because its role is unknown. */
 export function whyNotPromoted(tenant: TenantInfo): string | null {
-  const { role, roleEpoch, switchoverStatus } = tenant;
-  if (roleEpoch === 0 || switchoverStatus !== 'NORMAL') return null;
+  const { role, switchoverStatus } = tenant;
+  if (!knowsRole(tenant) || switchoverStatus !== 'NORMAL') return null;
   if (role === 'PRIMARY') return 'already primary here';
   return whyNotFollowing(tenant);
 }

@@ -24,7 +24,7 @@ import { destinationsOf } from '../sites/host-store.ts';
 import { lastChangeScn } from '../leader/log-suffix.ts';
 import { archiveBefore } from '../leader/next-step.ts';
 import type { TenantLeader } from '../leader/tenant-leader.ts';
-import { tenantInfo } from '../tenant-info.ts';
+import { leadingState } from '../status/replica-state.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { hasOldBlocks } from '../storage/cold-log.ts';
@@ -32,7 +32,7 @@ import { debtsOf, oldPrimaryOf } from './debts.ts';
 import { whyWarm } from './eligibility.ts';
 import { FailureLog } from './failure-log.ts';
 import { changeSearchBytes, coolingsAtOnceMax } from './limits.ts';
-import { type ColdSnapshot, isHeard } from './report.ts';
+import { type ColdSnapshot, isHeard, storedInfo } from './report.ts';
 import type { ColdView } from './view.ts';
 
 /** A leader's request to another replica. Without `close` it only asks whether that is idle and level. */
@@ -262,10 +262,14 @@ export class Cooler {
     const { tenant, leader, registered, peer, owes, changeScn } = attempt;
     tenant.staysWarm = this.#obstacleTo(attempt);
     if (tenant.staysWarm !== null) return null;
-    const info = tenantInfo(this.#options.host, tenant);
-    tenant.staysWarm = whyWarm({ view: leader.role.view(), info, registered, peer, owes });
+    const state = leadingState(this.#options.host, tenant, leader);
+    tenant.staysWarm = whyWarm({ view: leader.role.view(), state, registered, peer, owes });
     if (tenant.staysWarm !== null) return null;
-    return { ...info, changeScn, ...(!tenant.engine.state().mayHaveFamilies && { lacksFamilies: true }) };
+    return {
+      ...storedInfo(state),
+      changeScn,
+      ...(!tenant.engine.state().mayHaveFamilies && { lacksFamilies: true }),
+    };
   }
 
   /** The reasons to stay warm that the tenant's status does not show. */

@@ -3,9 +3,11 @@
  * has said on its behalf since. Pure. Must never advance an SCN for a record that is only pending.
  */
 import type { ProtectionInfo } from '../../api/site/protection-types.ts';
+import type { Advice } from '../../api/status/advice.ts';
+import type { FollowingState, LeaderReport, LedState } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { LogState } from '../../base/log-access.ts';
-import { type NodeId, roleEpoch, type Scn, scn, type WallMicros, wallMicros } from '../../base/scalars.ts';
+import { type NodeId, type Scn, scn, type WallMicros, wallMicros } from '../../base/scalars.ts';
 import { lowered, settingOf } from '../../role/protection/record.ts';
 import {
   type ColdEntry,
@@ -14,8 +16,9 @@ import {
   type ColdSite,
   watermarkKeyOf,
 } from '../../sys/cold-record.ts';
-import { archiveStep } from '../leader/archive-step.ts';
+import { archiveAdvice } from '../leader/archive-step.ts';
 import { withheldText } from '../leader/awaited-witnesses.ts';
+import { tenantJson } from '../status/tenant-json.ts';
 import { beatSilenceMs } from './limits.ts';
 import type { RestartForecast } from './restart-forecast.ts';
 
@@ -50,8 +53,8 @@ export function lastContactOf({ isPending, peer, time }: ColdRecord, { contacts 
  * Corrects the last status of a tenant whose role has changed while it was cold. A standby learns of the
  * newest backup from its primary, because it does not inspect the archive.
  */
-function inRole(last: TenantInfo, { role, asks, archived, end }: ColdEntry): TenantInfo {
-  const info: TenantInfo =
+function inRole(last: LeaderReport, { role, asks, archived, end }: ColdEntry): LeaderReport {
+  const info: LeaderReport =
     asks === 'handover' ? { ...last, switchoverStatus: 'PREPARE SWITCHING TO PRIMARY' } : last;
   if (archived === undefined) return info;
   const { location, ...backup } = archived;
@@ -63,31 +66,62 @@ function inRole(last: TenantInfo, { role, asks, archived, end }: ColdEntry): Ten
     return role !== 'PRIMARY' && isShared && last.archive !== null
       ? { ...info, archive: { ...last.archive, lastBackupTime } }
       : info;
-  const archive: TenantInfo['archive'] =
+  const archive: LeaderReport['archive'] =
     role === 'PRIMARY'
       ? { ...round, ...backup, state: 'DOING', checkpointScn: end.scn, archivedLsn: end.lsn }
       : { ...round, lastBackupTime, state: 'PREPARE', checkpointScn: scn(0), archivedLsn: null };
   return { ...info, logMode: 'ARCHIVELOG', archive };
 }
 
-export function coldInfo(snapshot: TenantInfo, standing: ColdStanding, now: WallMicros): TenantInfo {
+/**
+ * The form in which a leader's last state is stored. It has no code of advice, because a replica on an
+ * earlier release would go on reporting that code beside a next step of its own.
+ */
+export function storedInfo(state: LedState): ColdSnapshot['info'] {
+  const { nextStepCode: _code, ...info } = tenantJson(state);
+  return info;
+}
+
+export function coldState(stored: ColdSnapshot['info'], standing: ColdStanding, now: WallMicros): LedState {
   const { role, epoch } = standing.entry;
-  const last = inRole(snapshot, standing.entry);
-  const info = role === 'PRIMARY' ? primaryInfo(last, standing) : standbyInfo(last, standing, now);
+  const last = inRole(stored, standing.entry);
+  const isPrimary = role === 'PRIMARY';
+  const report = isPrimary ? primaryReport(last, standing) : standbyReport(last, standing, now);
   return {
-    ...info,
-    role,
-    roleEpoch: epoch,
-    log: { ...info.log, accessMode: role === 'PRIMARY' ? 'APPEND' : 'RAW_WRITE' },
-    replayableScn: info.syncScn,
-    readableScn: info.syncScn,
-    ...protectionOf(last, standing),
-    cold: true,
+    kind: 'cold',
+    report: {
+      ...report,
+      role,
+      roleEpoch: epoch,
+      log: { ...report.log, accessMode: isPrimary ? 'APPEND' : 'RAW_WRITE' },
+      replayableScn: report.syncScn,
+      readableScn: report.syncScn,
+      ...protectionOf(last, standing),
+      cold: true,
+    },
+    advice: isPrimary ? primaryAdvice(report, standing) : standbyAdvice(report, standing),
   };
 }
 
+function primaryAdvice({ name, archive }: LeaderReport, { forecast }: ColdStanding): Advice | null {
+  if (forecast.site === null && forecast.archive === null)
+    return archive?.fault === 'unavailable' ? archiveAdvice(name, archive.fault) : null;
+  const open = `obstandby tenant open ${name}`;
+  const text =
+    forecast.site === null
+      ? `Make the archive readable again. If you are sure that no other site was promoted: ${open}`
+      : `Bring that site back. If it is lost and was not promoted: ${open}`;
+  return { code: 'restart-check-unanswered', text };
+}
+
+function standbyAdvice({ name }: LeaderReport, standing: ColdStanding): Advice | null {
+  if (standing.isHeard) return null;
+  const text = `Check the primary's site and the network. If that site is lost: obstandby failover ${name}`;
+  return { code: 'source-failing', text };
+}
+
 /** The logs are equal, so the level is the mode. Maximum availability degrades only when the tenant wakes. */
-function protectionOf(last: TenantInfo, { entry, isHeard }: ColdStanding): { protection?: ProtectionInfo } {
+function protectionOf(last: LeaderReport, { entry, isHeard }: ColdStanding): { protection?: ProtectionInfo } {
   if (entry.protection === undefined || entry.owes?.standby) return {};
   const setting = (entry.asks === 'decided' ? lowered : settingOf)(entry.protection);
   const { degraded = [] } = last.protection ?? {};
@@ -102,33 +136,22 @@ function protectionOf(last: TenantInfo, { entry, isHeard }: ColdStanding): { pro
 }
 
 /** The other replicas report what followers do, so that a sum over servers counts the tenant once. */
-export const asFollower = ({
-  protection: _protection,
-  awaited: _awaited,
-  objection: _objection,
-  ...info
-}: TenantInfo): TenantInfo => ({
-  ...info,
-  roleEpoch: roleEpoch(0),
-  logMode: 'NOARCHIVELOG',
-  writesRefused: info.role === 'PRIMARY' ? 'another server leads the tenant when it wakes' : null,
-  nextStep: null,
-  settling: true,
-  standby: null,
-  archive: null,
-  followers: [],
-});
+export function asFollower({ report }: LedState): FollowingState {
+  const { protection: _protection, awaited: _awaited, objection: _objection, ...shared } = report;
+  const writesRefused = report.role === 'PRIMARY' ? 'another server leads the tenant when it wakes' : null;
+  return { kind: 'following', report: { ...shared, writesRefused, settling: true }, advice: null };
+}
 
 const advanced = (from: Scn, { isPending }: ColdEntry, to = 0): Scn =>
   isPending === true ? from : scn(Math.max(from, to));
 
-function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
+function primaryReport(last: LeaderReport, standing: ColdStanding): LeaderReport {
   const { entry, head, isUnconfirmed } = standing;
   const { peer, end, owes } = entry;
   const watermark = head.archives[watermarkKeyOf(entry) ?? ''];
   const isCovered = watermark !== undefined && watermark.upTo >= entry.change && !owes?.archive;
   const problem = watermark?.problem ?? null;
-  const follower = (site: string): TenantInfo['followers'][number] => ({
+  const follower = (site: string): LeaderReport['followers'][number] => ({
     address: entry.takenFrom ?? last.followers[0]?.address ?? '',
     site,
     connected: standing.isHeard,
@@ -150,26 +173,18 @@ function primaryInfo(last: TenantInfo, standing: ColdStanding): TenantInfo {
       ...(problem !== null && { state: 'INTERRUPTED', comment: problem, fault: 'unavailable' }),
       ...(watermark?.errorCode !== undefined && { errorCode: watermark.errorCode }),
     },
-    ...(problem !== null && last.archive !== null && { nextStep: archiveStep(last.name, 'unavailable') }),
-    ...restartCheckInfo(last.name, standing),
+    ...restartCheckInfo(standing),
   };
 }
 
-function restartCheckInfo(name: string, { entry, forecast }: ColdStanding): Partial<TenantInfo> {
+function restartCheckInfo({ entry, forecast }: ColdStanding): Partial<LeaderReport> {
   const { site, archive, isPending, isWithheld } = forecast;
   if (site === null && archive === null) return {};
   const waiting = [
     ...(site === null ? [] : [`site ${site}`]),
     ...(archive === null ? [] : [`archive ${archive}`]),
   ];
-  const open = `obstandby tenant open ${name}`;
-  const refusal = {
-    writesRefused: `the restart check waits for ${waiting.join(' and ')}`,
-    nextStep:
-      site === null
-        ? `Make the archive readable again. If you are sure that no other site was promoted: ${open}`
-        : `Bring that site back. If it is lost and was not promoted: ${open}`,
-  };
+  const refusal = { writesRefused: `the restart check waits for ${waiting.join(' and ')}` };
   if (entry.isDoubted === true)
     return { ...refusal, objection: `site ${entry.peer} has reported that it is primary or being promoted` };
   if (isWithheld) return { ...refusal, objection: withheldText };
@@ -179,7 +194,7 @@ function restartCheckInfo(name: string, { entry, forecast }: ColdStanding): Part
   };
 }
 
-function standbyInfo(last: TenantInfo, standing: ColdStanding, now: WallMicros): TenantInfo {
+function standbyReport(last: LeaderReport, standing: ColdStanding, now: WallMicros): LeaderReport {
   const { entry, head } = standing;
   const contact = entry.isPending === true ? undefined : head.contacts[entry.peer ?? ''];
   const datumTime = lastContactOf(entry, head);
@@ -198,8 +213,5 @@ function standbyInfo(last: TenantInfo, standing: ColdStanding, now: WallMicros):
       comment: standing.isHeard ? '' : 'the site of its primary does not respond',
       lag: { transport: lag, flush: lag, apply: lag, datumTime },
     },
-    nextStep: standing.isHeard
-      ? null
-      : `Check the primary's site and the network. If that site is lost: obstandby failover ${last.name}`,
   };
 }

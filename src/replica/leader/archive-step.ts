@@ -1,8 +1,14 @@
 /** The next step that `status` suggests for a primary whose archive needs an operator. Pure. */
+import type { Advice } from '../../api/status/advice.ts';
 import type { ArchiveFault } from '../../archive/archiver/language.ts';
 import { unreachable } from '../../base/assert.ts';
 
-export function archiveStep(name: string, fault: ArchiveFault): string {
+export const archiveAdvice = (name: string, fault: ArchiveFault): Advice => ({
+  code: `archive-${fault}`,
+  text: archiveStep(name, fault),
+});
+
+function archiveStep(name: string, fault: ArchiveFault): string {
   const backup = `obstandby backup ${name}`;
   const move = `obstandby archive stop ${name}; obstandby archive dest ${name} NEW_URI; obstandby archive start ${name}; ${backup}`;
   switch (fault) {

@@ -5,6 +5,7 @@
  * Must never print a placeholder for a known value, or omit part of the current source: `standby source`
  * replaces all of it.
  */
+import type { Advice, AdviceCode } from '../../api/status/advice.ts';
 import { catalogue, type ErrorCode } from '../../base/catalogue.ts';
 import { leaseWaitStep } from '../../base/catalogue/failover.ts';
 import { type Lsn, scnUnlimited } from '../../base/scalars.ts';
@@ -102,72 +103,130 @@ const sourceOptions = (from: string, user: string): string =>
 const locationOption = (source: SourceSituation | null): string =>
   source === null || source.location === null ? '' : ` --location ${shellWord(source.location)}`;
 
-/** Returns null if no operator is needed. */
-export function nextStep(situation: TenantSituation): string | null {
-  const { name, view, source, hasHeard, unarchived, followers } = situation;
+const advise = (code: AdviceCode, text: string | null): Advice | null =>
+  text === null ? null : { code, text };
+
+const roleChangeRuns: Advice = { code: 'wait-for-role-change', text: 'Wait: a role change is in progress.' };
+
+const addressOf = ({ followers }: TenantSituation, site: string | undefined): string | null =>
+  followers.find(follower => follower.site === site)?.address ?? null;
+
+/** Returns null if there is nothing to do or to wait for. */
+export function roleAdvice(situation: TenantSituation): Advice | null {
+  const { name, view } = situation;
   const { row, running, writesRefused } = view;
-  const addressOf = (site: string | undefined, address: string | null | undefined): string | null =>
-    address ?? followers.find(follower => follower.site === site)?.address ?? null;
-  if (row.fenced !== null) {
-    const { by, cut, suffix } = row.fenced;
-    const lastCopy = `If the new primary is permanently lost and has no standby, keep this copy and promote it: obstandby failover ${name} --force`;
-    if (suffix === null && cut !== null && cut.lsn < (situation.beginLsn ?? 0))
-      return (
-        `This copy has transactions that the primary at site ${by.site} does not have. Their log is recycled, so they cannot be counted. ` +
-        `Save them and follow that primary: obstandby reinstate ${name}. ${lastCopy}`
-      );
-    if (suffix === null)
-      return `Wait for site ${by.site} to report where its log diverged from this one. Check that it is running. ${lastCopy}`;
-    const from = addressOf(by.site, by.address) ?? `site ${by.site}`;
-    if (suffix.transactions === 0)
-      return (
-        `This log has entries that the primary at ${from} does not have, but none is a transaction. ` +
-        `Follow that primary (--all does so for every tenant): obstandby reinstate ${name}. ${lastCopy}`
-      );
-    return (
-      `This log has ${suffix.transactions} transactions that the primary at ${from} does not have. ` +
-      `Save them and follow that primary (--all does so for every tenant): obstandby reinstate ${name}. ${lastCopy}`
-    );
-  }
+  if (row.fenced !== null) return fencedAdvice(situation, row.fenced);
   // Writes stop in memory first; the row records the fence a moment later.
   if (writesRefused?.code === 'OBS_ROLE_EPOCH_STALE')
-    return 'Wait: another site is now primary, and this site is comparing its log with that one.';
-  if (writesRefused !== null && isUnanswered(view)) return restartStep(name, row, writesRefused);
-  if (decidedOrder(row) !== undefined) return writesRefused?.hint ?? 'Wait: a role change is in progress.';
+    return {
+      code: 'wait-for-divergence',
+      text: 'Wait: another site is now primary, and this site is comparing its log with that one.',
+    };
+  if (writesRefused !== null && isUnanswered(view))
+    return { code: 'restart-check-unanswered', text: restartStep(name, row, writesRefused) };
+  if (decidedOrder(row) !== undefined) {
+    if (writesRefused === null) return roleChangeRuns;
+    const lacksLease = writesRefused.code === 'OBS_FAILOVER_NO_LEASE';
+    return { code: lacksLease ? 'wait-for-lease' : 'role-change-unfinished', text: writesRefused.hint };
+  }
   if (isUnfinished(row)) {
-    if (running !== null && row.step === 'F2' && situation.needsLease) return leaseWaitStep;
-    if (running !== null) return 'Wait: a role change is in progress.';
-    return unfinishedStep(name, row);
+    if (running === null) return { code: 'role-change-unfinished', text: unfinishedStep(name, row) };
+    if (row.step === 'F2' && situation.needsLease)
+      return { code: 'wait-for-revocation', text: leaseWaitStep };
+    return roleChangeRuns;
   }
-  if (row.role === 'PRIMARY') {
-    if (isConfirming(view)) {
-      return 'Wait: the tenant is checking with its standbys and its archive that no other site was promoted.';
-    }
-    if (writesRefused !== null) return writesRefused.hint.replaceAll('TENANT', name);
-    if (archiveToFence(row) !== null) return unfencedStep(situation);
-    if (unarchived === null) return null;
-    if ((situation.pairedForMs ?? pairingAwaitedMs) < pairingAwaitedMs)
-      return 'Wait: the pairing is starting the archive at this site.';
-    return `Set up archiving at this site, unless its default archive is about to start: obstandby archive dest ${name} URI; obstandby archive start ${name}`;
-  }
-  const { sealed } = row;
-  if (source !== null && sealed === null) return pullStep(situation, source) ?? unfencedStep(situation);
+  return row.role === 'PRIMARY' ? primaryAdvice(situation) : standbyAdvice(situation);
+}
+
+function fencedAdvice(
+  situation: TenantSituation,
+  { by, cut, suffix }: NonNullable<RoleRow['fenced']>,
+): Advice {
+  const { name, beginLsn = 0 } = situation;
+  const lastCopy = `If the new primary is permanently lost and has no standby, keep this copy and promote it: obstandby failover ${name} --force`;
+  const diverged = (step: string): Advice => ({
+    code: 'diverged',
+    text: `${step}: obstandby reinstate ${name}. ${lastCopy}`,
+  });
+  if (suffix === null && cut !== null && cut.lsn < beginLsn)
+    return diverged(
+      `This copy has transactions that the primary at site ${by.site} does not have. Their log is recycled, so they cannot be counted. ` +
+        'Save them and follow that primary',
+    );
+  if (suffix === null)
+    return {
+      code: 'wait-for-divergence',
+      text: `Wait for site ${by.site} to report where its log diverged from this one. Check that it is running. ${lastCopy}`,
+    };
+  const from = by.address ?? addressOf(situation, by.site) ?? `site ${by.site}`;
+  if (suffix.transactions === 0)
+    return diverged(
+      `This log has entries that the primary at ${from} does not have, but none is a transaction. ` +
+        'Follow that primary (--all does so for every tenant)',
+    );
+  return diverged(
+    `This log has ${suffix.transactions} transactions that the primary at ${from} does not have. ` +
+      'Save them and follow that primary (--all does so for every tenant)',
+  );
+}
+
+function primaryAdvice(situation: TenantSituation): Advice | null {
+  const { name, view, unarchived, pairedForMs = pairingAwaitedMs } = situation;
+  if (isConfirming(view))
+    return {
+      code: 'wait-for-restart-check',
+      text: 'Wait: the tenant is checking with its standbys and its archive that no other site was promoted.',
+    };
+  if (view.writesRefused !== null)
+    return { code: 'writes-refused', text: view.writesRefused.hint.replaceAll('TENANT', name) };
+  if (archiveToFence(view.row) !== null) return advise('archive-unfenced', unfencedStep(situation));
+  if (unarchived === null) return null;
+  if (pairedForMs < pairingAwaitedMs)
+    return { code: 'wait-for-pairing', text: 'Wait: the pairing is starting the archive at this site.' };
+  return {
+    code: 'archive-not-set-up',
+    text: `Set up archiving at this site, unless its default archive is about to start: obstandby archive dest ${name} URI; obstandby archive start ${name}`,
+  };
+}
+
+function standbyAdvice(situation: TenantSituation): Advice | null {
+  const { name, view, source, hasHeard } = situation;
+  const { row } = view;
+  if (row.sealed !== null) return { code: 'role-change-unfinished', text: sealedStep(situation) };
+  if (source !== null)
+    return (
+      advise('source-failing', pullStep(situation, source)) ??
+      advise('archive-unfenced', unfencedStep(situation))
+    );
   // A restored copy is a separate tenant, which has no primary.
-  if (sealed === null && !hasHeard && row.recoveryUntilScn !== scnUnlimited)
-    return `This is a restored copy. Open it for writes: obstandby failover ${name}`;
-  const from =
-    addressOf(sealed?.target?.site, sealed?.target?.address ?? row.primary?.address) ?? 'HOST:PORT';
-  const user = userAt(situation, (sealed?.target ?? row.primary)?.site);
-  const follow = `obstandby standby source ${name} ${sourceOptions(from, user)}${locationOption(source)}`;
-  if (sealed === null) {
-    const manual = `${follow} (after @, use the name of the tenant at the primary)`;
-    // The new primary leaves a login here with its fence notice, and nobody may know the password of root.
-    return row.openings.some(({ site }) => site === row.site)
-      ? `Follow the new primary (--all does so for every tenant): obstandby reinstate ${name}. If that is refused: ${manual}`
-      : `Set the primary as the source: ${manual}`;
-  }
+  if (!hasHeard && row.recoveryUntilScn !== scnUnlimited)
+    return {
+      code: 'restored-copy',
+      text: `This is a restored copy. Open it for writes: obstandby failover ${name}`,
+    };
+  const manual = `${followCommand(situation)} (after @, use the name of the tenant at the primary)`;
+  // The new primary leaves a login here with its fence notice, and nobody may know the password of root.
+  const text = row.openings.some(({ site }) => site === row.site)
+    ? `Follow the new primary (--all does so for every tenant): obstandby reinstate ${name}. If that is refused: ${manual}`
+    : `Set the primary as the source: ${manual}`;
+  return { code: 'no-source', text };
+}
+
+/** The command that follows the target of a switchover, or else the last known primary. */
+function followCommand(situation: TenantSituation): string {
+  const { name, view, source } = situation;
+  const { sealed, primary } = view.row;
+  const target = sealed?.target;
+  const from = target?.address ?? primary?.address ?? addressOf(situation, target?.site) ?? 'HOST:PORT';
+  const user = userAt(situation, (target ?? primary)?.site);
+  return `obstandby standby source ${name} ${sourceOptions(from, user)}${locationOption(source)}`;
+}
+
+function sealedStep(situation: TenantSituation): string {
+  const { name, view, source } = situation;
+  const follow = followCommand(situation);
   // If the archive decides, this site is not notified when another one opens on the seal.
-  if (sealed.arbiter === 'archive')
+  if (view.row.sealed?.arbiter === 'archive')
     return (
       `The log is sealed for a switchover. If no site is primary yet, run obstandby switchover ${name} --to-primary at the standby site; ` +
       `or undo it: obstandby rollback ${name}. Once another site is primary, run here: ${follow}`

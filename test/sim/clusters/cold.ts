@@ -7,6 +7,7 @@ import { ArchiveReader } from '../../../src/archive/restore-reader.ts';
 import { must } from '../../../src/base/assert.ts';
 import { ObError, unlessFailed } from '../../../src/base/errors.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
+import { tenantJson } from '../../../src/replica/status/tenant-json.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { executeAt } from './clients.ts';
 import { ColdSites, coolAfterMs, ofTenants, servingAt } from './cold-sites.ts';
@@ -147,7 +148,7 @@ export class ColdWorld extends ColdSites {
     );
     for (const serving of servingAt(site)) {
       const { registry, cold, replicas } = serving.parts;
-      for (const info of [...registry.ids()].flatMap(id => cold.local.info(id, true) ?? []))
+      for (const info of [...registry.ids()].flatMap(id => cold.local.state(id, true) ?? []).map(tenantJson))
         this.#claim(`the closed SCN at ${site.name}`, {
           name: info.name,
           lsn: info.log.endLsn,

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import type { ObError } from '../../../src/base/errors.ts';
 import { roleEpoch } from '../../../src/base/scalars.ts';
-import { nextStep } from '../../../src/replica/leader/next-step.ts';
+import { roleAdvice } from '../../../src/replica/leader/next-step.ts';
 import { archiveFaults } from '../../sim/role/chain.ts';
 import { checkAll, checkAtRest } from '../../sim/role/invariants/all.ts';
 import { command, freshCommand, primaries, refusalOf, restart, runUntil } from '../../sim/role/scenario.ts';
@@ -73,7 +73,7 @@ describe.each(archiveFaults)('an archive that is %s', fault => {
     expect(hint).toContain('obstandby rollback shop');
     const view = must(world.site('B').core, 'core of B').view();
     expect(
-      nextStep({ name: 'shop', view, source: null, hasHeard: true, unarchived: null, followers: [] }),
+      roleAdvice({ name: 'shop', view, source: null, hasHeard: true, unarchived: null, followers: [] })?.text,
     ).toContain('. If the other site is lost, promote');
     expect(refusalOf(world, command(world, 'B', 'rollback'))).toBeNull();
     expect(primaries(world)).toEqual(['A']);

@@ -3,7 +3,7 @@ import { ObError } from '../../../../src/base/errors.ts';
 import { lsn, roleEpoch, scn, wallMicros } from '../../../../src/base/scalars.ts';
 import {
   isConfirming,
-  nextStep,
+  roleAdvice,
   type TenantSituation,
   unarchivedSince,
 } from '../../../../src/replica/leader/next-step.ts';
@@ -11,6 +11,7 @@ import type { RoleView } from '../../../../src/role/core.ts';
 import { newPrimaryRow, newStandbyRow, type RoleRow } from '../../../../src/role/row.ts';
 import type { SyncStatus } from '../../../../src/standby/sync-status.ts';
 
+const nextStep = (situation: TenantSituation) => roleAdvice(situation)?.text ?? null;
 const identity = { tenant: 'orders', incarnation: 'i', site: 'oslo' };
 const position = { lsn: lsn(500), scn: scn(7), checksum: 1 };
 const viewOf = (row: RoleRow, writesRefused: ObError | null = null): RoleView => ({
@@ -67,6 +68,8 @@ test('a new primary without an archive says so where the one before had one', ()
   const paired = (pairedForMs: number) => nextStep({ ...situation, view, unarchived, pairedForMs });
   expect(paired(1_000)).toMatch(/^Wait: the pairing/);
   expect(paired(60_000)).toMatch(/^Set up archiving/);
+  const codeAfter = pairedForMs => roleAdvice({ ...situation, view, unarchived, pairedForMs }).code;
+  expect([1_000, 60_000].map(codeAfter)).toEqual(['wait-for-pairing', 'archive-not-set-up']);
 });
 
 test('a fenced site names the new primary by the address it pulled from, where the notice had none', () => {

@@ -1,73 +1,144 @@
-/** Collects a tenant's status from its components, without blocking, for `status`, views and metrics. */
-import type { Obstacle } from '../api/status/readiness.ts';
-import type { TenantInfo } from '../api/tenant-types.ts';
-import { locationToRepeat } from '../archive/store/location.ts';
-import { scnAheadMsMax } from '../base/limits.ts';
-import type { LogState } from '../base/log-access.ts';
-import { momentText } from '../base/moment.ts';
-import { lsn, roleEpoch, type Scn, scn, scnUnlimited, wallMicros } from '../base/scalars.ts';
-import { primarySiteOf } from '../role/failover/primary-watch.ts';
-import { forGroup } from '../role/group/membership.ts';
-import { archiveToFence } from '../role/fencing/late-fence.ts';
-import { isUnfinished, type RoleRow } from '../role/row.ts';
-import { restoreSourceText } from '../standby/restore-source.ts';
-import { unknownLag } from '../standby/sync-status.ts';
-import type { RoleSummary, StoredRestoreSource } from '../sys/sys-store.ts';
-import { type FailedTenant, failureInfo } from './lifecycle/failed-tenant.ts';
-import type { TenantHost } from './host.ts';
-import { archiveStep } from './leader/archive-step.ts';
+/** Collects the state of a local replica from its components, without blocking, for `status`, views and metrics. */
+import type { Advice } from '../../api/status/advice.ts';
+import type { Obstacle } from '../../api/status/readiness.ts';
+import type {
+  FollowingState,
+  LeaderReport,
+  LedState,
+  ReplicaReport,
+  TenantIdentity,
+  TenantState,
+} from '../../api/status/tenant-state.ts';
+import type { TenantInfo } from '../../api/tenant-types.ts';
+import { locationToRepeat } from '../../archive/store/location.ts';
+import { scnAheadMsMax } from '../../base/limits.ts';
+import type { LogState } from '../../base/log-access.ts';
+import { momentText } from '../../base/moment.ts';
+import { lsn, type Scn, scn, scnUnlimited } from '../../base/scalars.ts';
+import { primarySiteOf } from '../../role/failover/primary-watch.ts';
+import { forGroup } from '../../role/group/membership.ts';
+import { archiveToFence } from '../../role/fencing/late-fence.ts';
+import { isUnfinished, type RoleRow } from '../../role/row.ts';
+import { restoreSourceText } from '../../standby/restore-source.ts';
+import { unknownLag } from '../../standby/sync-status.ts';
+import type { StoredRestoreSource, StoredTenant } from '../../sys/sys-store.ts';
+import { type FailedTenant, failureInfo } from '../lifecycle/failed-tenant.ts';
+import type { TenantHost } from '../host.ts';
+import { archiveAdvice } from '../leader/archive-step.ts';
 import {
   isConfirming,
   isUnanswered,
-  nextStep,
+  roleAdvice,
   type TenantSituation,
   unarchivedSince,
-} from './leader/next-step.ts';
-import type { TenantLeader } from './leader/tenant-leader.ts';
-import { promisedArchiveFailure } from './sites/promised-archives.ts';
-import type { ReplicaFile } from './storage/replica-file.ts';
-import type { UserTenant } from './user-tenant.ts';
+} from '../leader/next-step.ts';
+import type { TenantLeader } from '../leader/tenant-leader.ts';
+import type { HostedReplica } from '../lifecycle/hosted-replica.ts';
+import { promisedArchiveFailure } from '../sites/promised-archives.ts';
+import type { UserTenant } from '../user-tenant.ts';
+import { tenantJson } from './tenant-json.ts';
 
-const withoutLease = {
-  lacksLease: true,
-  writesRefused: 'no lease, so no write is acknowledged',
-  nextStep: 'Wait for the lease of automatic failover. To see why it is missing, run obstandby status.',
-} as const;
+/** A primary acknowledges nothing while its server lacks the site's lease of automatic failover. */
+export function withLease({ siteLease }: TenantHost, state: LedState): LedState {
+  const { kind, report } = state;
+  if (report.role !== 'PRIMARY' || report.writesRefused !== null || siteLease.isHeld) return state;
+  return {
+    kind,
+    report: { ...report, lacksLease: true, writesRefused: 'no lease, so no write is acknowledged' },
+    advice: {
+      code: 'wait-for-lease',
+      text: 'Wait for the lease of automatic failover. To see why it is missing, run obstandby status.',
+    },
+  };
+}
 
-export const withLease = ({ siteLease }: TenantHost, info: TenantInfo): TenantInfo =>
-  info.role === 'PRIMARY' && info.writesRefused === null && !siteLease.isHeld
-    ? { ...info, ...withoutLease }
-    : info;
+/** Returns undefined for a replica that is being created or dropped, and for a follower unless asked. */
+export function replicaState(
+  host: TenantHost,
+  replica: HostedReplica,
+  withFollowers: boolean,
+): TenantState | undefined {
+  const cold = replica.cold && host.cold().state(replica.id, withFollowers);
+  if (cold !== undefined) return cold;
+  const { dormant, userTenant, failed, file } = replica;
+  if (dormant !== undefined) {
+    if (!withFollowers) return undefined;
+    const { role, databaseBytes } = dormant;
+    return {
+      kind: 'dormant',
+      tenant: identityOf({ ...file.tenant, status: 'NORMAL' }),
+      role: role && { role: role.role, switchoverStatus: role.switchoverStatus },
+      databaseBytes,
+    };
+  }
+  if (userTenant === undefined) return failed && failedState(failed);
+  return withFollowers || userTenant.leadership !== null ? openState(host, userTenant) : undefined;
+}
 
-/** A replica that does not lead reports only its own state, without the role row or the leader's standbys. */
-export function tenantInfo(host: TenantHost, userTenant: UserTenant): TenantInfo {
-  const { leadership, replica } = userTenant;
+export const failedState = ({ record, row, failure }: FailedTenant): TenantState => ({
+  kind: 'failed',
+  tenant: identityOf(record),
+  role: row && {
+    role: row.role,
+    switchoverStatus: row.switchoverStatus,
+    roleEpoch: row.epoch,
+    recoveryUntilScn: row.recoveryUntilScn,
+  },
+  failure: failureInfo(record.name, failure),
+});
+
+/** The JSON of an open replica. */
+export const tenantInfo = (host: TenantHost, userTenant: UserTenant): TenantInfo =>
+  tenantJson(openState(host, userTenant));
+
+const openState = (host: TenantHost, userTenant: UserTenant): LedState | FollowingState =>
+  userTenant.leadership === null
+    ? withLocalFacts(userTenant, { kind: 'following', report: followerReport(userTenant), advice: null })
+    : leadingState(host, userTenant, userTenant.leadership);
+
+export const leadingState = (host: TenantHost, userTenant: UserTenant, leadership: TenantLeader): LedState =>
+  withLease(host, withLocalFacts(userTenant, roleState(host, userTenant, leadership)));
+
+function identityOf(record: Omit<StoredTenant, 'pageBytes'>): TenantIdentity {
+  const { id: tenantId, name, incarnation, createTime, status } = record;
+  return { tenantId, name, incarnation, createTime, status };
+}
+
+/** Adds what does not depend on leadership: the replica's size, its damage, and whether it is waking. */
+function withLocalFacts<State extends LedState | FollowingState>(
+  userTenant: UserTenant,
+  state: State,
+): State {
+  const { replica } = userTenant;
+  const { damageInfo: damage, damagesFound } = replica;
   const storage = replica.hasEngine ? replica.engine.state() : undefined;
-  const known = {
-    ...(leadership === null ? replicaInfo(userTenant) : leaderInfo(host, userTenant, leadership)),
+  const report: ReplicaReport = {
+    ...state.report,
     databaseBytes: storage && storage.databasePages * storage.pageBytes,
     ...(storage?.usage && { usage: storage.usage }),
+    ...(replica.log.isDormant && { dormant: 'unelected' }),
+    damagesFound,
   };
-  const info: TenantInfo = replica.log.isDormant ? { ...known, dormant: 'unelected' } : known;
-  const { damageInfo: damage, damagesFound } = replica;
-  if (damage === null) return withLease(host, { ...info, damagesFound, ...coolingInfo(userTenant, info) });
-  const writesRefused = info.role === 'PRIMARY' ? damage.message : info.writesRefused;
-  return { ...info, damagesFound, damage, writesRefused, nextStep: damage.hint, settling: false };
+  if (damage === null) return { ...state, report: { ...report, ...coolingInfo(userTenant, state) } };
+  const writesRefused = report.role === 'PRIMARY' ? damage.message : report.writesRefused;
+  const advice: Advice = { code: 'damaged', text: damage.hint };
+  return { ...state, report: { ...report, damage, writesRefused, settling: false }, advice };
 }
 
 function coolingInfo(
   { wasJustCold, staysWarm, leadership }: UserTenant,
-  { settling, standby, nextStep }: TenantInfo,
+  { kind, report, advice }: LedState | FollowingState,
 ): Pick<TenantInfo, 'waking' | 'staysWarm'> {
+  const standby = kind === 'following' ? null : report.standby;
   const isConnecting = standby?.syncStatus === 'NOT AVAILABLE' && standby.source !== null;
-  // While the restart check runs, the next step only says to wait.
-  const isChecking = settling && leadership !== null && isConfirming(leadership.role.view());
-  const isUnderWay = isChecking || (nextStep === null && (settling || isConnecting));
+  // While the restart check runs, the advice is only to wait.
+  const isChecking = report.settling && leadership !== null && isConfirming(leadership.role.view());
+  const isUnderWay = isChecking || (advice === null && (report.settling || isConnecting));
   if (wasJustCold && isUnderWay) return { waking: true };
   return staysWarm === null ? {} : { staysWarm };
 }
 
-function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: TenantLeader): TenantInfo {
+function roleState(host: TenantHost, userTenant: UserTenant, leadership: TenantLeader): LedState {
   const { record, log, replica } = userTenant;
   const { role, pull, archive } = leadership;
   const { row, writesRefused } = role.view();
@@ -90,8 +161,8 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
   const syncScn = bounded(replica.scns.end.scn, state.end.scn);
   const aheadMs = (syncScn - host.clock.wall()) / 1_000;
   const isAhead = aheadMs > scnAheadMsMax;
-  const step =
-    nextStep({
+  const advice: Advice | null =
+    roleAdvice({
       name: record.name,
       view: role.view(),
       source: pull.source === null ? null : sourceSituation(host, leadership),
@@ -103,14 +174,11 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       needsLease: host.siteLease.isRequired,
       followers,
     }) ??
-    stallStep(row, replica.apply.stalledMember) ??
-    (archive.fault === null ? null : archiveStep(record.name, archive.fault)) ??
-    (isAhead ? aheadStep(record.name, syncScn) : null);
-  return {
-    tenantId: record.id,
-    name: record.name,
-    incarnation: record.incarnation,
-    createTime: record.createTime,
+    stallAdvice(row, replica.apply.stalledMember) ??
+    (archive.fault === null ? null : archiveAdvice(record.name, archive.fault)) ??
+    (isAhead ? { code: 'clock-behind', text: aheadStep(record.name, syncScn) } : null);
+  const report: LeaderReport = {
+    ...identityOf(record),
     status: record.status === 'NORMAL' && row.role === 'RESTORE' ? 'RESTORE' : record.status,
     role: row.role,
     switchoverStatus: row.switchoverStatus,
@@ -120,14 +188,12 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
     readableScn: shownScn,
     recoveryUntilScn: row.recoveryUntilScn,
     logMode: archive.dest?.enabled === true ? 'ARCHIVELOG' : 'NOARCHIVELOG',
-    failure: null,
     writesRefused:
       isStandby && row.fenced === null && !isUnanswered(role.view())
         ? null
         : refusalText(leadership, writesRefused?.message ?? stuckText(state)),
     ...(row.fenced === null ? leadership.excused.info(role.view()) : { fenced: true }),
     ...(row.group && { group: { name: row.group.name, members: row.group.members.map(({ name }) => name) } }),
-    nextStep: step === null ? null : forGroup(step, row),
     ...(isAhead && { aheadSeconds: aheadMs / 1_000 }),
     ...unfencedArchiveInfo(row),
     settling: row.role === 'PRIMARY' && !isUnfinished(row) && isSettling(leadership),
@@ -150,7 +216,6 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
         : null,
     archive: archiveInfo(leadership),
     protection: leadership.protectionInfo(),
-    placement: null,
     followers: followers.map(follower => ({
       address: follower.address ?? '',
       site: follower.site,
@@ -162,6 +227,7 @@ function leaderInfo(host: TenantHost, userTenant: UserTenant, leadership: Tenant
       ackedTime: follower.ackedTime,
     })),
   };
+  return { kind: 'leading', report, advice: advice && { ...advice, text: forGroup(advice.text, row) } };
 }
 
 const aheadStep = (name: string, until: Scn): string =>
@@ -189,46 +255,38 @@ function failoverObstacle(host: TenantHost, { replica }: UserTenant, leader: Ten
   return error === null ? null : { kind: 'refused', problem: error.message };
 }
 
-const stallStep = ({ group }: RoleRow, member: string | null): string | null =>
+const stallAdvice = ({ group }: RoleRow, member: string | null): Advice | null =>
   group === undefined || member === null
     ? null
-    : `Its log is not applied, because member ${member} of group ${group.name} is missing or receives no log. See obstandby group show ${group.name}; obstandby status ${member}`;
+    : {
+        code: 'group-stalled',
+        text: `Its log is not applied, because member ${member} of group ${group.name} is missing or receives no log. See obstandby group show ${group.name}; obstandby status ${member}`,
+      };
 
 export function unfencedArchiveInfo(row: RoleRow): Pick<TenantInfo, 'unfencedArchive'> {
   const owed = archiveToFence(row);
   return owed === null ? {} : { unfencedArchive: { archive: owed.archive, why: owed.why } };
 }
 
-function replicaInfo({ record, log, replica }: UserTenant): TenantInfo {
+/** A follower has no role row, so it takes the role from its log's access mode. */
+function followerReport({ record, log, replica }: UserTenant): ReplicaReport {
   const state = log.state();
   const engine = replica.hasEngine ? replica.engine.state() : null;
   const isStandby = state.accessMode !== 'APPEND';
   const readableScn = engine === null ? scn(0) : replica.scns.readable;
   const syncScn = replica.scns.end.scn;
   return {
-    tenantId: record.id,
-    name: record.name,
-    incarnation: record.incarnation,
-    createTime: record.createTime,
-    status: record.status,
+    ...identityOf(record),
     role: isStandby ? 'STANDBY' : 'PRIMARY',
     switchoverStatus: 'NORMAL',
-    roleEpoch: roleEpoch(0),
     syncScn,
     replayableScn: syncScn,
     readableScn,
     recoveryUntilScn: scnUnlimited,
-    logMode: 'NOARCHIVELOG',
-    failure: null,
     writesRefused: isStandby ? null : (replica.problem ?? replica.notLeading()).message,
-    nextStep: null,
     settling: true,
     log: logInfo(state),
     applied: { lsn: engine?.appliedLsn ?? lsn(0), checkpointLsn: engine?.checkpointLsn ?? lsn(0) },
-    standby: null,
-    archive: null,
-    placement: null,
-    followers: [],
   };
 }
 
@@ -239,95 +297,6 @@ function stuckText({ isStuck, noRoom }: LogState): string | null {
     ? 'a log write is stalled: the disk is slow or unresponsive, or no file descriptor is free'
     : null;
 }
-
-/** The defaults for a tenant whose replicas cannot be read. */
-const nothingKnown = {
-  role: 'STANDBY',
-  switchoverStatus: 'NORMAL',
-  roleEpoch: roleEpoch(0),
-  syncScn: scn(0),
-  replayableScn: scn(0),
-  readableScn: scn(0),
-  recoveryUntilScn: scnUnlimited,
-  logMode: 'NOARCHIVELOG',
-  log: {
-    accessMode: 'RAW_WRITE',
-    proposalId: 0,
-    beginLsn: lsn(0),
-    endLsn: lsn(0),
-    endScn: scn(0),
-    checksum: 0,
-    proposalHistory: [],
-  },
-  applied: { lsn: lsn(0), checkpointLsn: lsn(0) },
-  standby: null,
-  archive: null,
-  placement: null,
-  followers: [],
-} as const satisfies Partial<TenantInfo>;
-
-/** The status of a tenant that failed to open: its identity, its last role and the failure. */
-export function failedTenantInfo({ record, row, failure }: FailedTenant): TenantInfo {
-  const told = failureInfo(record.name, failure);
-  return {
-    ...nothingKnown,
-    tenantId: record.id,
-    name: record.name,
-    incarnation: record.incarnation,
-    createTime: record.createTime,
-    status: record.status,
-    ...(row === null
-      ? {}
-      : {
-          role: row.role,
-          switchoverStatus: row.switchoverStatus,
-          roleEpoch: row.epoch,
-          recoveryUntilScn: row.recoveryUntilScn,
-        }),
-    failure: told,
-    writesRefused: `the tenant failed to open: ${told.code}: ${told.message}`,
-    nextStep: told.hint,
-    settling: false,
-  };
-}
-
-/** The status of a tenant whose replica has not been opened yet. */
-export const dormantTenantInfo = ({ tenant }: ReplicaFile, role: RoleSummary | null): TenantInfo => ({
-  ...nothingKnown,
-  ...(role === null ? {} : { role: role.role, switchoverStatus: role.switchoverStatus }),
-  tenantId: tenant.id,
-  name: tenant.name,
-  incarnation: tenant.incarnation,
-  createTime: tenant.createTime,
-  status: 'NORMAL',
-  failure: null,
-  writesRefused:
-    role === null || role.role === 'PRIMARY'
-      ? 'the tenant has not been opened since its server started'
-      : null,
-  nextStep: null,
-  settling: true,
-  dormant: 'unopened',
-});
-
-/** The status of a tenant that no server reports, because its servers are down or have just started. */
-export const silentTenantInfo = ({
-  tenantId,
-  name,
-  incarnation,
-  status,
-}: Pick<TenantInfo, 'tenantId' | 'name' | 'incarnation' | 'status'>): TenantInfo => ({
-  ...nothingKnown,
-  tenantId,
-  name,
-  incarnation,
-  createTime: wallMicros(0),
-  status,
-  failure: null,
-  writesRefused: 'no replica is reachable, so the role is unknown',
-  nextStep: 'Start the servers that host its replicas; obstandby cluster status lists them.',
-  settling: true,
-});
 
 /** The log as operators see it. */
 export const logInfo = (state: LogState): TenantInfo['log'] => ({
