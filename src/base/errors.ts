@@ -76,6 +76,16 @@ export const unlessFailed = <Value>(work: Promise<Value>): Promise<Value | undef
     return undefined;
   });
 
+/** Resolves with the survivable error of `work`, or with null if it succeeds. */
+export const failureOf = (work: Promise<unknown>): Promise<ObError | null> =>
+  work.then(
+    () => null,
+    (error: unknown) => {
+      if (!isSurvivable(error)) throw error;
+      return error;
+    },
+  );
+
 /** Rebuilds an error from another thread or host. A newer sender's unknown codes become `OBS_PEER_ERROR`. */
 export function reviveError(json: { code: string; message: string; details?: ErrorDetails }): ObError {
   if (Object.hasOwn(catalogue, json.code)) return new ObError(json.code as ErrorCode, json.details ?? {});

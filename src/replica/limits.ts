@@ -156,8 +156,6 @@ export const replayPauseMsMax = 250;
 export const watchedPagesMax = 1_048_576;
 /** A cold tenant that does not serve this long after its replica opened needs attention. */
 export const wakingMsMax = 10_000;
-/** A lasting failure of background work is logged again after this long. */
-export const sameFailureLoggedMs = 600_000;
 /** `status` takes a restart check that has run this long for one that gets no response. */
 export const slowRestartCheckMs = 3_000;
 

@@ -7,7 +7,7 @@ import type { TenantInfo } from '../tenant-types.ts';
 import { type Cause, causeSeverities } from './cause.ts';
 import { type Finding, needsAction } from './findings.ts';
 import { isRefused, type Outage, type OutageFacts, outagesOf } from './outages.ts';
-import type { CauseCode } from './problem.ts';
+import { type CauseCode, ofSubject } from './problem.ts';
 
 /** The causes that refuse clients although each tenant here may look sound. */
 const refusals: Partial<Record<CauseCode, string>> = {
@@ -30,7 +30,10 @@ export function diagnose(facts: OutageFacts): Diagnosis {
   const byName = new Map(facts.tenants.map(info => [info.name, info]));
   const affected = new Set(outages.flatMap(({ tenants }) => tenants));
   const refused = new Set(outages.flatMap(outage => outage.refused ?? []));
+  // Background work needs the servers, their disks, the paired sites and the archive, but not these two.
+  const stopsWork = outages.some(({ cause }) => cause !== 'proxy' && cause !== 'observer');
   const isSymptom = (finding: Finding): boolean => {
+    if (finding.cause === 'background') return stopsWork;
     if (finding.area !== 'tenant') return outages.some(({ explains }) => explains(finding));
     const info = byName.get(finding.tenant ?? '');
     return (
@@ -94,7 +97,7 @@ function unexplained(
     {
       cause,
       problem: `${subject}${problem}${more.length === 0 ? '' : ` (and ${more.length} more like it)`}`,
-      since: site?.findings.find(each => each.cause === cause)?.since,
+      since: site?.findings.find(each => each.cause === cause && ofSubject(each).problem === problem)?.since,
       nextStep,
       tenants,
       refused: area === 'tenant' ? tenants.filter(isRefused) : [],

@@ -17,6 +17,7 @@ export const causeCodes = [
   'certificate',
   'link-certificate',
   'size-limit',
+  'background',
   'other',
 ] as const;
 export type CauseCode = (typeof causeCodes)[number];

@@ -5,23 +5,26 @@
  * Must never write other records than a tenant's own to a location that only the tenant's administrator has
  * chosen.
  */
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import { readCatalogue, readNewRecords, writeRecords } from '../../archive/catalogue/objects.ts';
 import { Catalogue, keyOf } from '../../archive/catalogue/records.ts';
+import { publicLocation } from '../../archive/store/location.ts';
 import { placeOf } from '../../base/location.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
 import { within } from '../../platform/clock.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { Attempts } from './attempts.ts';
+import { stuckFindings } from '../stuck-findings.ts';
 import type { StoredEntry } from './catalogue-store.ts';
 import { endedIn, showsOlderCopy } from './entries.ts';
-import { archivesAtOnce, auditMs, refreshValidMs, refreshWaitMs } from './limits.ts';
+import { archivesAtOnce, auditMs, refreshValidMs, refreshWaitMs, retryPause } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 import type { RetentionWindows } from './windows.ts';
 
 export class ArchiveExchange {
   /** By location. */
-  readonly writes: Attempts;
+  readonly writes: BackgroundWork;
   /** By pairing. */
-  readonly reads: Attempts;
+  readonly reads: BackgroundWork;
   readonly #ports: CataloguePorts;
   readonly #windows: RetentionWindows;
   /** The number up to which each location has this site's records. An unlisted one is read and compared. */
@@ -36,9 +39,34 @@ export class ArchiveExchange {
   constructor(ports: CataloguePorts, windows: RetentionWindows) {
     this.#ports = ports;
     this.#windows = windows;
-    this.writes = new Attempts(ports.clock);
-    this.reads = new Attempts(ports.clock);
+    this.writes = new BackgroundWork(ports, {
+      subject: 'catalogue',
+      what: 'write it to an archive',
+      pause: retryPause,
+    });
+    this.reads = new BackgroundWork(ports, {
+      subject: 'catalogue',
+      what: 'read it from the archive of a paired site',
+      pause: retryPause,
+    });
     this.#auditedAt = ports.clock.now();
+  }
+
+  get findings(): SiteFinding[] {
+    const damaged = [...this.writes.failures].filter(([, { error }]) => error.kind === 'corrupt');
+    // A record keeps its last destination after archiving there was stopped, and that may be gone for good.
+    const isInUse = (location: string): boolean =>
+      this.#ports.store.copies.some(
+        ({ isPrimary, dest }) => isPrimary && dest?.enabled === true && dest.location === location,
+      );
+    return [
+      ...damaged.map(([location, { error }]) => ({
+        subject: publicLocation(location),
+        problem: `the catalogue cannot be archived: ${error.message}`,
+        nextStep: 'Delete that object. The site then writes its records again.',
+      })),
+      ...stuckFindings(this.writes, (location, { kind }) => kind !== 'corrupt' && isInUse(location)),
+    ];
   }
 
   /** The locations that an operator of this site, or of a paired one, has chosen for all tenants. */
@@ -60,11 +88,7 @@ export class ArchiveExchange {
   /** Writes to the locations that are due. */
   async send(): Promise<void> {
     this.#plan();
-    const waiting = this.#owed.keys();
-    const work = async (): Promise<void> => {
-      for (const location of waiting) if (this.writes.isDue(location)) await this.sendTo(location);
-    };
-    await Promise.all(Array.from({ length: archivesAtOnce - this.writes.running.size }, work));
+    await this.writes.runDue(this.#owed.keys(), archivesAtOnce, location => () => this.#write(location));
   }
 
   /** The locations that should have one of these records, and are not known to. */
@@ -80,34 +104,36 @@ export class ArchiveExchange {
   }
 
   sendTo(location: string): Promise<void> {
+    return this.writes.run(location, () => this.#write(location));
+  }
+
+  async #write(location: string): Promise<void> {
     const { store, withArchive, random, siteId } = this.#ports;
-    return this.writes.run(location, async () => {
-      this.#plan();
-      const [owed, { number }, written] = [this.#owed, store, this.#written.get(location)];
-      const entries = owed.get(location);
-      if (entries === undefined) return;
-      // After a failure the location is compared again, since it may have been replaced or repaired.
-      this.#written.delete(location);
-      await withArchive(location, async archive => {
-        const write = (news: readonly StoredEntry[]): Promise<boolean> | boolean =>
-          news.length === 0 ||
-          writeRecords(
-            archive,
-            news.map(({ record }) => record),
-            () => random.uuid(),
-          );
-        const changed = entries.filter(entry => entry.number > (written ?? 0));
-        const read = await this.#windows.read(archive, location, changed);
-        if (written !== undefined && (await write(changed))) return;
-        const there = read ?? (await readCatalogue(archive, this.#onDamaged)) ?? new Catalogue();
-        store.wasRecovered ||= there.records.some(each =>
-          showsOlderCopy(each, store.entry(keyOf(each)), siteId),
+    this.#plan();
+    const [owed, { number }, written] = [this.#owed, store, this.#written.get(location)];
+    const entries = owed.get(location);
+    if (entries === undefined) return;
+    // After a failure the location is compared again, since it may have been replaced or repaired.
+    this.#written.delete(location);
+    await withArchive(location, async archive => {
+      const write = (news: readonly StoredEntry[]): Promise<boolean> | boolean =>
+        news.length === 0 ||
+        writeRecords(
+          archive,
+          news.map(({ record }) => record),
+          () => random.uuid(),
         );
-        await write(entries.filter(({ record }) => there.isNews(record)));
-      });
-      this.#written.set(location, number);
-      owed.delete(location);
+      const changed = entries.filter(entry => entry.number > (written ?? 0));
+      const read = await this.#windows.read(archive, location, changed);
+      if (written !== undefined && (await write(changed))) return;
+      const there = read ?? (await readCatalogue(archive, this.#onDamaged)) ?? new Catalogue();
+      store.wasRecovered ||= there.records.some(each =>
+        showsOlderCopy(each, store.entry(keyOf(each)), siteId),
+      );
+      await write(entries.filter(({ record }) => there.isNews(record)));
     });
+    this.#written.set(location, number);
+    owed.delete(location);
   }
 
   /** Learns what is new in the archive of a followed site. Throws the archive's errors. */
@@ -171,8 +197,7 @@ export class ArchiveExchange {
       const written = this.#written.get(location) ?? 0;
       if (own.some(({ number }) => number > written)) this.#owed.set(location, own);
     }
-    for (const location of this.writes.failures.keys())
-      if (!this.#owed.has(location)) this.writes.failures.delete(location);
+    this.writes.retain(location => this.#owed.has(location));
   }
 }
 

@@ -3,9 +3,10 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import { keyOf, type TenantRecord, type TokenRecord } from '../../archive/catalogue/records.ts';
 import { ObError } from '../../base/errors.ts';
 import { withoutExpiry } from '../../base/token-expiry.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
 import { earliestWall } from '../../platform/clock.ts';
 import { signUpScopeOf } from '../sign-up.ts';
-import { Attempts } from './attempts.ts';
+import { stuckFindings } from '../stuck-findings.ts';
 import {
   droppedRecord,
   dropTimeOf,
@@ -17,7 +18,7 @@ import {
   unseenDrop,
 } from './entries.ts';
 import { type Erasure, isPending, removeCopy } from './erasure.ts';
-import { expiryGraceMs } from './limits.ts';
+import { expiryGraceMs, retryPause } from './limits.ts';
 import type { Names } from './names.ts';
 import type { CataloguePorts } from './ports.ts';
 import { applyRevocations } from './revocations.ts';
@@ -30,7 +31,7 @@ export class Chores {
   readonly #ports: CataloguePorts;
   readonly #erasure: Erasure;
   readonly #names: Names;
-  readonly #attempts: Attempts;
+  readonly #work: BackgroundWork;
   readonly #startedAt: number;
   /** The keys of the entries that may have work, now or later. */
   #keys: readonly string[] = [];
@@ -40,7 +41,11 @@ export class Chores {
     this.#ports = ports;
     this.#erasure = erasure;
     this.#names = names;
-    this.#attempts = new Attempts(ports.clock);
+    this.#work = new BackgroundWork(ports, {
+      subject: 'catalogue',
+      what: 'act on one of its records',
+      pause: retryPause,
+    });
     this.#startedAt = ports.clock.now();
   }
 
@@ -50,10 +55,13 @@ export class Chores {
   }
 
   get findings(): SiteFinding[] {
-    return [...this.#attempts.failures].flatMap(([key, { error }]) => {
-      const subject = this.#ports.store.entry(key)?.cleanup?.names[0];
+    const nameOf = (key: string): string | undefined => this.#ports.store.entry(key)?.cleanup?.names[0];
+    // An operator may be waiting for data to be deleted, so that is reported at its first failure.
+    const cleanups = [...this.#work.failures].flatMap(([key, { error }]) => {
+      const subject = nameOf(key);
       return subject === undefined ? [] : { subject, problem: error.message, nextStep: error.hint };
     });
+    return [...cleanups, ...stuckFindings(this.#work, key => nameOf(key) === undefined)];
   }
 
   /** How long this site's retention keeps a dropped tenant. Null if for ever, or if another site decides. */
@@ -66,20 +74,13 @@ export class Chores {
 
   async run(): Promise<void> {
     this.#plan();
-    const waiting = this.#keys.values();
-    const work = async (): Promise<void> => {
-      for (const key of waiting) {
-        const chore = this.#attempts.isDue(key) ? this.#choreOf(key) : null;
-        if (chore !== null) await this.#attempts.run(key, chore);
-      }
-    };
-    await Promise.all(Array.from({ length: choresAtOnce - this.#attempts.running.size }, work));
+    await this.#work.runDue(this.#keys.values(), choresAtOnce, key => this.#choreOf(key));
   }
 
   /** Resolves when the chores that are due have been tried. */
   async settle(): Promise<void> {
     await this.run();
-    await Promise.all(this.#attempts.running.values());
+    await Promise.all(this.#work.running.values());
   }
 
   #plan(): void {

@@ -7,8 +7,8 @@ export const catalogueRowsMax = 1_000;
 /** The records in one message to a paired site, as JSON, and the unfinished erasures that it names. */
 export const pageBytesMax = 400_000;
 export const erasingMax = 2_000;
-/** The pause after a failure doubles from one tick up to this. */
-export const retryMsMax = 30_000;
+/** The bounds of the pause after a failure. */
+export const retryPause = { firstMs: catalogueTickMs, maxMs: 30_000 };
 /** How often a site asks for the changes of a paired site that cannot call it. */
 export const oneWayPollMs = 5_000;
 /** How often an archive's catalogue is compared with the site's. */

@@ -7,7 +7,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
-import type { FailureLog } from '../../replica/cold/failure-log.ts';
+import type { FailureLog } from '../../platform/failure-log.ts';
 import type { SysStore } from '../../sys/sys-store.ts';
 import type { ApiTokens } from '../api-tokens.ts';
 import type { SiteState } from '../site/site-store.ts';

@@ -9,16 +9,18 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import { readCatalogue } from '../../archive/catalogue/objects.ts';
 import { keyOf } from '../../archive/catalogue/records.ts';
 import { publicLocation } from '../../archive/store/location.ts';
-import { Attempts } from './attempts.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
+import { stuckFindings } from '../stuck-findings.ts';
 import { type Copy, endedIn, isEndedBy, recoveredEntry } from './entries.ts';
+import { retryPause } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 
 export class Recovery {
   readonly #ports: CataloguePorts;
   /** By location. */
-  readonly #reads: Attempts;
+  readonly #reads: BackgroundWork;
   /** By incarnation. */
-  readonly #fences: Attempts;
+  readonly #fences: BackgroundWork;
   /** The locations that have yet to be read. Null before the first run. */
   #unread: Set<string> | null = null;
   /** The incarnations that have ended, and may still have a primary here. */
@@ -26,16 +28,25 @@ export class Recovery {
 
   constructor(ports: CataloguePorts) {
     this.#ports = ports;
-    this.#reads = new Attempts(ports.clock);
-    this.#fences = new Attempts(ports.clock);
+    this.#reads = new BackgroundWork(ports, {
+      subject: 'catalogue',
+      what: 'compare it with the archive after a recovery',
+      pause: retryPause,
+    });
+    this.#fences = new BackgroundWork(ports, {
+      subject: 'catalogue',
+      what: 'close a dropped tenant after a recovery',
+      pause: retryPause,
+    });
   }
 
   get findings(): SiteFinding[] {
-    return [...this.#reads.failures].map(([location, { error }]) => ({
+    const unread = [...this.#reads.failures].map(([location, { error }]) => ({
       subject: publicLocation(location),
       problem: `this recovered cluster cannot check which tenants were created, dropped or erased: ${error.message}`,
       nextStep: error.hint,
     }));
+    return [...unread, ...stuckFindings(this.#fences)];
   }
 
   async run(): Promise<void> {
@@ -43,8 +54,7 @@ export class Recovery {
       // An operator may have replaced an archive that is gone.
       const used = this.#locations();
       this.#unread = new Set([...used].filter(location => this.#unread?.has(location) ?? true));
-      for (const location of this.#reads.failures.keys())
-        if (!used.has(location)) this.#reads.failures.delete(location);
+      this.#reads.retain(location => used.has(location));
       for (const location of this.#unread)
         if (this.#reads.isDue(location)) await this.#reads.run(location, () => this.#read(location));
     }

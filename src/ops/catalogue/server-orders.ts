@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import { within } from '../../platform/clock.ts';
-import type { FailureLog } from '../../replica/cold/failure-log.ts';
+import type { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { eraseReplicaAt, unlistedReplicas } from '../../replica/storage/replica-file.ts';

@@ -10,7 +10,7 @@ import {
   type TenantRecord,
   type TokenRecord,
 } from '../../archive/catalogue/records.ts';
-import { failureOf } from './attempts.ts';
+import { failureOf } from '../../base/errors.ts';
 import type { Copy, Settings } from './entries.ts';
 import type { CataloguePorts } from './ports.ts';
 

@@ -157,19 +157,14 @@ export class SiteCatalogue {
     const { store, siteId } = this.#ports;
     const missing =
       this.#silent.size === 0 ? [] : this.#missing().filter(({ site }) => this.#silent.has(site));
-    // The archivers report a location that is unavailable.
-    const damaged = [...this.archives.writes.failures].filter(([, { error }]) => error.kind === 'corrupt');
     return [
       ...missing.map(({ name, site, record }) => ({
         subject: name,
         problem: `this tenant of ${site} has no copy here${record.archives.length === 0 ? ' and no archive' : ''}`,
         nextStep: `Start ${site} again. If it is lost: obstandby ${record.archives.length === 0 ? `standby unfollow ${site}` : 'failover --all'}`,
       })),
-      ...damaged.map(([location, { error }]) => ({
-        subject: publicLocation(location),
-        problem: `the catalogue cannot be archived: ${error.message}`,
-        nextStep: 'Delete that object. The site then writes its records again.',
-      })),
+      ...this.archives.findings,
+      ...this.sites.findings(this.#silent),
       ...store.entries.flatMap(entry =>
         unconfirmedFindings(entry, store.copiesOf(keyOf(entry.record)), siteId),
       ),

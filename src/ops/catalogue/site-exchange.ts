@@ -4,15 +4,17 @@
  * site that cannot call back.
  */
 import { z } from 'zod';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import { Catalogue, type CatalogueRecord, catalogueRecord, keyOf } from '../../archive/catalogue/records.ts';
 import { coalesced } from '../../base/coalesced.ts';
 import { ObError } from '../../base/errors.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
 import { sleep, within } from '../../platform/clock.ts';
 import type { Handovers } from '../site/reconcile-core.ts';
 import type { Pairing } from '../site/site-store.ts';
-import { Attempts } from './attempts.ts';
+import { stuckFindings } from '../stuck-findings.ts';
 import { handoversOf } from './handovers.ts';
-import { erasePollMs, erasingMax, oneWayPollMs, pageBytesMax } from './limits.ts';
+import { erasePollMs, erasingMax, oneWayPollMs, pageBytesMax, retryPause } from './limits.ts';
 import type { CataloguePorts } from './ports.ts';
 
 const count = z.int().min(0);
@@ -42,7 +44,7 @@ interface Heard extends Pick<Message, 'erasing' | 'canCall' | 'end'> {
 
 export class SiteExchange {
   readonly #ports: CataloguePorts;
-  readonly #calls: Attempts;
+  readonly #calls: BackgroundWork;
   readonly #heard = new Map<string, Heard>();
   /** The address and credential with which each site was last reached. */
   readonly #reached = new Map<string, string>();
@@ -54,7 +56,11 @@ export class SiteExchange {
 
   constructor(ports: CataloguePorts) {
     this.#ports = ports;
-    this.#calls = new Attempts(ports.clock);
+    this.#calls = new BackgroundWork(ports, {
+      subject: 'catalogue',
+      what: 'exchange it with a paired site',
+      pause: retryPause,
+    });
   }
 
   /** The paired sites that have used their credential. */
@@ -63,6 +69,16 @@ export class SiteExchange {
     return site().pairings.filter(
       each => each.secret !== null && (each.from !== null || store.links.has(each.site)),
     );
+  }
+
+  /** The reconciler reports the sites that are `unlisted`. */
+  findings(unlisted: ReadonlySet<string>): SiteFinding[] {
+    // A site before release 0.4.0 has no catalogue, and refuses every request about it.
+    const isNews = (site: string, { code }: ObError): boolean =>
+      this.pairings.some(each => each.site === site) &&
+      !unlisted.has(site) &&
+      code !== 'OBS_PEER_BAD_REQUEST';
+    return stuckFindings(this.#calls, isNews);
   }
 
   get handovers(): Handovers {

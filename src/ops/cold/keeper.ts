@@ -6,9 +6,10 @@ import { isRetried, isSurvivable, ObError } from '../../base/errors.ts';
 import { sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import type { Topology } from '../../cluster/topology.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
 import { within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import {
   auditAfterMs,
   auditGapMs,
@@ -51,6 +52,7 @@ interface Link {
 }
 
 export class ColdKeeper {
+  readonly reviews: BackgroundWork;
   readonly #options: ColdKeeperOptions;
   /** By the pairing's credential. */
   readonly #links = new Map<string, Link>();
@@ -62,7 +64,11 @@ export class ColdKeeper {
   constructor(options: ColdKeeperOptions) {
     const { clock, onFatal } = options.host;
     this.#options = options;
-    this.#failures = new FailureLog(options.host);
+    this.#failures = new FailureLog(options.host, 'cold tenants');
+    this.reviews = new BackgroundWork(options.host, {
+      subject: 'cold tenants',
+      what: 'review their records',
+    });
     this.#watermarks = new ColdWatermarks({ ...options, isPaired: () => options.pairings().length > 0 });
     this.#ticks = new Periodic(clock, coldPollMs, () => this.#tick(), onFatal).start({ runNow: true });
   }
@@ -97,7 +103,7 @@ export class ColdKeeper {
     this.#startBeats();
     if (this.#options.view.head === null) return;
     this.#watermarks.step();
-    await this.#failures.attempt('review their records', this.#review());
+    await this.reviews.attempt(() => this.#review());
   }
 
   #startBeats(): void {

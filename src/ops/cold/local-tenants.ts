@@ -3,7 +3,7 @@ import type { FollowingState, LedState } from '../../api/status/tenant-state.ts'
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { asFollower, type ColdStanding, coldState, isHeard } from '../../replica/cold/report.ts';
 import { forecastRestartCheck, isArchiveRead, passingCheck } from '../../replica/cold/restart-forecast.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
@@ -31,7 +31,7 @@ export class LocalColdTenants implements ColdReports {
 
   constructor(options: LocalColdTenantsOptions) {
     this.#options = options;
-    this.#failures = new FailureLog(options.host);
+    this.#failures = new FailureLog(options.host, 'cold tenants');
     this.#archives = new StandbyArchives(options.host);
   }
 

@@ -5,7 +5,7 @@
  */
 import type { LeaderReport } from '../../api/status/tenant-state.ts';
 import type { TenantId } from '../../base/scalars.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { locationKeptMs } from '../../replica/cold/limits.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { promisedArchiveFailure } from '../../replica/sites/promised-archives.ts';
@@ -24,7 +24,7 @@ export class StandbyArchives {
 
   constructor(host: TenantHost) {
     this.#host = host;
-    this.#failures = new FailureLog(host);
+    this.#failures = new FailureLog(host, 'cold tenants');
   }
 
   /** Uses the last check, without waiting. */

@@ -6,7 +6,7 @@
  */
 import { archiveKeysOf, coldWriterOf } from '../../archive/watermark/cold-markers.ts';
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { destinationsOf } from '../../replica/sites/host-store.ts';
 import { watermarkKeyOf } from '../../sys/cold-record.ts';
@@ -29,7 +29,7 @@ export class ColdWatermarks {
 
   constructor(options: ColdWatermarksOptions) {
     this.#options = options;
-    this.#failures = new FailureLog(options.host);
+    this.#failures = new FailureLog(options.host, 'cold tenants');
   }
 
   stop(): void {

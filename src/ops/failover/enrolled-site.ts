@@ -9,7 +9,7 @@ import type { TenantOutcome } from '../../api/tenant-batch.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { momentOf } from '../../replica/moment.ts';
 import { siteLeaseRenewMs } from '../../replica/limits.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';

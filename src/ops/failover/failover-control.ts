@@ -16,7 +16,7 @@ import {
 import { parseAddress } from '../../base/address.ts';
 import { isObError, ObError } from '../../base/errors.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { type FailoverPlan, planFailover } from '../../role/observer/eligibility.ts';
 import {
   type Enrolment,

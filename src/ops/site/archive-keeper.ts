@@ -6,9 +6,9 @@
  */
 import { z } from 'zod';
 import { placeOf } from '../../base/location.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
 import type { SysStore } from '../../sys/sys-store.ts';
 import { archiveSetUpRetryMs } from './limits.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
@@ -27,6 +27,7 @@ export interface ArchiveKeeperOptions extends ServicePorts {
 }
 
 export class ArchiveKeeper {
+  readonly setUps: BackgroundWork;
   readonly #options: ArchiveKeeperOptions;
   readonly #setUp: Periodic;
   /** By site. Only a change is applied, so that two sites which disagree do not cause endless writes. */
@@ -34,11 +35,9 @@ export class ArchiveKeeper {
 
   constructor(options: ArchiveKeeperOptions) {
     const { clock, onFatal } = options;
-    const failures = new FailureLog(options, 'archive');
-    const attempt = async (): Promise<void> => {
-      const done = this.#setUpDefault().then(() => this.#setUp.stop());
-      await failures.attempt('set up the default archive', done);
-    };
+    this.setUps = new BackgroundWork(options, { subject: 'archive', what: 'set up the default archive' });
+    const attempt = (): Promise<void> =>
+      this.setUps.attempt(() => this.#setUpDefault().then(() => this.#setUp.stop()));
     this.#options = options;
     this.#setUp = new Periodic(clock, archiveSetUpRetryMs, attempt, onFatal).start({ runNow: true });
   }

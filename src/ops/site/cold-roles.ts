@@ -12,11 +12,12 @@ import { parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
 import type { ObError } from '../../base/errors.ts';
 import { type RoleEpoch, roleEpoch, type NodeId, type TenantId } from '../../base/scalars.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { rearmMsMax } from '../../replica/cold/limits.ts';
 import { lastContactOf } from '../../replica/cold/report.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
@@ -96,6 +97,7 @@ type Terms = Pick<FailoverOrder, 'time' | 'overrides' | 'automatic'>;
 export type SiteVerdict = boolean | ObError;
 
 export class ColdRoles {
+  readonly settlements: BackgroundWork;
   readonly #options: ColdRolesOptions;
   readonly #settling: Periodic;
   /** The tenants that a command is working on. */
@@ -105,11 +107,12 @@ export class ColdRoles {
   constructor(options: ColdRolesOptions) {
     const { clock, onFatal } = options;
     this.#options = options;
-    this.#failures = new FailureLog(options);
+    this.#failures = new FailureLog(options, 'cold tenants');
+    this.settlements = new BackgroundWork(options, { subject: 'cold tenants', what: 'finish role changes' });
     this.#settling = new Periodic(
       clock,
       coldSettleMs,
-      () => this.#failures.attempt('finish role changes', this.settle()),
+      () => this.settlements.attempt(() => this.settle()),
       onFatal,
     ).start();
   }

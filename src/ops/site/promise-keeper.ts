@@ -11,7 +11,7 @@ import type { ObjectStore } from '../../platform/object-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import {
   type ArchivePromises,
   messageOf,

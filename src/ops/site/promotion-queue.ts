@@ -7,7 +7,7 @@
 import type { NodeId } from '../../base/scalars.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { demandedParallel, demandPollMs } from './limits.ts';
 import type { DemandPoll } from './promotion-demand.ts';
 

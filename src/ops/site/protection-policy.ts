@@ -7,12 +7,13 @@ import { runBatch } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { type TenantId, tenantId } from '../../base/scalars.ts';
+import { BackgroundWork } from '../../platform/background-work.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
 import { protectionTimeoutDefaultMs } from '../../role/limits.ts';
 import { type Inheritance, inherited } from '../../role/protection/policy.ts';
 import { originOf, type ProtectionSetting, strengthOf } from '../../role/protection/record.ts';
+import { stuckFindings } from '../stuck-findings.ts';
 import { goalOf } from '../tenant-protection.ts';
 import type { ColdRoles } from './cold-roles.ts';
 import { policyMoveLagBytesMax, policyParallel } from './limits.ts';
@@ -97,18 +98,21 @@ export class PolicyKeeper {
   #failures: readonly SiteFinding[] = [];
   #outdated: readonly SiteFinding[] = [];
   readonly #options: PolicyKeeperOptions;
-  readonly #log: FailureLog;
+  readonly #coldChanges: BackgroundWork;
   /** Each pass ends the one before, whose plan may be out of date. */
   #pass = 0;
   #running: Promise<unknown> = Promise.resolve();
 
   constructor(options: PolicyKeeperOptions) {
     this.#options = options;
-    this.#log = new FailureLog(options);
+    this.#coldChanges = new BackgroundWork(options, {
+      subject: 'cold tenants',
+      what: 'change their protection',
+    });
   }
 
   get findings(): readonly SiteFinding[] {
-    return [...this.#outdated, ...this.#failures];
+    return [...this.#outdated, ...this.#failures, ...stuckFindings(this.#coldChanges)];
   }
 
   async set({ site, ...order }: PolicyRequest): Promise<PolicyOutcome> {
@@ -174,15 +178,12 @@ export class PolicyKeeper {
       .then(async () => {
         if (pass !== this.#pass) return;
         const cold = tasks.length === 0 ? null : ports.coldRoles();
-        const done = cold
-          ? await this.#log.attempt(
-              'change their protection',
-              cold.inherit(new Map(tasks.map(task => [task.id, task]))),
-            )
-          : [];
+        let names = new Set<string>();
+        await this.#coldChanges.attempt(async () => {
+          names = new Set(await cold?.inherit(new Map(tasks.map(task => [task.id, task]))));
+        });
         // A failure of the sys tenant is no reason to wake every tenant.
-        if (done === undefined) return;
-        const names = new Set(done);
+        if (this.#coldChanges.failures.size > 0) return;
         const warm = tasks.filter(({ name }) => !names.has(name));
         const outcomes = await runBatch(warm, change, { parallel: policyParallel, now: () => clock.now() });
         this.#failures = outcomes.flatMap(({ tenant: subject, detail, error }) =>

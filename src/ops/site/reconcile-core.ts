@@ -8,15 +8,9 @@ import type { SiteFinding } from '../../api/site/site-types.ts';
 import { knowsRole } from '../../api/status/tenant-state.ts';
 import { matchesGlob } from '../../api/tenant-batch.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
+import type { ObError } from '../../base/errors.ts';
 import { userOf } from './credential.ts';
-import {
-  noPrimaryMs,
-  reconcileMs,
-  reconcileMsPerTenant,
-  reconcileParallel,
-  reconcileRestMsMax,
-  reconcileRetryMsMax,
-} from './limits.ts';
+import { noPrimaryMs, reconcileMs, reconcileMsPerTenant, reconcileRestMsMax } from './limits.ts';
 import type { Pairing, SiteState } from './site-store.ts';
 
 export interface RemoteTenant {
@@ -346,48 +340,8 @@ export class ComparisonRest {
   }
 }
 
-/** Limits concurrent tasks, and backs off from failing ones so that they cannot starve the others. */
-export class TaskQueue {
-  #waiting = new Set<Task>();
-  readonly #running = new Set<string>();
-  readonly #failed = new Map<string, { count: number; retryAt: number; finding: SiteFinding }>();
-
-  /** Replaces the waiting tasks. */
-  plan(tasks: readonly Task[]): void {
-    const byName = new Map(tasks.toReversed().map(task => [task.name, task]));
-    this.#waiting = new Set(
-      tasks.filter(task => byName.get(task.name) === task && !this.#running.has(task.name)),
-    );
-    for (const name of this.#failed.keys())
-      if (!byName.has(name) && !this.#running.has(name)) this.#failed.delete(name);
-  }
-
-  /** The tasks to start now. */
-  take(now: number): Task[] {
-    const due: Task[] = [];
-    for (const task of this.#waiting) {
-      if (this.#running.size >= reconcileParallel) break;
-      if ((this.#failed.get(task.name)?.retryAt ?? now) > now) continue;
-      this.#waiting.delete(task);
-      this.#running.add(task.name);
-      due.push(task);
-    }
-    return due;
-  }
-
-  ended(name: string, finding: SiteFinding | null, now: number): void {
-    this.#running.delete(name);
-    const count = (this.#failed.get(name)?.count ?? 0) + 1;
-    const retryAt = now + Math.min(reconcileRetryMsMax, reconcileMs * 2 ** (count - 1));
-    if (finding === null) this.#failed.delete(name);
-    else this.#failed.set(name, { count, retryAt, finding });
-  }
-
-  get pending(): string[] {
-    return [...this.#running, ...[...this.#waiting].map(({ name }) => name)];
-  }
-
-  get findings(): SiteFinding[] {
-    return [...this.#failed.values()].map(({ finding }) => finding);
-  }
-}
+export const findingOf = (subject: string, what: string, { code, message, hint }: ObError): SiteFinding => ({
+  subject,
+  problem: `${what}: ${code}: ${message}`,
+  nextStep: hint,
+});

@@ -5,7 +5,7 @@
 import type { ServerOperations } from '../../api/operations.ts';
 import type { UnreadyTenant } from '../../api/status/readiness.ts';
 import type { SiteFinding } from '../../api/site/site-types.ts';
-import { isSurvivable, type ObError } from '../../base/errors.ts';
+import { isSurvivable } from '../../base/errors.ts';
 import { wallMicros } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
 import { type Timer, within } from '../../platform/clock.ts';
@@ -15,6 +15,7 @@ import {
   ComparisonPace,
   ComparisonRest,
   FindingAges,
+  findingOf,
   hasBackup,
   hasDestination,
   type Handovers,
@@ -22,10 +23,10 @@ import {
   planOf,
   type RemoteTenant,
   type Task,
-  TaskQueue,
   unreadyOf,
 } from './reconcile-core.ts';
 import type { Pairing, SiteStore } from './site-store.ts';
+import { TaskQueue } from './task-queue.ts';
 
 export interface SiteListing {
   readonly tenants: readonly RemoteTenant[];
@@ -52,7 +53,7 @@ const ifMoved =
 export class Reconciler {
   unready: readonly UnreadyTenant[] = [];
   readonly #options: ReconcilerOptions;
-  readonly #queue = new TaskQueue();
+  readonly #queue: TaskQueue;
   readonly #ages = new FindingAges();
   #pace = new ComparisonPace();
   #rest = new ComparisonRest();
@@ -67,6 +68,7 @@ export class Reconciler {
 
   constructor(options: ReconcilerOptions) {
     this.#options = options;
+    this.#queue = new TaskQueue(options, task => this.#run(task));
   }
 
   get pending(): readonly string[] {
@@ -99,6 +101,7 @@ export class Reconciler {
 
   stop(): void {
     this.#isStopped = true;
+    this.#queue.plan([]);
     this.#timer?.cancel();
   }
 
@@ -177,7 +180,7 @@ export class Reconciler {
       );
       const busy = new Set(this.#queue.pending);
       const local = await this.#options.local();
-      if (revision !== this.#revision) return;
+      if (revision !== this.#revision || this.#isStopped) return;
       this.#pace.compared({ local, remote }, changes, clock.now());
       const handovers = this.#options.handovers();
       const { tasks, findings } = planOf({ state: store.state, local, remote, handovers });
@@ -189,8 +192,7 @@ export class Reconciler {
       this.unready = unreadyOf({ local, remote });
       const isSettled = tasks.length + busy.size + found.length + this.unready.length === 0;
       this.#rest.compared(isSettled ? jointRevision(ownRevision, listings) : null, clock.now());
-      this.#startTasks();
-      if (!this.#isStopped) await this.#options.onObserved?.({ state: store.state, local, remote });
+      await this.#options.onObserved?.({ state: store.state, local, remote });
     } catch (error) {
       if (!isSurvivable(error)) throw error;
       this.#rest.interrupt();
@@ -199,33 +201,18 @@ export class Reconciler {
     }
   }
 
-  #startTasks(): void {
-    const { clock, onFatal } = this.#options;
-    if (!this.#isStopped) for (const task of this.#queue.take(clock.now())) this.#run(task).catch(onFatal);
-  }
-
   async #run(task: Task): Promise<void> {
-    const { clock, logger } = this.#options;
     const { name: tenant, kind } = task;
-    let finding: SiteFinding | null = null;
     try {
       await this.#perform(task);
-      logger[kind === 'archive' ? 'debug' : 'info']({ tenant, task: kind }, 'reconciled a tenant');
+      this.#options.logger[kind === 'archive' ? 'debug' : 'info'](
+        { tenant, task: kind },
+        'reconciled a tenant',
+      );
     } catch (error) {
-      if (this.#isStopped) return;
-      if (!isSurvivable(error)) throw error;
-      logger.warn(
-        { tenant, task: kind, code: error.code },
-        'failed to reconcile a tenant; it will be retried',
-      );
-      finding = findingOf(
-        tenant,
-        `its ${kind === 'archive' ? 'archive' : 'standby'} cannot be set up`,
-        error,
-      );
+      // The end of the term closes the stores under a running task, and the next leader plans it again.
+      if (!this.#isStopped) throw error;
     }
-    this.#queue.ended(tenant, finding, clock.now());
-    this.#startTasks();
   }
 
   async #perform(task: Task): Promise<void> {
@@ -255,9 +242,3 @@ function jointRevision(own: string, listings: readonly (SiteListing | null)[]): 
   const revisions = listings.map(listing => listing?.revision);
   return revisions.includes(undefined) ? null : JSON.stringify([own, ...revisions]);
 }
-
-const findingOf = (subject: string, what: string, { code, message, hint }: ObError): SiteFinding => ({
-  subject,
-  problem: `${what}: ${code}: ${message}`,
-  nextStep: hint,
-});

@@ -14,7 +14,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import type { WallMicros } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/logger.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { type GroupChange, memberOperations, type RoleOperations } from '../group/group-change.ts';
 import { ColdBatch, type Order } from './cold-batch.ts';
 import type { ColdRoles } from './cold-roles.ts';

@@ -14,7 +14,7 @@ import { isWarning, type Progress, type TenantInfo } from '../../api/tenant-type
 import { type Heads, Inventory, readHeads, whyOutdated } from '../../archive/catalogue/inventory.ts';
 import { archivePlace, type StoreAccess } from '../../archive/store/location.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
+import { failureOf, isObError, ObError } from '../../base/errors.ts';
 import { momentText } from '../../base/moment.ts';
 import { hasOrigin } from '../../base/origin-mark.ts';
 import { scn } from '../../base/scalars.ts';
@@ -22,7 +22,6 @@ import { type Clock, sleep } from '../../platform/clock.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import type { Random } from '../../platform/random.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
-import { failureOf } from '../catalogue/attempts.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
 import { fenceHistory, hasBrokenChain, mustBeAbandoned } from './archive-takeover.ts';
 import { standbyPollMs } from './limits.ts';

@@ -30,7 +30,7 @@ import type { UserTenant } from '../user-tenant.ts';
 import { hasOldBlocks } from '../storage/cold-log.ts';
 import { debtsOf, oldPrimaryOf } from './debts.ts';
 import { whyWarm } from './eligibility.ts';
-import { FailureLog } from './failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { changeSearchBytes, coolingsAtOnceMax } from './limits.ts';
 import { type ColdSnapshot, isHeard, storedInfo } from './report.ts';
 import type { ColdView } from './view.ts';
@@ -99,7 +99,7 @@ export class Cooler {
 
   constructor(options: CoolerOptions) {
     this.#options = options;
-    this.#failures = new FailureLog(options.host);
+    this.#failures = new FailureLog(options.host, 'cold tenants');
   }
 
   async sweep(): Promise<void> {

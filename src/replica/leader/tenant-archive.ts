@@ -35,7 +35,7 @@ import type { ArchiveFence, ChainHead, EpochClaim } from '../../role/ports.ts';
 import type { EpochStart, SealRecord } from '../../role/row.ts';
 import { putBackEvent } from '../../sys/catalogue-schema.ts';
 import type { StoredArchiveDest } from '../../sys/sys-store.ts';
-import { FailureLog } from '../cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../host.ts';
 import { ArchiveMedia } from './archive-media.ts';
 import { OptionalArchive } from './optional-archive.ts';

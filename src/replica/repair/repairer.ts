@@ -11,6 +11,7 @@
  * Must never stop the server: a failed attempt is logged, and repeated after a growing pause.
  */
 import { dirname } from 'node:path';
+import { KeyedBackoff } from '../../base/backoff.ts';
 import { isObError, messageOf, ObError, unlessFailed } from '../../base/errors.ts';
 import type { LogPosition } from '../../base/log-access.ts';
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
@@ -77,7 +78,7 @@ export class Repairer {
   readonly scratch: ScratchWork;
   readonly #options: RepairerOptions;
   readonly #sweeps: Periodic;
-  readonly #retries = new Map<TenantId, { readonly count: number; readonly at: number }>();
+  readonly #retries = new KeyedBackoff<TenantId>(repairPollMs);
   /** By a stopped replica's state. A probe from another site may remove the record between two attempts. */
   readonly #coldEnds = new WeakMap<object, LogPosition>();
   #hasFoundMissing = false;
@@ -107,10 +108,10 @@ export class Repairer {
       this.#hasFoundMissing = await this.#findMissing().catch((error: unknown) =>
         this.#failed(undefined, error),
       );
-    const isWaiting = (id: TenantId): boolean => host.clock.now() < (this.#retries.get(id)?.at ?? 0);
+    const isWaiting = (id: TenantId): boolean => !this.#retries.isDue(id, host.clock.now());
     const due = registry.replicas.filter(replica => damageOf(replica) !== null && !isWaiting(replica.id));
     for (const id of this.#retries.keys())
-      if (!isWaiting(id) && !due.some(each => each.id === id)) this.#retries.delete(id);
+      if (!isWaiting(id) && !due.some(each => each.id === id)) this.#retries.reset(id);
     const sole = due.length === 0 ? null : await unlessFailed(soleReplicas());
     for (const replica of due)
       if (sole?.has(replica.id) === true && !this.#isClosed) await this.#attempt(replica);
@@ -146,10 +147,8 @@ export class Repairer {
       this.#failed(replica.file.tenant.name, error);
     }
     // A success counts too, because a failing disk may damage the new files at once.
-    const count = (this.#retries.get(id)?.count ?? 0) + 1;
     const pauseMsMax = repairRetryMsMax[attempt?.hasCopied === true ? 'copied' : 'unreached'];
-    const pauseMs = Math.min(pauseMsMax, repairPollMs * 2 ** (count - 1));
-    this.#retries.set(id, { count, at: host.clock.now() + pauseMs });
+    this.#retries.pause(id, host.clock.now(), pauseMsMax);
   }
 
   async #repair(attempt: Attempt): Promise<void> {
@@ -179,7 +178,7 @@ export class Repairer {
       }
     }
     const { fallback } = attempt;
-    const mayWait = (this.#retries.get(tenant.id)?.count ?? 0) < archiveWaitAttempts;
+    const mayWait = this.#retries.count(tenant.id) < archiveWaitAttempts;
     if (fallback === null || (fallback.strandsLog && isArchiveUnread && mayWait))
       throw notRepaired(tenant.name, reasons.join('; ') || 'it has no other site and no archive');
     attempt.mayLoseLog = true;

@@ -4,7 +4,7 @@
  */
 import { hasDefaults } from '../../base/defaults-level.ts';
 import { isObError, type ObError } from '../../base/errors.ts';
-import { FailureLog } from '../cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../host.ts';
 import { promisesKeptMs } from '../limits.ts';
 

@@ -6,7 +6,7 @@ import { momentText } from '../../base/moment.ts';
 import { type Scn, scn, scnUnlimited } from '../../base/scalars.ts';
 import { sleep } from '../../platform/clock.ts';
 import { codeOf } from '../../platform/disk.ts';
-import { FailureLog } from '../cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import type { TenantHost } from '../host.ts';
 import { openHostStore } from '../sites/host-store.ts';
 import { exportCatchUpMs } from '../limits.ts';

@@ -1,7 +1,7 @@
 /** Connects the site's catalogue to the sys tenant, to archives, and to the other servers of the cluster. */
 import { z } from 'zod';
 import { tenantRecord } from '../../archive/catalogue/records.ts';
-import { isSurvivable } from '../../base/errors.ts';
+import { failureOf, isSurvivable } from '../../base/errors.ts';
 import {
   rootCallMs,
   rootOrderMs,
@@ -10,7 +10,6 @@ import {
   storePreflightMs,
   storePreflightRequestMs,
 } from '../../base/limits.ts';
-import { failureOf } from '../../ops/catalogue/attempts.ts';
 import { CatalogueStore } from '../../ops/catalogue/catalogue-store.ts';
 import { dropHoldMs, refreshWaitMs } from '../../ops/catalogue/limits.ts';
 import type { CataloguePorts } from '../../ops/catalogue/ports.ts';
@@ -19,7 +18,7 @@ import { SiteCatalogue } from '../../ops/catalogue/site-catalogue.ts';
 import { allConfigure } from '../../ops/server-conditions.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { SiteStore } from '../../ops/site/site-store.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import type { CatalogueCalls } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
 import { parseBody } from '../../rpc/node-body.ts';

@@ -14,7 +14,7 @@ import { ColdArchives } from '../../ops/site/cold-archives.ts';
 import { ColdRoles, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { aligned, Periodic } from '../../platform/periodic.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
-import { FailureLog } from '../../replica/cold/failure-log.ts';
+import { FailureLog } from '../../platform/failure-log.ts';
 import { coldCallMs, coldPollMs, coolSweepMs, scrubPollMs } from '../../replica/cold/limits.ts';
 import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
@@ -91,7 +91,7 @@ export class ColdComponents {
     const { host, registry, node, calls, coolAfterMs, table } = options;
     const { clock, onFatal } = host;
     this.#options = options;
-    this.#failures = new FailureLog(host);
+    this.#failures = new FailureLog(host, 'cold tenants');
     const view = new ColdView({
       clock,
       read: after => this.#changes(after),

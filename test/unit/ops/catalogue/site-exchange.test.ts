@@ -4,6 +4,7 @@ import { CatalogueStore } from '../../../../src/ops/catalogue/catalogue-store.ts
 import { SiteExchange } from '../../../../src/ops/catalogue/site-exchange.ts';
 import { issuedPairing } from '../../../../src/ops/site/site-store.ts';
 import { nodeClock as clock } from '../../../../src/platform/clock.ts';
+import { silentLogger } from '../../../../src/platform/logger.ts';
 import { nodeRandom } from '../../../../src/platform/random.ts';
 import { SecretBox } from '../../../../src/rpc/secret-box.ts';
 import { sysAdditions, sysMigrations } from '../../../../src/sys/sys-schema.ts';
@@ -35,7 +36,14 @@ async function siteOf(
     config: () => config,
   });
   await store.update();
-  const exchange = new SiteExchange({ store, siteId, clock, askSite, site: () => ({ pairings: [pairing] }) });
+  const exchange = new SiteExchange({
+    store,
+    siteId,
+    clock,
+    logger: silentLogger,
+    askSite,
+    site: () => ({ pairings: [pairing] }),
+  });
   return { database, store, exchange };
 }
 

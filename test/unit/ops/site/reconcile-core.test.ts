@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
-import { reconcileParallel } from '../../../../src/ops/site/limits.ts';
-import { planOf, ComparisonPace, FindingAges, TaskQueue } from '../../../../src/ops/site/reconcile-core.ts';
+import { planOf, ComparisonPace, FindingAges } from '../../../../src/ops/site/reconcile-core.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
 const secret = `obsite_${'1'.repeat(16)}_${'2'.repeat(64)}`;
@@ -126,23 +125,6 @@ test("a site that only follows keeps its own primaries out of production's archi
       expect(plan([...own, standby('s'), standby('t')], listing, pairing)).toEqual([]);
   expect(plan([...own, standby('s'), taken('t')], listed, archiveOnly)).toEqual(['archive t']);
   expect(plan([...own, taken('s'), taken('t')], listed, archiveOnly)).toHaveLength(4);
-});
-
-test('the queue is bounded, and a failing task waits while others run', () => {
-  const tasks = Array.from({ length: reconcileParallel + 1 }, (_, n) => ({
-    kind: 'create-standby',
-    name: `t${n}`,
-    source: '',
-  }));
-  const queue = new TaskQueue();
-  queue.plan(tasks);
-  expect(queue.take(0)).toEqual(tasks.slice(0, -1));
-  expect(queue.take(0)).toEqual([]);
-  queue.ended('t0', { subject: 't0', problem: '', nextStep: '' }, 0);
-  queue.plan(tasks);
-  expect(queue.take(1)).toEqual(tasks.slice(-1));
-  queue.ended('t1', null, 1);
-  expect(queue.take(60_000)).toEqual([tasks[0]]);
 });
 
 test('20,000 tenants are compared soon after a change, and rarely at rest', () => {

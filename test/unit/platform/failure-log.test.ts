@@ -1,13 +1,12 @@
 import { expect, test, vi } from 'vitest';
-import { ObError } from '../../../../src/base/errors.ts';
-import { silentLogger } from '../../../../src/platform/logger.ts';
-import { FailureLog } from '../../../../src/replica/cold/failure-log.ts';
-import { sameFailureLoggedMs } from '../../../../src/replica/limits.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { ObError } from '../../../src/base/errors.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
+import { FailureLog, sameFailureLoggedMs } from '../../../src/platform/failure-log.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 test('a cause is logged once for all tenants, and again if it lasts; a bug is thrown', async () => {
   const [clock, warn] = [new ManualClock(), vi.fn()];
-  const failures = new FailureLog({ clock, logger: { ...silentLogger, warn } });
+  const failures = new FailureLog({ clock, logger: { ...silentLogger, warn } }, 'cold tenants');
   const fail = (error: Error) => failures.attempt('cool a tenant', Promise.reject(error));
   const busy = (tenant: string) => new ObError('OBS_SERVER_TENANT_BUSY', { tenant });
   for (const error of [busy('one'), new ObError('OBS_SERVER_CLOSING'), busy('two')]) await fail(error);

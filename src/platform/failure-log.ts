@@ -1,21 +1,23 @@
 /** Logs the failures of work that is repeated, once for each cause and not for each tenant or attempt. */
-import { isSurvivable, type ObError } from '../../base/errors.ts';
-import type { TenantHost } from '../host.ts';
-import { sameFailureLoggedMs } from '../limits.ts';
+import { isSurvivable, type ObError } from '../base/errors.ts';
+import type { ServicePorts } from './service-ports.ts';
+
+/** A lasting failure is logged again after this long. */
+export const sameFailureLoggedMs = 600_000;
 
 export class FailureLog {
-  readonly #host: Pick<TenantHost, 'clock' | 'logger'>;
+  readonly #ports: Pick<ServicePorts, 'clock' | 'logger'>;
   readonly #subject: string;
   readonly #loggedAt = new Map<string, number>();
 
-  constructor(host: Pick<TenantHost, 'clock' | 'logger'>, subject: string = 'cold tenants') {
-    this.#host = host;
+  constructor(ports: Pick<ServicePorts, 'clock' | 'logger'>, subject: string) {
+    this.#ports = ports;
     this.#subject = subject;
   }
 
   /** `what` completes "failed to", and names no tenant. */
   note(what: string, error: ObError): void {
-    const { clock, logger } = this.#host;
+    const { clock, logger } = this.#ports;
     const cause = `${what} ${error.code}`;
     if (clock.now() - (this.#loggedAt.get(cause) ?? Number.NEGATIVE_INFINITY) < sameFailureLoggedMs) return;
     this.#loggedAt.set(cause, clock.now());
