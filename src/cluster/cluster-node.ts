@@ -22,6 +22,7 @@ import type { ClusterServer } from './cluster-file.ts';
 import { HeartbeatSender } from './heartbeat.ts';
 import { heartbeatMs, leaderDiskRoomBytes, logDiskRoomBytes } from './limits.ts';
 import { NodeAgent } from './node-agent.ts';
+import { notRootLeader } from './not-leader.ts';
 import type { RootService } from './root/root-service.ts';
 import { replicaPriority, sysTenant } from './root/root-state.ts';
 import {
@@ -156,13 +157,7 @@ export class ClusterNode {
   /** Throws OBS_CLUSTER_NOT_LEADER, with the known leader, if the root service runs elsewhere. */
   root(): RootService {
     if (this.#root !== null) return this.#root;
-    const leader = this.leaders.leaderOf(sysTenant.id);
-    const node = leader === this.#options.self ? null : leader;
-    throw new ObError('OBS_CLUSTER_NOT_LEADER', {
-      what: 'the root service',
-      self: this.#options.self,
-      node,
-    });
+    throw notRootLeader(this.#options.self, this.leaders);
   }
 
   /** The newest topology on this server, or null before the first arrives. */

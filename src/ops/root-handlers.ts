@@ -20,7 +20,7 @@ import type {
 import type { RootOperations } from '../api/operations.ts';
 import type { ParameterName } from '../api/cluster/parameters.ts';
 import type { AutoFailoverOperations } from '../api/site/auto-failover-types.ts';
-import type { SiteOperations } from '../api/site/site-types.ts';
+import type { SiteFinding, SiteOperations } from '../api/site/site-types.ts';
 import type { ReinstateOutcome } from '../api/site/rejoin-types.ts';
 import type { SignUpCalls, TemplateCopy } from '../api/sign-up.ts';
 import type { Progress } from '../api/tenant-types.ts';
@@ -51,6 +51,8 @@ export interface RootHandlersOptions {
   readonly collation?: string | undefined;
   readonly scheduler: () => Scheduler;
   readonly site: () => SiteControl;
+  /** Those of all the root's services. */
+  readonly findings: () => readonly SiteFinding[];
   readonly opening: () => SiteOpening;
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => Pick<GroupControl, 'refuseLeftMember'>;
@@ -388,7 +390,8 @@ export class RootHandlers
     const control = this.#options.site();
     const openDecisions = this.#options.opening().standing;
     return {
-      ...(await control.site()),
+      ...(await control.describe()),
+      findings: this.#options.findings(),
       ...(openDecisions.length > 0 && { openDecisions }),
       advice: control.catalogue.advice,
       ...(copies.length > 0 && { copies }),

@@ -19,6 +19,16 @@ interface SysWork {
   stop(): Promise<void>;
 }
 
+/** One term of this server as the leader of the sys tenant, in which it runs the root service. */
+export interface RootTerm {
+  readonly engine: TenantEngine;
+  readonly store: SysTables;
+  /** The proposal of this term. */
+  readonly epoch: number;
+  /** Resolves when this server has opened its other replicas. Rejects if the term ends first. */
+  readonly replicasOpened: () => Promise<void>;
+}
+
 export interface SysTenantOptions {
   readonly host: ReplicaHost;
   readonly tenant: ReplicaIdentity;
@@ -31,14 +41,7 @@ export interface SysTenantOptions {
   /** Whether this server has just read the cold records from the previous leader (`ColdTable.load`). */
   readonly continuesRun?: () => boolean;
   /** Starts the root service. It is retried while the term lasts. */
-  readonly work: (parts: {
-    readonly engine: TenantEngine;
-    readonly store: SysTables;
-    /** The proposal of this term. */
-    readonly epoch: number;
-    /** The root service awaits this, as it starts from this server's replicas. Rejects if the term ends. */
-    readonly replicasOpened: () => Promise<void>;
-  }) => Promise<SysWork>;
+  readonly work: (term: RootTerm) => Promise<SysWork>;
 }
 
 export class SysTenant {

@@ -15,6 +15,7 @@ import type { Progress } from '../../api/tenant-types.ts';
 import { ObError } from '../../base/errors.ts';
 import { rootCallMs, routedFindMs } from '../../base/limits.ts';
 import { type NodeId, sysTenantId } from '../../base/scalars.ts';
+import { notRootLeader } from '../../cluster/not-leader.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
@@ -160,10 +161,7 @@ export class FleetService {
 
   #term(): Promise<FleetTerm> {
     if (this.#leading !== null) return this.#leading();
-    const { self, leaders } = this.#options;
-    const leader = leaders.leaderOf(sysTenantId);
-    const node = leader === self ? null : leader;
-    throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node });
+    throw notRootLeader(this.#options.self, this.#options.leaders);
   }
 
   #change<Input extends { readonly fleet: string; readonly planOnly: boolean }>(

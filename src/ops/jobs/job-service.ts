@@ -7,9 +7,10 @@
  */
 import { z } from 'zod';
 import { type JobRun, jobOutcomes } from '../../api/cluster/job-types.ts';
-import { isObError, isSurvivable, ObError } from '../../base/errors.ts';
+import { isObError, isSurvivable } from '../../base/errors.ts';
 import { rootCallMs } from '../../base/limits.ts';
 import { type NodeId, nodeId, sysTenantId } from '../../base/scalars.ts';
+import { notRootLeader } from '../../cluster/not-leader.ts';
 import type { LoadShedder } from '../../platform/load-shedder.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
 import type { LeaderCalls } from '../../rpc/leader-calls.ts';
@@ -123,13 +124,7 @@ export class JobService {
   /** Throws OBS_CLUSTER_NOT_LEADER unless the scheduler runs here. */
   scheduler(): Scheduler {
     if (this.#scheduler !== null) return this.#scheduler;
-    const { self, leaders } = this.#options;
-    const leader = leaders.leaderOf(sysTenantId);
-    throw new ObError('OBS_CLUSTER_NOT_LEADER', {
-      what: 'the root service',
-      self,
-      node: leader === self ? null : leader,
-    });
+    throw notRootLeader(this.#options.self, this.#options.leaders);
   }
 
   /** Null unless the scheduler runs here. */

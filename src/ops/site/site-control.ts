@@ -11,6 +11,7 @@ import type {
   PolicyOutcome,
   PolicyRequest,
   RoleChangeOutcome,
+  SiteFinding,
   SiteInfo,
   SiteOperations,
   SiteRestoreOutcome,
@@ -30,6 +31,7 @@ import type { ServicePorts } from '../../platform/service-ports.ts';
 import { promiseMessage } from '../../role/fencing/archive-promise.ts';
 import { parseArchiveDest } from '../../sys/archive-dest.ts';
 import type { SiteCatalogue } from '../catalogue/site-catalogue.ts';
+import { stuckFindings } from '../stuck-findings.ts';
 import { type ArchiveKeeper, sharedArchiveIds } from './archive-keeper.ts';
 import { isCredential, isPinned, newCredential, userOf } from './credential.ts';
 import { type Invitation, isInvitation, parseInvitation, refusedError } from './invitation-text.ts';
@@ -132,7 +134,7 @@ const listing = z.object({
 });
 type Listing = z.output<typeof listing>;
 
-export class SiteControl extends Invitations implements SiteOperations {
+export class SiteControl extends Invitations implements Omit<SiteOperations, 'site'> {
   readonly #options: SiteControlOptions;
   readonly #reconciler: Reconciler;
   readonly #policies: PolicyKeeper;
@@ -168,6 +170,15 @@ export class SiteControl extends Invitations implements SiteOperations {
     this.#options.archives.stop();
     this.#reconciler.stop();
     this.#policies.stop();
+  }
+
+  get findings(): SiteFinding[] {
+    return [
+      ...this.#reconciler.findings,
+      ...this.#policies.findings,
+      ...this.catalogue.findings,
+      ...stuckFindings(this.#options.archives.setUps),
+    ];
   }
 
   get unready(): readonly UnreadyTenant[] {
@@ -219,7 +230,8 @@ export class SiteControl extends Invitations implements SiteOperations {
     return (await this.#list(this.routeTo(user), null)).tenants.map(({ incarnation }) => incarnation);
   }
 
-  async site(): Promise<SiteInfo> {
+  /** Also brings `findings` up to date. */
+  async describe(): Promise<Omit<SiteInfo, 'findings'>> {
     await this.#reconciler.refresh();
     const autoFailover = await this.#options.ports.autoFailover?.().info();
     const { pairings, defaultArchive } = this.#options.store.state;
@@ -243,7 +255,6 @@ export class SiteControl extends Invitations implements SiteOperations {
       ),
       defaultArchive: withoutKeys(defaultArchive),
       pending: this.#reconciler.pending,
-      findings: [...this.#reconciler.findings, ...this.#policies.findings, ...this.catalogue.findings],
       interrupted: await this.#batch.interrupted(),
       unready: this.unready,
       ...(autoFailover && { autoFailover: withReadiness(autoFailover, this.unready) }),

@@ -21,7 +21,7 @@ import type { EventLog } from '../../ops/events/event-log.ts';
 import type { FleetService } from '../../ops/fleet/fleet-service.ts';
 import type { GroupControl } from '../../ops/group/group-control.ts';
 import { JobService, type JobSettings } from '../../ops/jobs/job-service.ts';
-import { RootHandlers } from '../../ops/root-handlers.ts';
+import { RootHandlers, type RootHandlersOptions } from '../../ops/root-handlers.ts';
 import { type LocalOperations, Router } from '../../ops/router.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import { ServerConditions, type ServerConditionsOptions } from '../../ops/server-conditions.ts';
@@ -36,13 +36,14 @@ import {
 } from '../../replica/creation/provisioner.ts';
 import { SiteOpening } from '../../ops/opening/site-opening.ts';
 import type { WitnessProbes } from '../../ops/opening/witness-probes.ts';
+import type { RootTerm } from '../../replica/sys-tenant.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody, tenantShape } from '../../rpc/node-body.ts';
+import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
-import type { SysTables } from '../../sys/sys-tables.ts';
-import type { TenantEngine } from '../../tenant/engine.ts';
 import { createFleetService } from './fleet.ts';
+import type { Service, StepDown } from './services.ts';
 
 export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly clusterId: string;
@@ -52,6 +53,7 @@ export interface ClusterComponentsOptions extends ClusterNodeOptions {
   readonly jobs: JobSettings;
   readonly configuration: ServerConditionsOptions['configuration'];
   readonly site: () => SiteControl;
+  readonly findings: RootHandlersOptions['findings'];
   readonly raiseDefaults: ServerOperations['raiseDefaults'];
   readonly autoFailover: () => AutoFailoverOperations;
   readonly groups: () => GroupControl;
@@ -86,7 +88,7 @@ const wakeRequest = ofTenant.extend({ stage: z.enum(wakeStages) });
 const ofUpload = z.object({ id: z.string() });
 const password = z.object({ rootPassword: z.string() });
 
-export class ClusterComponents {
+export class ClusterComponents implements Service {
   readonly node: ClusterNode;
   readonly operations: Router;
   readonly jobs: JobService;
@@ -144,10 +146,9 @@ export class ClusterComponents {
       leaders: this.node.leaders,
       operations: this.operations,
     });
-    this.#serveWorks();
   }
 
-  /** What this server has is open, or known not to be. */
+  /** Call once each local replica has been opened or has failed to open, because this reports them. */
   start(): void {
     this.operations.reportReplicas();
     this.node.start();
@@ -155,30 +156,25 @@ export class ClusterComponents {
     this.#conditions.start();
   }
 
-  stop(): void {
+  stop(): Promise<void> {
     this.#conditions.stop();
     this.node.stop();
+    return this.jobs.stop();
   }
 
-  /** The sys tenant leads here, its tables are open. `stop` before they close. */
-  async onLead(parts: {
-    readonly engine: TenantEngine;
-    readonly store: SysTables;
-    /** The proposal id of this leader term. */
-    readonly epoch: number;
-  }): Promise<{ stop(): Promise<void> }> {
+  async lead(term: RootTerm): Promise<StepDown> {
     const { clusterId, self, calls, clock, logger, random, known, description, joinKey } = this.#options;
-    const session = new SysSession(parts.engine);
+    const session = new SysSession(term.engine);
     const store = new RootStore(session);
     const now = description();
     const servers = known.servers.map(server => ({ ...server, version: now.version }));
     const start = RootService.start({
       clusterId,
       self,
-      epoch: parts.epoch,
+      epoch: term.epoch,
       store,
       arbitration: new ArbitrationStore(session),
-      tenants: parts.store,
+      tenants: term.store,
       sys: sysRow(this.#options.sysIncarnation),
       calls,
       leaders: this.node.leaders,
@@ -204,38 +200,36 @@ export class ClusterComponents {
       reached: this.#options.reached,
       onFatal: this.#options.onFatal,
     });
-    // Tried again while the leadership lasts: each time with a session of its own.
+    // A failed start is repeated while the term lasts. Each attempt opens a session, which must not leak.
     const root = await start.catch(async (error: unknown) => {
       await store.close();
       throw error;
     });
     const opening = new SiteOpening({
       ...this.#options,
-      decisions: parts.store.cold.decisions,
+      decisions: term.store.cold.decisions,
       tenants: () => this.operations.tenants(),
     });
     this.#opening = opening;
     this.node.lead(root);
     const stopJobs = await this.jobs.lead(
-      () => new SysSession(parts.engine),
+      () => new SysSession(term.engine),
       () => root.rootState.tenants,
     );
     opening.start();
-    const stopFleets = this.fleets.lead(new SysSession(parts.engine));
-    return {
-      stop: async () => {
-        this.node.lead(null);
-        opening.stop();
-        await stopFleets();
-        await stopJobs();
-        await store.close();
-      },
+    const stopFleets = this.fleets.lead(new SysSession(term.engine));
+    return async () => {
+      this.node.lead(null);
+      opening.stop();
+      await stopFleets();
+      await stopJobs();
+      await store.close();
     };
   }
 
-  #serveWorks(): void {
-    const { calls, works, self } = this.#options;
-    const { local } = this.#options;
+  /** These are the root service's requests to the server of a tenant. */
+  registerCalls(calls: NodeCalls): void {
+    const { works, self, local } = this.#options;
     const mustLead = (tenantId: TenantId): void => {
       this.#options.replicas.want?.(tenantId);
       const state = this.#options.replicas.find(tenantId)?.state();

@@ -1,5 +1,6 @@
 /** Connects the parts of cold tenants to the sys tenant, to the other servers and to paired sites. */
 import { z } from 'zod';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { lsn, type NodeId, scn, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
@@ -12,6 +13,7 @@ import { coldVoters } from '../../ops/cold/placement.ts';
 import { Vouching } from '../../ops/cold/vouching.ts';
 import { ColdArchives } from '../../ops/site/cold-archives.ts';
 import { ColdRoles, handoverRequest } from '../../ops/site/cold-roles.ts';
+import { stuckFindings } from '../../ops/stuck-findings.ts';
 import { aligned, Periodic } from '../../platform/periodic.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
@@ -22,15 +24,16 @@ import { lackOfRoom } from '../../replica/disk-room.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
+import type { RootTerm } from '../../replica/sys-tenant.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { PeerIdentity } from '../../standby/network/peer-tenant.ts';
 import type { ColdPage } from '../../sys/cold-record.ts';
 import type { ColdTable } from '../../sys/cold-table.ts';
-import type { SysTables } from '../../sys/sys-tables.ts';
 import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
 import { siteOps } from './paired-site.ts';
+import type { Service, StepDown } from './services.ts';
 import type { SiteComponents } from './site.ts';
 
 export interface ColdComponentsOptions {
@@ -72,7 +75,7 @@ const siteRequest = z.discriminatedUnion('kind', [
   handoverRequest,
 ]);
 
-export class ColdComponents {
+export class ColdComponents implements Service {
   readonly view: ColdView;
   readonly local: LocalColdTenants;
   /** The config server sets this. It takes a paired site's routes of a tenant, and returns this site's. */
@@ -84,11 +87,12 @@ export class ColdComponents {
   readonly #failures: FailureLog;
   readonly #loops: readonly Periodic[];
   readonly #vouching: Vouching;
+  readonly #cooler: Cooler;
   #keeper: ColdKeeper | null = null;
   #isStarted = false;
 
   constructor(options: ColdComponentsOptions) {
-    const { host, registry, node, calls, coolAfterMs, table } = options;
+    const { host, registry, node, calls, coolAfterMs } = options;
     const { clock, onFatal } = host;
     this.#options = options;
     this.#failures = new FailureLog(host, 'cold tenants');
@@ -111,7 +115,7 @@ export class ColdComponents {
       votersOf,
       ask: (to, periods) => encrypted.ask(server(to), 'cold.vouch', periods),
     });
-    const cooler = new Cooler({
+    this.#cooler = new Cooler({
       ...options,
       view,
       votersOf,
@@ -126,15 +130,21 @@ export class ColdComponents {
     this.#loops = [
       new Periodic(clock, scrubPollMs, () => scrub.run(), onFatal),
       new Periodic(clock, coldPollMs, () => this.#poll(), onFatal),
-      new Periodic(clock, aligned(clock, coolSweepMs), () => cooler.sweep(), onFatal),
+      new Periodic(clock, aligned(clock, coolSweepMs), () => this.#cooler.sweep(), onFatal),
     ];
+  }
+
+  registerCalls(calls: NodeCalls): void {
+    const { registry, table } = this.#options;
+    const encrypted = this.#encrypted;
+    const mustLeadRoot = (): void => void this.#options.site.control();
     // The records hold no secrets, and are too many to encrypt.
     calls.onRequest('cold.changes', async body => table().changes(...parseBody(changesBody, body)));
     encrypted.serve(calls, 'cold.propose', async intent => table().propose(intent));
     encrypted.serve(calls, 'cold.confirm', async entry => table().confirm([entry]));
     encrypted.serve(calls, 'cold.release', async entry => table().release([entry]));
-    encrypted.serve(calls, 'cold.replica', request => cooler.serveReplica(request));
-    encrypted.serve(calls, 'cold.standby', ([site, request]) => cooler.serveStandby(site, request));
+    encrypted.serve(calls, 'cold.replica', request => this.#cooler.serveReplica(request));
+    encrypted.serve(calls, 'cold.standby', ([site, request]) => this.#cooler.serveStandby(site, request));
     encrypted.serve(calls, 'cold.vouch', periods => this.#vouching.vouch(periods));
     encrypted.serve(calls, 'cold.fence', async ([id, claim]) => {
       // The root service repeats this until the role row shows the fence.
@@ -144,11 +154,11 @@ export class ColdComponents {
     });
     encrypted.serve(calls, 'cold.poll', () => this.#poll());
     encrypted.serve(calls, 'cold.give', async ([site, request]) => {
-      options.site.control();
+      mustLeadRoot();
       return this.roles?.give(site, request);
     });
     encrypted.serve(calls, 'cold.site', async ([site, request]) => {
-      options.site.control();
+      mustLeadRoot();
       return this.#keeper?.askSite(site, request);
     });
   }
@@ -172,8 +182,14 @@ export class ColdComponents {
     for (const loop of this.#loops) loop.stop();
   }
 
-  /** Speaks for the cold tenants until the returned function is called. */
-  lead(store: SysTables): () => Promise<void> {
+  findings(): readonly SiteFinding[] {
+    return [this.#keeper?.reviews, this.roles?.settlements].flatMap(work =>
+      work ? stuckFindings(work) : [],
+    );
+  }
+
+  /** Cold tenants have no leaders, so the root service sends their heartbeats and changes their roles. */
+  lead({ store }: RootTerm): StepDown {
     const { cold: table } = store;
     const { host, node, site, coolAfterMs } = this.#options;
     const control = site.control();

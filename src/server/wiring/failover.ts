@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { AutoFailoverInfo } from '../../api/site/auto-failover-types.ts';
 import type { ServerOperations } from '../../api/operations.ts';
-import { isSurvivable, ObError } from '../../base/errors.ts';
-import { sysTenantId } from '../../base/scalars.ts';
+import { isSurvivable } from '../../base/errors.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { notRootLeader } from '../../cluster/not-leader.ts';
 import { allServersSupport } from '../../cluster/topology.ts';
 import type { NewEvent } from '../../ops/events/event-log.ts';
 import { cannotEnable, FailoverControl } from '../../ops/failover/failover-control.ts';
@@ -14,22 +14,24 @@ import type { ObserverLink, ObserverRoute } from '../../ops/failover/observer-li
 import type { FailoverPorts, PeerLink } from '../../ops/failover/ports.ts';
 import type { SiteControl } from '../../ops/site/site-control.ts';
 import type { TenantHost } from '../../replica/host.ts';
-import { type SiteLease, siteLeaseOps } from '../../replica/sites/site-lease.ts';
+import type { ReplicaSet } from '../../replica/lifecycle/replica-set.ts';
+import { siteLeaseOps } from '../../replica/sites/site-lease.ts';
 import { sightingsOp } from '../../replica/sites/site-sightings.ts';
+import type { RootTerm } from '../../replica/sys-tenant.ts';
 import { waiversPerRenewalMax } from '../../role/limits.ts';
 import { revokeRequestSchema, waiverSchema } from '../../role/observer/protocol.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { SysSession } from '../../sys/sys-session.ts';
-import type { TenantEngine } from '../../tenant/engine.ts';
 import { connectObserver } from '../observer/client.ts';
 import { pairedSiteClient, siteOps } from './paired-site.ts';
+import type { Service, StepDown } from './services.ts';
 import { failoverRootOp } from './site.ts';
 
 export interface FailoverComponentsOptions {
   readonly host: TenantHost;
-  readonly lease: SiteLease;
+  readonly replicas: Pick<ReplicaSet, 'sys'>;
   readonly node: ClusterNode;
   readonly operations: ServerOperations;
   readonly calls: NodeCalls;
@@ -46,15 +48,18 @@ const enforceBody = z.object({ reset: z.boolean() });
 const siteBody = z.object({ site: z.string() });
 const relayed = z.object({ user: z.string(), request: z.unknown() });
 
-export class FailoverComponents {
+export class FailoverComponents implements Service {
   /** The simulator replaces this. */
   static connectObserver: (route: ObserverRoute, host: TenantHost) => ObserverLink = connectObserver;
   readonly #options: FailoverComponentsOptions;
   #control: FailoverControl | null = null;
 
   constructor(options: FailoverComponentsOptions) {
-    const { calls, lease, host } = options;
     this.#options = options;
+  }
+
+  registerCalls(calls: NodeCalls): void {
+    const { host } = this.#options;
     calls.onRequest(siteLeaseOps.renew, async () => ({ grant: await this.control().grantToServer() }));
     calls.onRequest(siteLeaseOps.waive, async body =>
       this.control().waive(parseBody(waiversBody, body).waivers),
@@ -66,7 +71,7 @@ export class FailoverComponents {
       lease: await this.control().revoke(parseBody(revokeRequestSchema, body)),
     }));
     calls.onRequest(siteLeaseOps.enforce, async body => {
-      if (parseBody(enforceBody, body).reset) lease.reset();
+      if (parseBody(enforceBody, body).reset) host.siteLease.reset();
     });
     calls.onRequest(sightingsOp, async body => host.sightings.report(parseBody(siteBody, body).site));
     calls.onRequest(failoverRootOp, async body => {
@@ -75,11 +80,7 @@ export class FailoverComponents {
     });
   }
 
-  /**
-   * Runs automatic failover here until the returned function is called. `leads` reports whether this leader
-   * is within its lease.
-   */
-  async lead(engine: TenantEngine, leads: () => boolean): Promise<() => Promise<void>> {
+  async lead({ engine, epoch }: RootTerm): Promise<StepDown> {
     const { host, node, box, operations, site, record } = this.#options;
     const store = new FailoverStore(new SysSession(engine), box, host.clock);
     const control = await FailoverControl.open({
@@ -93,7 +94,10 @@ export class FailoverComponents {
           site().catalogue.names.holdDuring('failover', () => site().promotions.run(...batch)),
       },
       coldRoles: this.#options.coldRoles,
-      leads,
+      leads: () => {
+        const log = this.#options.replicas.sys?.replica.log;
+        return log?.state().proposalId === epoch && log.holdsLease();
+      },
       record,
       pairings: () => site().pairings,
       connectObserver: route => FailoverComponents.connectObserver(route, this.#options.host),
@@ -122,13 +126,7 @@ export class FailoverComponents {
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
   control(): FailoverControl {
     if (this.#control !== null) return this.#control;
-    const { self } = this.#options.host;
-    const leader = this.#options.node.leaders.leaderOf(sysTenantId);
-    throw new ObError('OBS_CLUSTER_NOT_LEADER', {
-      what: 'the root service',
-      self,
-      node: leader === self ? null : leader,
-    });
+    throw notRootLeader(this.#options.host.self, this.#options.node.leaders);
   }
 
   async #askServers(reset: boolean): Promise<void> {

@@ -2,8 +2,8 @@
 import { openForRestore } from '../../archive/salvage.ts';
 import { parseStoreLocation } from '../../archive/store/location.ts';
 import type { Scn } from '../../base/scalars.ts';
-import { ObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
+import { notRootLeader } from '../../cluster/not-leader.ts';
 import { serverWithout } from '../../cluster/topology.ts';
 import { GroupControl } from '../../ops/group/group-control.ts';
 import { GroupClock } from '../../replica/group/group-clock.ts';
@@ -11,12 +11,13 @@ import { MemberProgress } from '../../replica/group/member-progress.ts';
 import type { GroupServices, TenantHost } from '../../replica/host.ts';
 import { openHostStore } from '../../replica/sites/host-store.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
+import type { RootTerm } from '../../replica/sys-tenant.ts';
 import type { ArchivedEpoch } from '../../role/group/cut.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import { GroupTable } from '../../sys/group-table.ts';
 import { SysSession } from '../../sys/sys-session.ts';
-import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterComponents } from './cluster.ts';
+import type { Service, StepDown } from './services.ts';
 
 export interface GroupComponentsOptions {
   readonly host: TenantHost;
@@ -27,7 +28,7 @@ export interface GroupComponentsOptions {
   readonly servers: () => readonly { readonly nodeId: NodeId }[];
 }
 
-export class GroupComponents implements GroupServices {
+export class GroupComponents implements GroupServices, Service {
   readonly clock: GroupClock;
   readonly progress: MemberProgress;
   readonly #options: GroupComponentsOptions;
@@ -49,8 +50,7 @@ export class GroupComponents implements GroupServices {
     return serverWithout(topology, 'groups')?.address ?? null;
   }
 
-  /** Runs the operations on groups here until the returned function is called. */
-  lead(engine: TenantEngine): () => Promise<void> {
+  lead({ engine }: RootTerm): StepDown {
     const { host, cluster } = this.#options;
     const table = new GroupTable(new SysSession(engine));
     const control = new GroupControl({
@@ -73,8 +73,7 @@ export class GroupComponents implements GroupServices {
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the root service. */
   control(): GroupControl {
     if (this.#control !== null) return this.#control;
-    const { self } = this.#options.host;
-    throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node: null });
+    throw notRootLeader(this.#options.host.self, this.#options.cluster.node.leaders);
   }
 }
 

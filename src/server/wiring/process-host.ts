@@ -1,4 +1,4 @@
-/** The parts of a tenant host that the composition root supplies. `tenants.ts` creates the others. */
+/** The parts of a tenant host that the composition root supplies. `tenant-host.ts` creates the others. */
 import type { TenantHost } from '../../replica/host.ts';
 
 type WiredLater =

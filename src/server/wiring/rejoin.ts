@@ -11,8 +11,8 @@ import { Reinstater, reinstateOrderSchema, rewindOrderSchema } from '../../repli
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import { decryptJson } from '../../rpc/encrypted-json.ts';
 import { parseBody } from '../../rpc/node-body.ts';
-import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
+import type { Service } from './services.ts';
 
 interface Components {
   readonly host: TenantHost;
@@ -26,28 +26,18 @@ interface Components {
 
 const sealedSource = z.object({ source: z.string() });
 
-export function composeRejoin(
-  { host, registry, local: { drills, whileAwake }, events, box, control, cold }: Components,
-  calls: NodeCalls,
-): { removeLeftovers(): Promise<unknown>; start(): void; close(): Promise<unknown> } {
+export function composeRejoin({
+  host,
+  registry,
+  local: { drills, whileAwake },
+  events,
+  box,
+  control,
+  cold,
+}: Components): Service & { removeLeftovers(): Promise<unknown>; start(): void } {
   const reinstater = new Reinstater(host, registry);
   const sourceOf = (sealed: string): string =>
     parseBody(sealedSource, decryptJson(box, 'root order', sealed)).source;
-  calls.onRequest('tenant.reinstate', body => {
-    const order = parseBody(reinstateOrderSchema, body);
-    return whileAwake(order.tenantId, 'following', tenant =>
-      reinstater.begin(tenant, order.planOnly, sourceOf(order.sealed)),
-    );
-  });
-  calls.onRequest('tenant.rewind', async (body, _from, progress) => {
-    const order = parseBody(rewindOrderSchema, body);
-    const response = await whileAwake(order.tenantId, 'leading', tenant =>
-      reinstater.rewind(tenant, order, sourceOf(order.sealed), progress),
-    );
-    const detail = { ...response.outcome.saved };
-    events.record({ module: 'ROLE', event: 'DIVERGED_DATA_SAVED', tenant: order.record.name, detail });
-    return response;
-  });
   drills.onFinished = (tenant, { firstWriteMs, atRisk, checks }) =>
     events.record({
       module: 'DRILL',
@@ -69,9 +59,26 @@ export function composeRejoin(
   });
   const scratches = [reinstater.scratch, drills.scratch, repairer.scratch];
   return {
+    registerCalls(calls) {
+      calls.onRequest('tenant.reinstate', body => {
+        const order = parseBody(reinstateOrderSchema, body);
+        return whileAwake(order.tenantId, 'following', tenant =>
+          reinstater.begin(tenant, order.planOnly, sourceOf(order.sealed)),
+        );
+      });
+      calls.onRequest('tenant.rewind', async (body, _from, progress) => {
+        const order = parseBody(rewindOrderSchema, body);
+        const response = await whileAwake(order.tenantId, 'leading', tenant =>
+          reinstater.rewind(tenant, order, sourceOf(order.sealed), progress),
+        );
+        const detail = { ...response.outcome.saved };
+        events.record({ module: 'ROLE', event: 'DIVERGED_DATA_SAVED', tenant: order.record.name, detail });
+        return response;
+      });
+    },
     removeLeftovers: () => Promise.all(scratches.map(scratch => scratch.removeLeftovers())),
     start: () => repairer.start(),
-    close: () => Promise.all([reinstater.scratch, drills.scratch, repairer].map(each => each.close())),
+    stop: () => Promise.all([reinstater.scratch, drills.scratch, repairer].map(each => each.close())),
   };
 }
 

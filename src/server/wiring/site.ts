@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import type { ServerOperations } from '../../api/operations.ts';
 import type { SiteAccess } from '../../api/proxy/proxy-access.ts';
+import type { SiteFinding } from '../../api/site/site-types.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { keyPartText, tenantsPrefix } from '../../archive/layout.ts';
 import { listAll } from '../../archive/store/listing.ts';
@@ -16,6 +17,7 @@ import { isSurvivable, ObError } from '../../base/errors.ts';
 import { rootCallMs, storePreflightMs, storePreflightRequestMs } from '../../base/limits.ts';
 import { type NodeId, roleEpoch, sysTenantId } from '../../base/scalars.ts';
 import { isSilence } from '../../base/silence.ts';
+import { notRootLeader } from '../../cluster/not-leader.ts';
 import { scramIterationsMin, type ScramVerifier } from '../../codec/scram.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { serverWithout } from '../../cluster/topology.ts';
@@ -40,14 +42,13 @@ import { openHostStore, storeOpener } from '../../replica/sites/host-store.ts';
 import { PeerLink } from '../../replica/leader/peer-link.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { WhileAwake } from '../../ops/while-awake.ts';
+import type { RootTerm } from '../../replica/sys-tenant.ts';
 import { tlsSecretPrefix } from '../../rpc/cluster-tls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import type { PeerDirectory, PeerIdentity, PeerTenant } from '../../standby/network/peer-tenant.ts';
 import { SysSession } from '../../sys/sys-session.ts';
-import type { SysTables } from '../../sys/sys-tables.ts';
-import type { TenantEngine } from '../../tenant/engine.ts';
 import { certifies } from '../network/advertised.ts';
 import type { Certificates } from '../security/certificates.ts';
 import { memberSettings } from '../config/member-settings.ts';
@@ -61,6 +62,7 @@ import { leadCatalogue, serveCatalogue } from './catalogue.ts';
 import { EncryptedCalls, type Send, toLeader, toServer } from './encrypted-calls.ts';
 import { KeyExchange } from './key-exchange.ts';
 import { pairedSiteClient, siteOps } from './paired-site.ts';
+import type { Service, StepDown } from './services.ts';
 
 export interface SiteComponentsOptions {
   readonly host: TenantHost;
@@ -97,7 +99,7 @@ const movesBody = z.object({
 const demandBody = z.object({ names: z.array(z.string()) });
 const timing = { requestMs: storePreflightRequestMs, operationMs: storePreflightMs };
 
-export class SiteComponents {
+export class SiteComponents implements Service {
   /** The TLS keys that invitations pin. */
   readonly keys: KeyExchange;
   readonly demand: PromotionDemand;
@@ -112,7 +114,7 @@ export class SiteComponents {
   #client: PairedSiteClient | null = null;
 
   constructor(options: SiteComponentsOptions) {
-    const { calls, box, host, registry } = options;
+    const { box, host } = options;
     this.#options = options;
     this.#moves = new Periodic(host.clock, movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
@@ -123,12 +125,16 @@ export class SiteComponents {
       requestReleases: route =>
         this.client().ask(route, { op: siteOps.releases, body: {}, timeoutMs: siteCallMs }),
     });
+    this.#encrypted = new EncryptedCalls(box);
+  }
+
+  registerCalls(calls: NodeCalls): void {
+    const { host, registry } = this.#options;
+    const encrypted = this.#encrypted;
     calls.onRequest('site.demand', async body => ({
       names: this.demand.answer(parseBody(demandPoll, body)),
     }));
-    serveCatalogue(options, () => this.control());
-    const encrypted = new EncryptedCalls(box);
-    this.#encrypted = encrypted;
+    serveCatalogue(this.#options, () => this.control());
     encrypted.serve(calls, 'site.pairedSites', async ({ name, hash, known }) =>
       this.control().proxies.pairedSites(name, hash, known),
     );
@@ -165,14 +171,9 @@ export class SiteComponents {
     });
   }
 
-  /** Runs the site-wide operations here until the returned function is called. */
-  async lead({
-    engine,
-    store: tables,
-  }: {
-    engine: TenantEngine;
-    store: SysTables;
-  }): Promise<() => Promise<void>> {
+  async lead({ engine, store: tables, replicasOpened }: RootTerm): Promise<StepDown> {
+    // This service and the later ones act on what the replicas report, and would take unopened ones for lost.
+    await replicasOpened();
     const { host, box, operations } = this.#options;
     const store = new SiteStore(
       new SysSession(engine),
@@ -221,7 +222,11 @@ export class SiteComponents {
     };
   }
 
-  /** Called first in a shutdown, so that the reconciler starts nothing while the tenants close. */
+  findings(): readonly SiteFinding[] {
+    return this.control().findings;
+  }
+
+  /** The term lasts until the sys replica closes. Until then, the reconciler would act on closing tenants. */
   stop(): void {
     this.#control?.stop();
     this.#control?.catalogue.stop();
@@ -238,10 +243,7 @@ export class SiteComponents {
   }
 
   #notLeading(): never {
-    const { self } = this.#options.host;
-    const leader = this.#options.node.leaders.leaderOf(sysTenantId);
-    const node = leader === self ? null : leader;
-    throw new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node });
+    throw notRootLeader(this.#options.host.self, this.#options.node.leaders);
   }
 
   /**
@@ -267,7 +269,7 @@ export class SiteComponents {
 
   /** Whether `user` is a site credential that has not been revoked. */
   async isPaired(user: string): Promise<boolean> {
-    // Every beat asks, so the root service does not encrypt a request to itself.
+    // A paired site's beats call this twice a second, so the leader skips the encrypted request to itself.
     if (this.#control !== null && isSiteUser(user)) return this.#control.secretOf(user) !== null;
     return (await this.#secretOf(user)) !== null;
   }

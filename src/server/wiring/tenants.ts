@@ -8,10 +8,8 @@ import { join } from 'node:path';
 import type { GroupOutcome } from '../../api/site/group-types.ts';
 import { addressText, parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
-import { isObError, ObError } from '../../base/errors.ts';
 import { admitWaitMs } from '../../base/limits.ts';
-import { type NodeId, sysTenantId, type TenantId, wallMicros } from '../../base/scalars.ts';
-import { TaskLimiter } from '../../base/task-limiter.ts';
+import { sysTenantId, wallMicros } from '../../base/scalars.ts';
 import { type ArbitrationSettings, noArbitration } from '../../cluster/arbitration.ts';
 import type { ClusterServer } from '../../cluster/cluster-file.ts';
 import { forgetLostServers } from '../../cluster/root/lost-servers.ts';
@@ -19,62 +17,39 @@ import type { ServerDescription } from '../../cluster/topology.ts';
 import { Columnstores } from '../../columnstore/columnstores.ts';
 import { proxyKeyOf } from '../../mysql/proxy-login.ts';
 import { ApiTokens } from '../../ops/api-tokens.ts';
-import { EventLog } from '../../ops/events/event-log.ts';
+import { EventLog, type NewEvent } from '../../ops/events/event-log.ts';
 import { watchLeaderChanges } from '../../ops/events/leader-changes.ts';
-import { roleEvents } from '../../ops/events/role-events.ts';
 import type { GroupRequest } from '../../ops/group/group-control.ts';
 import { TenantHandlers } from '../../ops/tenant-handlers.ts';
 import type { Transfers } from '../../ops/transfer-routes.ts';
 import { within } from '../../platform/clock.ts';
-import { DurableEnds } from '../../logstream/durable-ends.ts';
 import { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
-import { streamServices } from '../../logstream/stream-services.ts';
 import { nodeRandom } from '../../platform/random.ts';
-import { ClosedEndRequests, closedEndsOp, serveClosedEnds } from '../../replica/follower/follower-scns.ts';
-import { SourceContacts } from '../../replica/sites/source-contacts.ts';
-import type { ClusterPorts, TenantHost, TenantSettings } from '../../replica/host.ts';
+import type { TenantHost, TenantSettings } from '../../replica/host.ts';
 import { comparedTenants } from '../../ops/cold/compared-tenants.ts';
 import { StandbyArchives } from '../../ops/cold/standby-archives.ts';
-import { protectionProbeOp } from '../../replica/leader/member-releases.ts';
-import { RetryQueue } from '../../replica/leader/retry-queue.ts';
-import { guideOp, serveGuide } from '../../replica/follower/leader-poll.ts';
-import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
 import { reclaimColdLog } from '../../replica/storage/cold-log.ts';
-import { recycleOp, serveRecycle } from '../../replica/storage/log-recycler.ts';
 import { checkpointInMinority } from '../../replica/storage/minority-checkpoints.ts';
-import { PollScheduler } from '../../replica/follower/poll-scheduler.ts';
-import { LocalProvisioner, type TenantDefaults } from '../../replica/creation/local-provisioner.ts';
-import { copyStreamOp, serveCopy } from '../../replica/storage/rebuild.ts';
+import { LocalProvisioner } from '../../replica/creation/local-provisioner.ts';
 import { ReplicaSet } from '../../replica/lifecycle/replica-set.ts';
-import { ArchiveIds } from '../../replica/sites/archive-ids.ts';
-import { SiteLease } from '../../replica/sites/site-lease.ts';
-import { SiteSightings } from '../../replica/sites/site-sightings.ts';
-import { SysTenant, type SysTenantOptions } from '../../replica/sys-tenant.ts';
+import { SysTenant, type RootTerm } from '../../replica/sys-tenant.ts';
 import { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
-import type { TenantReplica } from '../../replica/tenant-replica.ts';
-import { verifyReplicaOp } from '../../replica/verify/messages.ts';
 import { LoneCalls, type NodeCalls } from '../../rpc/node-calls.ts';
 import type { NodeLinks } from '../../rpc/node-links.ts';
 import { SecretBox } from '../../rpc/secret-box.ts';
-import { storeTenantCollation } from '../../sql/database-statements.ts';
 import { tenantTokens } from '../../sql/libsql/tokens.ts';
-import { createInitialUsers, readUser } from '../../sql/users.ts';
-import { LoginLimiter } from '../../standby/network/login-limiter.ts';
-import { SiteMoves } from '../../standby/site-moves.ts';
-import { serveSysRead, sysReadOp } from '../../sys/remote-engine.ts';
-import { serveSysCall } from '../../sys/sys-calls.ts';
-import { sysClient } from '../../sys/sys-client.ts';
 import { SysSession } from '../../sys/sys-session.ts';
-import type { SysTables } from '../../sys/sys-tables.ts';
-import type { TenantEngine } from '../../tenant/engine.ts';
 import type { ClusterIdentity } from '../directory/cluster-identity.ts';
-import { catalogueCalls } from './catalogue.ts';
 import { ClusterComponents } from './cluster.ts';
 import { WitnessProbes } from '../../ops/opening/witness-probes.ts';
 import { ColdComponents } from './cold.ts';
 import { FailoverComponents } from './failover.ts';
+import { createSysUsers, createUsers } from './first-users.ts';
 import { GroupComponents } from './groups.ts';
 import type { ProcessHost } from './process-host.ts';
+import { ReplicaCalls } from './replica-calls.ts';
+import { Services, type StepDown } from './services.ts';
+import { createHost } from './tenant-host.ts';
 import { createTransfers } from './transfers.ts';
 import { SiteComponents } from './site.ts';
 import { composeRejoin } from './rejoin.ts';
@@ -102,9 +77,6 @@ export interface TenantComponentsOptions {
   >;
 }
 
-/** How long one call of the sys store looks for its leader before its caller looks again. */
-const sysFindMs = 1_000;
-
 export class TenantComponents {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
@@ -127,15 +99,15 @@ export class TenantComponents {
   /** Uses the same key on every server of the cluster. */
   readonly box: SecretBox;
   readonly proxyKey: string;
-  readonly #lease: SiteLease;
+  readonly #services: Services;
   readonly #ceiling: LeaseCeiling;
   readonly #rejoin: ReturnType<typeof composeRejoin>;
   readonly #rootLed = Promise.withResolvers<void>();
   readonly #opened = Promise.withResolvers<void>();
-  readonly #stops: (() => void)[] = [];
+  #stopReclaiming: (() => void) | undefined;
 
   constructor(options: TenantComponentsOptions) {
-    const { config, directory, settings, cluster } = options;
+    const { config, directory, cluster } = options;
     const { nodeId: self, siteId } = directory;
     this.#options = options;
     this.settings = new ServerSettings(config, directory);
@@ -143,46 +115,8 @@ export class TenantComponents {
     this.box = new SecretBox(directory.secretKey, nodeRandom);
     this.proxyKey = proxyKeyOf(cluster?.identity.secret ?? directory.httpToken);
     const calls: NodeCalls = cluster?.links ?? new LoneCalls(self);
-    const askRoot = (op: string, body: object, timeoutMs: number): Promise<unknown> =>
-      this.control.node.leaders.ask(sysTenantId, 'the root service', op, body, {
-        findMs: Math.min(timeoutMs, sysFindMs),
-        timeoutMs,
-        repeatable: true,
-      });
-    this.#lease = new SiteLease({ ...options.host, askRoot });
     this.#ceiling = new LeaseCeiling({ ...options.host, directory: config.dataDirectory });
-    const store = sysClient({
-      local: () => this.replicas.sys?.store ?? null,
-      remote: (body, timeoutMs) => this.#askSysStore(body, timeoutMs),
-      box: this.box,
-      clock: options.host.clock,
-      onRoleRow: (before, after) => {
-        for (const event of roleEvents(before, after)) this.events.record(event);
-      },
-    });
-    this.host = {
-      ...options.host,
-      siteLease: this.#lease,
-      catalogue: catalogueCalls(this.box, askRoot),
-      sightings: new SiteSightings(options.host.clock, askRoot),
-      groups: () => this.groups,
-      cold: () => this.cold.local,
-      dataDirectory: config.dataDirectory,
-      takeovers: new TaskLimiter(takeoversAtOnceMax),
-      returns: new TaskLimiter(returnsAtOnceMax),
-      forkCopies: new TaskLimiter(1),
-      checkLogins: new LoginLimiter(),
-      siteMoves: new SiteMoves(),
-      roleRetries: new RetryQueue(options.host.clock),
-      settings,
-      self,
-      siteId,
-      cluster: cluster === null ? null : this.#ports(cluster.links),
-      durableEnds: new DurableEnds({ ...options.host, dataDirectory: config.dataDirectory }),
-      sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
-      store,
-      archiveIds: new ArchiveIds({ ...options.host, store }),
-    };
+    this.host = createHost(this, options, this.#ceiling);
     this.registry = new TenantRegistry(this.host);
     this.transfers = createTransfers(this);
     this.replicas = new ReplicaSet({
@@ -197,7 +131,7 @@ export class TenantComponents {
           createUsers: engine => createSysUsers(engine, sysPassword),
           replicasOpened: this.#opened.promise,
           continuesRun: () => this.cold.view.head !== null,
-          work: parts => this.#leadRoot(parts),
+          work: term => this.#leadRoot(term),
         }),
     });
     const address = cluster?.identity.address ?? addressText(config.cluster);
@@ -228,80 +162,68 @@ export class TenantComponents {
     });
     this.control = this.#makeControl(calls, address);
     const { node, operations } = this.control;
-    this.groups = new GroupComponents({
-      host: this.host,
-      registry: this.registry,
-      cluster: this.control,
-      calls,
-      servers: () => directory.cluster?.servers ?? [],
-    });
-    const changeGroup = (request: GroupRequest): Promise<GroupOutcome> =>
-      this.groups.control().change(request);
-    this.site = new SiteComponents({
-      whileAwake: this.local.whileAwake,
-      settings: this.settings,
-      setSchedule: (...change) => this.control.jobs.scheduler().setSchedule(...change),
-      newListing: () =>
-        comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids), new StandbyArchives(this.host)),
-      serveCold: (request, peer) => this.cold.serveSite(request, peer),
-      changeGroup,
-      coldRoles: () => this.cold.roles,
-      host: this.host,
-      registry: this.registry,
+    const replicaCalls = new ReplicaCalls(this, cluster?.links ?? null);
+    const shared = {
+      host,
+      registry,
       node,
       operations,
       calls,
       box: this.box,
+      record: (event: NewEvent): void => this.events.record(event),
+      changeGroup: (request: GroupRequest): Promise<GroupOutcome> => this.groups.control().change(request),
+      coldRoles: (): ColdComponents['roles'] => this.cold.roles,
+    };
+    this.groups = new GroupComponents({
+      ...shared,
+      cluster: this.control,
+      servers: () => directory.cluster?.servers ?? [],
+    });
+    this.site = new SiteComponents({
+      ...shared,
       config,
+      whileAwake: this.local.whileAwake,
+      settings: this.settings,
       tokens: this.tokens,
       proxyKey: this.proxyKey,
       secretKey: directory.secretKey,
       clusterSecret: cluster?.identity.secret ?? null,
-      record: event => this.events.record(event),
+      setSchedule: (...change) => this.control.jobs.scheduler().setSchedule(...change),
+      newListing: () =>
+        comparedTenants(this.cold.view, ids => operations.tenantsExcept(ids), new StandbyArchives(host)),
+      serveCold: (request, peer) => this.cold.serveSite(request, peer),
       autoFailover: () => this.failover.control(),
     });
     this.failover = new FailoverComponents({
-      changeGroup,
-      coldRoles: () => this.cold.roles,
-      host: this.host,
-      lease: this.#lease,
-      node,
-      operations,
-      calls,
-      box: this.box,
+      ...shared,
+      replicas: this.replicas,
       site: () => this.site.control(),
-      record: event => this.events.record(event),
     });
     this.cold = new ColdComponents({
-      host,
-      registry,
-      node,
-      calls,
-      box: this.box,
+      ...shared,
       site: this.site,
       coolAfterMs: config.tenant.coolAfterMs,
-      table: () => this.#sysTables().cold,
+      table: () => replicaCalls.sysTables().cold,
     });
-    this.#rejoin = composeRejoin(this, calls);
+    this.#rejoin = composeRejoin(this);
+    this.#services = new Services([
+      this.groups,
+      // The site waits until this server has opened its replicas. That can take minutes, in which the lease
+      // of automatic failover would lapse if its renewals had not begun.
+      this.failover,
+      this.site,
+      // It uses the site's connections to the paired sites.
+      this.cold,
+      // Once this one leads, operations reach all of the above.
+      this.control,
+      this.#rejoin,
+      replicaCalls,
+    ]);
+    this.#services.registerCalls(calls);
     if (cluster !== null) {
       watchForReplacement(cluster.links, directory, host.onFatal);
       checkpointInMinority(cluster.links, registry, host.onFatal);
     }
-    // These handlers stay until the links close, because the new leaders of a stopping server's tenants need
-    // its sys tenant.
-    calls.onRequest('sys.store', async body => serveSysCall(this.#sysTables(), this.box, body));
-    calls.onRequest(sysReadOp, body => this.#serveSysRead(body));
-    calls.onRequest(protectionProbeOp, () => Promise.resolve({}));
-    calls.onRequest(guideOp, body => Promise.resolve(serveGuide(id => this.#replica(id), body)));
-    calls.onRequest(recycleOp, body => serveRecycle(id => this.#replica(id), body));
-    calls.onRequest(closedEndsOp, body => Promise.resolve(serveClosedEnds(this.registry, body)));
-    this.#stops.push(
-      calls.onRequest(verifyReplicaOp, body =>
-        this.local.verifier.serveReplica(id => this.#replica(id), body),
-      ),
-      () => this.local.verifier.close(),
-      ...(cluster === null ? [] : [this.#serveCopies(cluster.links)]),
-    );
   }
 
   /** Opens the local sys replica, then the others. On a standalone server all are open when this resolves. */
@@ -334,37 +256,19 @@ export class TenantComponents {
     this.#opened.resolve();
     this.control.start();
     this.#rejoin.start();
-    this.#stops.push(reclaimColdLog(this.host, this.registry));
+    this.#stopReclaiming = reclaimColdLog(this.host, this.registry);
     const coldRead = this.cold.start().catch(this.host.onFatal);
     // A starting standalone server waits for the root service, so that it reports no tenant as missing.
     if (cluster === null)
       await Promise.all([coldRead, within(this.host.clock, admitWaitMs, this.#rootLed.promise)]);
   }
 
-  async #leadRoot(parts: Parameters<SysTenantOptions['work']>[0]): Promise<{ stop(): Promise<void> }> {
-    const stops: (() => Promise<void>)[] = [];
-    const stop = async (): Promise<void> => void (await Promise.all(stops.map(each => each())));
-    const leads = (): boolean => {
-      const log = this.replicas.sys?.replica.log;
-      return log?.state().proposalId === parts.epoch && log.holdsLease();
-    };
-    try {
-      if (this.#options.directory.cluster?.formerNodes !== undefined)
-        await forgetLostServers(new SysSession(parts.engine), this.host.self);
-      stops.push(this.groups.lead(parts.engine));
-      // The site's lease must not lapse while this server opens its replicas.
-      stops.push(await this.failover.lead(parts.engine, leads));
-      await parts.replicasOpened();
-      stops.push(await this.site.lead(parts));
-      stops.push(this.cold.lead(parts.store));
-      const root = await this.control.onLead(parts);
-      stops.push(() => root.stop());
-      this.#rootLed.resolve();
-      return { stop };
-    } catch (error) {
-      await stop();
-      throw error;
-    }
+  async #leadRoot(term: RootTerm): Promise<{ stop: StepDown }> {
+    if (this.#options.directory.cluster?.formerNodes !== undefined)
+      await forgetLostServers(new SysSession(term.engine), this.host.self);
+    const stop = await this.#services.lead(term);
+    this.#rootLed.resolve();
+    return { stop };
   }
 
   /** Starts to record leader changes and to store events. Returns the function that stops both. */
@@ -392,20 +296,17 @@ export class TenantComponents {
 
   async close(): Promise<void> {
     this.#opened.resolve();
-    this.site.stop();
-    this.cold.stop();
-    this.control.stop();
     await Promise.all([
-      this.control.jobs.stop(),
+      this.#services.stop(),
       this.local.restoreTests.scratch.close(),
       this.local.rewinds.close(),
-      this.#rejoin.close(),
       this.columnstores?.close(),
     ]);
-    for (const stop of this.#stops) stop();
+    this.local.verifier.close();
+    this.#stopReclaiming?.();
     await this.replicas.close();
     await this.host.durableEnds?.close();
-    this.#lease.stop();
+    this.host.siteLease.stop();
     await this.transfers.staging.clear();
   }
 
@@ -422,12 +323,13 @@ export class TenantComponents {
         staging: this.transfers.staging,
         host: this.host,
         registry: this.registry,
-        createUsers: makeUsers,
+        createUsers,
       }),
       local: this.local,
       jobs: config.jobs,
       configuration: this.settings,
       site: () => this.site.control(),
+      findings: () => this.#services.findings(),
       raiseDefaults: planOnly => this.site.defaults.raise(planOnly),
       autoFailover: () => this.failover.control(),
       groups: () => this.groups.control(),
@@ -476,83 +378,6 @@ export class TenantComponents {
       onFatal: host.onFatal,
     });
   }
-
-  #ports(links: NodeLinks): ClusterPorts {
-    const { leaseMs, renewMs, canvassMs, quiescence } = this.#options.config.palf;
-    const { clock, logger, random } = this.#options.host;
-    const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs: quiescence === 'on' ? leaseMs : null };
-    const isConnected = (node: NodeId): boolean => links.connected(node);
-    return {
-      links,
-      timing,
-      isConnected,
-      services: streamServices({
-        clock,
-        net: links,
-        isConnected,
-        boot: random.uuid(),
-        ceiling: this.#ceiling,
-        timing,
-        logger,
-      }),
-      polls: new PollScheduler(clock),
-      closedEnds: new ClosedEndRequests(links, clock),
-      endpointsOf: node => this.control.node.endpointsOf(node),
-      replicasOf: name => this.control.node.replicasOf(name),
-    };
-  }
-
-  async #askSysStore(body: object, timeoutMs: number): Promise<unknown> {
-    const options = { findMs: Math.min(timeoutMs, sysFindMs), timeoutMs, repeatable: false };
-    try {
-      return await this.control.node.leaders.ask(sysTenantId, 'the root service', 'sys.store', body, options);
-    } catch (error) {
-      // Every release has this operation, but 0.1.0 and 0.2.0 report it as unknown while they start or stop.
-      const isMissing = isObError(error, 'OBS_NODE_BAD_REQUEST') && error.message.includes("'sys.store'");
-      throw isMissing ? this.#sysElsewhere() : error;
-    }
-  }
-
-  #sysTables(): SysTables {
-    const store = this.replicas.sys?.store ?? null;
-    if (store === null) throw this.#sysElsewhere();
-    return store;
-  }
-
-  async #serveSysRead(body: unknown): Promise<unknown> {
-    const { sys } = this.replicas;
-    if (sys === null || !sys.replica.leads) throw this.#sysElsewhere();
-    return serveSysRead(sys.replica.engine, this.box, body);
-  }
-
-  #sysElsewhere(): ObError {
-    const { self } = this.host;
-    const leader = this.control.node.leaders.leaderOf(sysTenantId);
-    const node = leader === self ? null : leader;
-    return new ObError('OBS_CLUSTER_NOT_LEADER', { what: 'the root service', self, node });
-  }
-
-  #replica(id: TenantId): TenantReplica | undefined {
-    if (id === sysTenantId) return this.replicas.sys?.replica;
-    return this.registry.replica(id)?.userTenant?.replica;
-  }
-
-  #serveCopies(links: NodeLinks): () => void {
-    return links.onStream(copyStreamOp, (body, from, sink) =>
-      serveCopy(
-        id => {
-          const replica = this.#replica(id);
-          if (replica === undefined) return undefined;
-          const { engine, log, tenant } = replica;
-          return { engine, log, incarnation: tenant.incarnation };
-        },
-        this.host.clock,
-        body,
-        from,
-        sink,
-      ),
-    );
-  }
 }
 
 /** Lists the nodes for the links: the servers, any arbiter, and former arbiters that may yet have to vote. */
@@ -562,34 +387,4 @@ export function nodesOf(servers: readonly ClusterServer[], arbitration: Arbitrat
     id: nodeId,
     address: must(parseAddress(address), 'the address of a server'),
   }));
-}
-
-async function createSysUsers(engine: TenantEngine, password: string): Promise<void> {
-  if (await hasUsers(engine)) return;
-  await makeUsers(engine, password);
-  // From here on a log that vanishes is missed, not begun anew.
-  await engine.checkpoint();
-}
-
-async function hasUsers(engine: TenantEngine): Promise<boolean> {
-  try {
-    return (await readUser(engine, 'root')) !== undefined;
-  } catch (error) {
-    if (isObError(error, 'OBS_SQL_NO_SUCH_TABLE')) return false;
-    throw error;
-  }
-}
-
-async function makeUsers(
-  engine: TenantEngine,
-  password: string,
-  defaults: TenantDefaults = {},
-): Promise<void> {
-  if (defaults.collation !== undefined) await storeTenantCollation(engine, defaults.collation);
-  const session = engine.openSession({ internal: true });
-  try {
-    await createInitialUsers(session, password, nodeRandom, defaults.isAdopted);
-  } finally {
-    await session.close();
-  }
 }

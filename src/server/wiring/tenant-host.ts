@@ -1,0 +1,127 @@
+/**
+ * Builds the host that a server gives to its replicas. Replicas call the services, and the services are built
+ * on the replicas. That cycle is broken here: the host is created first, and finds a service at each call.
+ */
+import { isObError } from '../../base/errors.ts';
+import { type NodeId, sysTenantId } from '../../base/scalars.ts';
+import { TaskLimiter } from '../../base/task-limiter.ts';
+import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { notRootLeader } from '../../cluster/not-leader.ts';
+import { roleEvents } from '../../ops/events/role-events.ts';
+import { DurableEnds } from '../../logstream/durable-ends.ts';
+import type { LeaseCeiling } from '../../logstream/lease-ceiling.ts';
+import { streamServices } from '../../logstream/stream-services.ts';
+import { ClosedEndRequests } from '../../replica/follower/follower-scns.ts';
+import { SourceContacts } from '../../replica/sites/source-contacts.ts';
+import type { ClusterPorts, TenantHost } from '../../replica/host.ts';
+import { RetryQueue } from '../../replica/leader/retry-queue.ts';
+import { returnsAtOnceMax, takeoversAtOnceMax } from '../../replica/limits.ts';
+import { PollScheduler } from '../../replica/follower/poll-scheduler.ts';
+import { ArchiveIds } from '../../replica/sites/archive-ids.ts';
+import { SiteLease } from '../../replica/sites/site-lease.ts';
+import { SiteSightings } from '../../replica/sites/site-sightings.ts';
+import type { NodeLinks } from '../../rpc/node-links.ts';
+import { LoginLimiter } from '../../standby/network/login-limiter.ts';
+import { SiteMoves } from '../../standby/site-moves.ts';
+import { sysClient } from '../../sys/sys-client.ts';
+import { catalogueCalls } from './catalogue.ts';
+import { toLeader } from './encrypted-calls.ts';
+import type { TenantComponents, TenantComponentsOptions } from './tenants.ts';
+
+/** Only `box` exists when the host is created. */
+type Components = Pick<TenantComponents, 'box' | 'cold' | 'control' | 'events' | 'groups' | 'replicas'>;
+
+/** How long one call to the root service looks for its leader before its caller looks again. */
+const sysFindMs = 1_000;
+
+export function createHost(
+  parts: Components,
+  options: TenantComponentsOptions,
+  ceiling: LeaseCeiling,
+): TenantHost {
+  const { config, directory, settings, cluster } = options;
+  const { nodeId: self, siteId } = directory;
+  const askRoot = (op: string, body: object, timeoutMs: number): Promise<unknown> =>
+    toLeader(parts.control.node, sysTenantId, { findMs: Math.min(timeoutMs, sysFindMs), timeoutMs })(
+      op,
+      body,
+    );
+  const store = sysClient({
+    local: () => parts.replicas.sys?.store ?? null,
+    remote: (body, timeoutMs) => askSysStore(parts.control.node, self, body, timeoutMs),
+    box: parts.box,
+    clock: options.host.clock,
+    onRoleRow: (before, after) => {
+      for (const event of roleEvents(before, after)) parts.events.record(event);
+    },
+  });
+  return {
+    ...options.host,
+    siteLease: new SiteLease({ ...options.host, askRoot }),
+    catalogue: catalogueCalls(parts.box, askRoot),
+    sightings: new SiteSightings(options.host.clock, askRoot),
+    groups: () => parts.groups,
+    cold: () => parts.cold.local,
+    dataDirectory: config.dataDirectory,
+    takeovers: new TaskLimiter(takeoversAtOnceMax),
+    returns: new TaskLimiter(returnsAtOnceMax),
+    forkCopies: new TaskLimiter(1),
+    checkLogins: new LoginLimiter(),
+    siteMoves: new SiteMoves(),
+    roleRetries: new RetryQueue(options.host.clock),
+    settings,
+    self,
+    siteId,
+    cluster: cluster === null ? null : clusterPorts(parts, options, cluster.links, ceiling),
+    durableEnds: new DurableEnds({ ...options.host, dataDirectory: config.dataDirectory }),
+    sourceContacts: new SourceContacts({ ...options.host, dataDirectory: config.dataDirectory }),
+    store,
+    archiveIds: new ArchiveIds({ ...options.host, store }),
+  };
+}
+
+function clusterPorts(
+  parts: Components,
+  { config, host }: TenantComponentsOptions,
+  links: NodeLinks,
+  ceiling: LeaseCeiling,
+): ClusterPorts {
+  const { leaseMs, renewMs, canvassMs, quiescence } = config.palf;
+  const { clock, logger, random } = host;
+  const timing = { leaseMs, renewMs, canvassMs, quiesceAfterMs: quiescence === 'on' ? leaseMs : null };
+  const isConnected = (node: NodeId): boolean => links.connected(node);
+  return {
+    links,
+    timing,
+    isConnected,
+    services: streamServices({
+      clock,
+      net: links,
+      isConnected,
+      boot: random.uuid(),
+      ceiling,
+      timing,
+      logger,
+    }),
+    polls: new PollScheduler(clock),
+    closedEnds: new ClosedEndRequests(links, clock),
+    endpointsOf: node => parts.control.node.endpointsOf(node),
+    replicasOf: name => parts.control.node.replicasOf(name),
+  };
+}
+
+async function askSysStore(
+  { leaders }: ClusterNode,
+  self: NodeId,
+  body: object,
+  timeoutMs: number,
+): Promise<unknown> {
+  const options = { findMs: Math.min(timeoutMs, sysFindMs), timeoutMs, repeatable: false };
+  try {
+    return await leaders.ask(sysTenantId, 'the root service', 'sys.store', body, options);
+  } catch (error) {
+    // Every release has this operation, but 0.1.0 and 0.2.0 report it as unknown while they start or stop.
+    const isMissing = isObError(error, 'OBS_NODE_BAD_REQUEST') && error.message.includes("'sys.store'");
+    throw isMissing ? notRootLeader(self, leaders) : error;
+  }
+}
