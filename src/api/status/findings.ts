@@ -16,7 +16,7 @@ import { type LimitWarning, tenantWarnings } from './limit-warnings.ts';
 import type { Health } from './overview-types.ts';
 import { type CauseCode, ofSubject, type Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
-import type { SiteInfo } from '../site/site-types.ts';
+import type { SiteFinding, SiteInfo } from '../site/site-types.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
 import { attention } from './tenant-attention.ts';
@@ -77,7 +77,7 @@ export function assessSite(facts: SiteFacts): {
   const autoFailover = failover && summarizeAutoFailover(failover);
   const standbys = Map.groupBy(remote, ({ tenant }) => tenant);
   const isStopped = isSiteStopped(autoFailover?.state);
-  const superseded = new Set(site?.findings.flatMap(each => (each.isSuperseded ? each.subject : [])));
+  const superseded = supersededTenants(site);
   const findings = [
     ...alarms(facts, autoFailover),
     ...(failover ? failoverProblems(failover) : []).map(each => newFinding('warning', 'failover', each)),
@@ -90,7 +90,6 @@ export function assessSite(facts: SiteFacts): {
     ...(site ? siteProblems(site) : []).map(each => newFinding('warning', 'site', each)),
     ...(site?.openDecisions ?? []).map(each => newFinding('advice', 'site', decisionProblem(each))),
     ...(site?.advice ?? []).map(each => newFinding('advice', 'site', ofSubject(each))),
-    // The role manager knows only that such a copy is fenced, and would advise waiting or a forced failover.
     ...tenants.flatMap(info =>
       superseded.has(info.name) ? [] : (tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
     ),
@@ -99,6 +98,13 @@ export function assessSite(facts: SiteFacts): {
   const rank = ({ severity }: Finding): number => severities.indexOf(severity);
   return { findings: findings.sort((one, other) => rank(one) - rank(other)), autoFailover };
 }
+
+/**
+ * The findings about copies whose name a newer tenant has taken, by name. They replace such a copy's own
+ * advice: its role manager knows only that it is fenced, and would suggest a forced failover.
+ */
+export const supersededTenants = (site: SiteInfo | null): ReadonlyMap<string, SiteFinding> =>
+  new Map(site?.findings.filter(each => each.isSuperseded).map(each => [each.subject, each]));
 
 export const needsAction = ({ severity }: Finding): boolean => severity !== 'advice';
 

@@ -5,7 +5,13 @@ import type { CheckAges } from '../../api/cluster/job-types.ts';
 import { leaseAlarm } from '../../api/status/auto-failover-summary.ts';
 import { type Cause, causeText } from '../../api/status/cause.ts';
 import { diagnose } from '../../api/status/causes.ts';
-import { assessSite, type Finding, needsAction, newFinding } from '../../api/status/findings.ts';
+import {
+  assessSite,
+  type Finding,
+  needsAction,
+  newFinding,
+  supersededTenants,
+} from '../../api/status/findings.ts';
 import { problemText } from '../../api/status/problem.ts';
 import { isUnprotected, unprotectedText } from '../../api/status/site-attention.ts';
 import type { SiteInfo } from '../../api/site/site-types.ts';
@@ -16,6 +22,7 @@ import {
   type SiteSurvival,
   type Survival,
 } from '../../api/status/survival-types.ts';
+import { stateOf } from '../../api/status/tenant-state.ts';
 import type { TenantInfo } from '../../api/tenant-types.ts';
 import { must } from '../../base/assert.ts';
 import { ageText, bytesText, countText } from '../../base/quantities.ts';
@@ -95,12 +102,22 @@ export function addStatus(program: CliCommand): void {
           time,
         });
         const survivalOf = survivalIn(cluster, jobs, site);
-        const tenants = infos.map(info => ({ ...info, survival: survivalOf(info) }));
+        const superseded = supersededTenants(site);
+        const tenants = infos.map((info): JudgedTenant => {
+          const nextStep = superseded.get(info.name)?.nextStep;
+          return {
+            ...info,
+            ...(nextStep && { nextStep, nextStepCode: 'superseded' }),
+            survival: survivalOf(info),
+          };
+        });
         if (tenant !== undefined) {
           const shown = must(tenants[0], 'the tenant that was shown');
           const own = findings.filter(
             each => each.tenant === shown.name || (each.area === 'job' && each.tenant === null),
           );
+          const lostName = superseded.get(shown.name);
+          if (lostName !== undefined) own.push(newFinding('warning', 'tenant', lostName, shown.name));
           const nextSteps = siteSteps(own);
           output.result(
             { ...shown, findings: own, nextSteps },
@@ -279,10 +296,9 @@ function overviewText(
   }));
   const rows = shown.map(info => [
     info.name,
-    info.role,
-    info.switchoverStatus,
-    String(info.roleEpoch),
-    bytesText(info.log.endLsn),
+    ...(stateOf(info) === 'unreachable'
+      ? ['?', '?', '?', '?']
+      : [info.role, info.switchoverStatus, String(info.roleEpoch), bytesText(info.log.endLsn)]),
     lagText(info),
     ...(isShared ? [info.placement?.leader ?? '-'] : []),
     survivalCell(info.survival),
@@ -331,9 +347,10 @@ const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number })
   `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`;
 
 function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string {
+  const role = `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}${info.cold ? ', cold' : ''}`;
   const lines: [string, string][] = [
     ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
-    ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}${info.cold ? ', cold' : ''}`],
+    ['role', stateOf(info) === 'unreachable' ? 'unknown' : role],
     [
       'log',
       `LSN ${info.log.beginLsn} … ${info.log.endLsn}, SCN ${info.log.endScn}, ${info.log.accessMode}, proposal ${info.log.proposalId}`,

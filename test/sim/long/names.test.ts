@@ -46,7 +46,12 @@ test('a lost tenant is superseded, closed and replaced by a standby', () =>
     expect((await findings(world, a)).filter(({ subject }) => subject === 'lost')).toMatchObject([
       { nextStep: expect.stringContaining('tenant export lost') },
     ]);
-    expect((await run(a, 'status')).output).not.toContain('failover lost');
+    for (const line of ['status', 'status --json', 'status lost', 'status lost --json']) {
+      const { exitCode, output } = await run(a, line);
+      expect(output, line).not.toContain('failover lost');
+      expect(output, line).toContain('tenant export lost');
+      expect(exitCode, line).toBe(4);
+    }
     await takeStep(world, a, 'lost', 'tenant drop lost --force');
     await world.eventually(
       'a follows',
