@@ -1,4 +1,4 @@
-/** Collects the state of a local replica from its components, without blocking, for `status`, views and metrics. */
+/** Collects the state of a local replica, without blocking, for `status`, views and metrics. */
 import type { Advice } from '../../api/status/advice.ts';
 import type { Obstacle } from '../../api/status/readiness.ts';
 import type {
