@@ -12,7 +12,15 @@ import { signUpScopeOf } from '../sign-up.ts';
 import type { SiteState } from '../site/site-store.ts';
 import type { CatalogueStore } from './catalogue-store.ts';
 import { ownTenantOf, type Settings } from './entries.ts';
-import { configuredKeepMs, keepMsAt, keptMs, scheduledKeepMs, unknownSite, windowOf } from './window-core.ts';
+import {
+  configuredKeep,
+  hasSchedule,
+  keptMs,
+  ownKeepMs,
+  scheduledKeep,
+  unknownSite,
+  windowOf,
+} from './window-core.ts';
 
 export interface SettingsFacts extends Pick<SiteState, 'pairings' | 'defaultArchive'> {
   readonly store: Pick<CatalogueStore, 'entries' | 'site' | 'copies' | 'copiesOf' | 'entry'>;
@@ -73,8 +81,8 @@ export function settingDifferences(facts: SettingsFacts): SiteFinding[] {
 }
 
 function overriddenWindow(own: SiteRecord): SiteFinding[] {
-  const [scheduled, configured] = [scheduledKeepMs(own.jobs), configuredKeepMs(own)];
-  if (!scheduled || !configured || configured <= scheduled) return [];
+  const [scheduled, configured] = [scheduledKeep(own.jobs), configuredKeep(own)];
+  if (typeof scheduled !== 'number' || typeof configured !== 'number' || configured <= scheduled) return [];
   return [
     {
       subject: 'jobs.retentionMs',
@@ -90,12 +98,12 @@ function windowDifferences({ store }: SettingsFacts, own: SiteRecord): SiteFindi
     .filter(({ archives }) => archives.length > 0);
   // The site's schedule applies to all of these, so the next step must shorten none of them.
   const longestMs = records
-    .filter(({ jobs }) => scheduledKeepMs(jobs) === undefined)
+    .filter(({ jobs }) => !hasSchedule(jobs))
     .reduce<number | null>((ms, record) => keptMs(windowOf(record, store.site), ms), 0);
   return records.flatMap(record => {
-    const [window, ownMs] = [windowOf(record, store.site), keepMsAt(own, record.jobs) ?? null];
+    const [window, ownMs] = [windowOf(record, store.site), ownKeepMs(own, record.jobs)];
     const { keepMs, awaits } = window;
-    const isScheduled = scheduledKeepMs(record.jobs) !== undefined;
+    const isScheduled = hasSchedule(record.jobs);
     if (awaits === unknownSite || (isScheduled && record.drop !== null)) return [];
     const command = `obstandby jobs schedule retention${isScheduled ? ` ${record.name}` : ''} --every 1d --keep`;
     const safeMs = isScheduled ? keptMs(window, 0) : longestMs;
@@ -131,7 +139,7 @@ function siteDifferences(
   const add = (problem: string, nextStep: string): void =>
     void findings.push({ subject: site, problem, nextStep });
   const { entries } = store;
-  const [keys, keepMs] = [configDifferences(theirs.config, own.config), keepMsAt(own)];
+  const [keys, keepMs] = [configDifferences(theirs.config, own.config), ownKeepMs(own)];
   if (keys !== '')
     add(
       `its configuration differs in ${keys}`,

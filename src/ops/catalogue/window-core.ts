@@ -9,46 +9,74 @@ import type { RetentionWindow, SiteRecord, TenantRecord } from '../../archive/ca
 export type SiteLookup = (id: string) => SiteRecord | undefined;
 type Jobs = TenantRecord['jobs'];
 
+/** How much a setting keeps: so many milliseconds, or everything. */
+type Keep = number | 'for-ever';
+
+/** Records and schedules store "for ever" as null. */
+const keepOf = (ms: number | null): Keep => ms ?? 'for-ever';
+const storedMs = (keep: Keep): number | null => (keep === 'for-ever' ? null : keep);
+
+const longer = (one: Keep, other: Keep): Keep =>
+  one === 'for-ever' || other === 'for-ever' ? 'for-ever' : Math.max(one, other);
+
+/** The stored form of the longer of a window and a setting. */
+const extendedMs = ({ keepMs }: RetentionWindow, keep: Keep): number | null =>
+  storedMs(longer(keepOf(keepMs), keep));
+
+/** The minimum of a window that asks for nothing. The setting of a site is always added to it. */
+const noMinimum = 0;
+
 /** In `awaits`: the tenant may have had another primary, of which only its archive can have a record. */
 export const unknownSite = '';
 
-/** Null is for ever. */
-const longer = (one: number | null, other: number | null): number | null =>
-  one === null || other === null ? null : Math.max(one, other);
+/** A window that is unknown until the settings of that site have been read. Nothing is deleted meanwhile. */
+export const unknownWindow = (site: string): RetentionWindow => ({ keepMs: noMinimum, awaits: site });
 
-/** Undefined if retention has no schedule among these jobs. */
-export const scheduledKeepMs = (jobs: Jobs = []): number | null | undefined =>
-  jobs.find(({ kind }) => kind === 'retention')?.schedule?.keepMs;
-
-/** Undefined for a site before release 0.5.0. */
-export function configuredKeepMs(site: SiteRecord | undefined): number | null | undefined {
-  const value = site?.config?.['jobs.retentionMs'];
-  return typeof value === 'number' ? value || null : undefined;
+export function scheduledKeep(jobs: Jobs = []): Keep | 'unscheduled' {
+  const schedule = jobs.find(({ kind }) => kind === 'retention')?.schedule;
+  return schedule ? keepOf(schedule.keepMs) : 'unscheduled';
 }
 
-/** What a site's settings keep of a tenant with these jobs. Undefined if its record does not say. */
-export const keepMsAt = (site: SiteRecord | undefined, jobs: Jobs = []): number | null | undefined =>
-  [scheduledKeepMs(jobs), scheduledKeepMs(site?.jobs), configuredKeepMs(site)].find(ms => ms !== undefined);
+export const hasSchedule = (jobs: Jobs | undefined): boolean => scheduledKeep(jobs) !== 'unscheduled';
+
+/** A site before release 0.5.0 does not record its configuration. */
+export function configuredKeep(site: SiteRecord | undefined): Keep | 'unknown' {
+  const ms = site?.config?.['jobs.retentionMs'];
+  if (typeof ms !== 'number') return 'unknown';
+  return ms === 0 ? 'for-ever' : ms;
+}
+
+/** The tenant's schedule overrides the site's, which overrides the configuration. */
+const keepAt = (site: SiteRecord | undefined, jobs: Jobs = []): Keep | 'unknown' =>
+  [scheduledKeep(jobs), scheduledKeep(site?.jobs)].find(keep => keep !== 'unscheduled') ??
+  configuredKeep(site);
+
+/** The stored form of what a site's own settings keep. If they are unknown, that is everything. */
+export function ownKeepMs(site: SiteRecord | undefined, jobs: Jobs = []): number | null {
+  const keep = keepAt(site, jobs);
+  return storedMs(keep === 'unknown' ? 'for-ever' : keep);
+}
 
 function resolved(window: RetentionWindow, sites: SiteLookup): RetentionWindow {
   const { awaits, ...known } = window;
-  const theirs = awaits === undefined ? undefined : keepMsAt(sites(awaits));
-  return theirs === undefined ? window : { ...known, keepMs: longer(known.keepMs, theirs) };
+  if (awaits === undefined) return window;
+  const theirs = keepAt(sites(awaits));
+  return theirs === 'unknown' ? window : { ...known, keepMs: extendedMs(known, theirs) };
 }
 
 /** The window that was in force at the site that wrote the record. */
 export function windowOf({ window, jobs, site }: TenantRecord, sites: SiteLookup): RetentionWindow {
   if (window === undefined) {
-    const keepMs = keepMsAt(sites(site), jobs);
-    return keepMs === undefined ? { keepMs: 0, awaits: site } : { keepMs };
+    const keep = keepAt(sites(site), jobs);
+    return keep === 'unknown' ? unknownWindow(site) : { keepMs: storedMs(keep) };
   }
-  const { siteKeepMs = 0, ...rest } = resolved(window, sites);
-  return { ...rest, keepMs: longer(rest.keepMs, siteKeepMs) };
+  const { siteKeepMs = noMinimum, ...rest } = resolved(window, sites);
+  return { ...rest, keepMs: extendedMs(rest, siteKeepMs) };
 }
 
 /** What a site whose own settings say `ownMs` keeps. Null if it deletes nothing. */
-export const keptMs = ({ keepMs, awaits }: RetentionWindow, ownMs: number | null): number | null =>
-  awaits === undefined ? longer(keepMs, ownMs) : null;
+export const keptMs = (window: RetentionWindow, ownMs: number | null): number | null =>
+  extendedMs(window, window.awaits === undefined ? keepOf(ownMs) : 'for-ever');
 
 export interface Primary extends Pick<TenantRecord, 'site' | 'epoch' | 'jobs'> {
   /** The tenant's last record, and whether the tenant has been primary here ever since. */
@@ -60,29 +88,29 @@ export interface Primary extends Pick<TenantRecord, 'site' | 'epoch' | 'jobs'> {
 
 /** The window to record for a tenant that is primary at `site`. */
 export function primaryWindow(primary: Primary, sites: SiteLookup): RetentionWindow {
-  const ownMs = keepMsAt(sites(primary.site), primary.jobs) ?? null;
-  return { ...resolved(carriedWindow(primary, ownMs, sites), sites), siteKeepMs: ownMs ?? 0 };
+  const ownMs = ownKeepMs(sites(primary.site), primary.jobs);
+  // A site that runs no retention must not turn an inherited window into an endless one for the next primary.
+  return { ...resolved(carriedWindow(primary, ownMs, sites), sites), siteKeepMs: ownMs ?? noMinimum };
 }
 
 function carriedWindow(primary: Primary, ownMs: number | null, sites: SiteLookup): RetentionWindow {
   const { known, isHeld, site, epoch, jobs, partner } = primary;
-  if (known === undefined) return epoch > 1 ? { keepMs: 0, awaits: unknownSite } : { keepMs: ownMs };
+  // An epoch above 1 shows a role change, and the earlier primary may have had a longer window.
+  if (known === undefined) return epoch > 1 ? unknownWindow(unknownSite) : { keepMs: ownMs };
   if (!isHeld) {
     const isBackUnannounced = known.site === site && known.drop === null && epoch > known.epoch;
     return { ...(isBackUnannounced && { awaits: unknownSite }), ...windowOf(known, sites) };
   }
   if (known.window !== undefined) return known.window;
   // Under release 0.4.0 the tenant may have come here without its window.
-  const isScheduled = [jobs, sites(site)?.jobs].some(each => scheduledKeepMs(each) !== undefined);
-  return epoch > 1 && !isScheduled && partner !== undefined
-    ? { keepMs: 0, awaits: partner }
-    : { keepMs: ownMs };
+  const isScheduled = [jobs, sites(site)?.jobs].some(hasSchedule);
+  return epoch > 1 && !isScheduled && partner !== undefined ? unknownWindow(partner) : { keepMs: ownMs };
 }
 
 /** Completes a window with the one that the previous primary has left in the archive. */
 export const withArchived = (own: RetentionWindow, archived: RetentionWindow): RetentionWindow => ({
   ...archived,
-  keepMs: longer(own.keepMs, archived.keepMs),
+  keepMs: extendedMs(own, keepOf(archived.keepMs)),
 });
 
 /** The window after an edit of the configuration, or undefined if the edit does not concern the tenant. */
@@ -91,9 +119,9 @@ export function editedWindow(
   before: SiteRecord | undefined,
   after: SiteRecord,
 ): RetentionWindow | undefined {
-  const [from, to] = [configuredKeepMs(before), configuredKeepMs(after)];
-  const isScheduled = [jobs, after.jobs].some(each => scheduledKeepMs(each) !== undefined);
-  if (from === undefined || to === undefined || from === to || isScheduled) return undefined;
+  const [from, to] = [configuredKeep(before), configuredKeep(after)];
+  const isScheduled = [jobs, after.jobs].some(hasSchedule);
+  if (from === 'unknown' || to === 'unknown' || from === to || isScheduled) return undefined;
   // An operator who raises the value does not mean to lose what an even longer window has kept.
-  return { keepMs: longer(from, to) === to && window !== undefined ? longer(window.keepMs, to) : to };
+  return { keepMs: longer(from, to) === to && window !== undefined ? extendedMs(window, to) : storedMs(to) };
 }

@@ -12,7 +12,15 @@ import { isObError } from '../../base/errors.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { type Entry, ownTenantOf, tenantOf, withWindow } from './entries.ts';
 import type { CataloguePorts } from './ports.ts';
-import { keepMsAt, keptMs, scheduledKeepMs, unknownSite, windowOf, withArchived } from './window-core.ts';
+import {
+  hasSchedule,
+  keptMs,
+  ownKeepMs,
+  unknownSite,
+  unknownWindow,
+  windowOf,
+  withArchived,
+} from './window-core.ts';
 
 export class RetentionWindows {
   readonly #ports: CataloguePorts;
@@ -44,13 +52,12 @@ export class RetentionWindows {
     await store.update();
     const before = tenant === null ? store.site(siteId) : tenantOf(this.#entryOf(tenant));
     await setSchedule('retention', tenant, schedule);
-    if (schedule === null && scheduledKeepMs(before?.jobs) === undefined) return;
+    if (schedule === null && !hasSchedule(before?.jobs)) return;
     await store.update(() =>
       (tenant === null ? store.entries : [this.#entryOf(tenant) ?? []].flat()).flatMap(entry => {
         const record = ownTenantOf(entry);
-        if (record === undefined || (tenant === null && scheduledKeepMs(record.jobs) !== undefined))
-          return [];
-        return withWindow(entry, { keepMs: keepMsAt(store.site(siteId), record.jobs) ?? null });
+        if (record === undefined || (tenant === null && hasSchedule(record.jobs))) return [];
+        return withWindow(entry, { keepMs: ownKeepMs(store.site(siteId), record.jobs) });
       }),
     );
   }
@@ -94,7 +101,7 @@ export class RetentionWindows {
       else if (awaitedBy(entry) === unknownSite && entry.dest?.location === location) {
         // The catalogue may be damaged, or younger than the archive.
         const first = (await firstBackupSite(archive, key)) ?? siteId;
-        found.set(key, first === siteId ? 'own' : { keepMs: 0, awaits: first });
+        found.set(key, first === siteId ? 'own' : unknownWindow(first));
       }
     }
     await store.update(() =>
