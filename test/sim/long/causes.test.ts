@@ -152,7 +152,6 @@ const ofSites: Fault[] = [
     ms: 90_000,
     lines: { b: /^WARNING: This site cannot use the archive: .* A failover to this site would be refused\./ },
   },
-  // Only a bucket has cold storage, and only a job that reads the archive notices it.
   ...halfFailures.filter(each => each !== 'cold-storage').map(ofArchive),
   {
     name: 'a site is put back to before a switchover',
@@ -171,6 +170,43 @@ const ofSites: Fault[] = [
         expect(await run(a, `failover ${name} --force`)).toMatchObject({ exitCode: 0 });
     },
     lines: { a: /^CRITICAL: t\d: it is a standby both here and at b.* obstandby failover t\d --force$/ },
+  },
+];
+
+/** Runs the weekly check of the archive now. It fails during a fault, and `status` reports the result. */
+const verifyArchive = ({ a }: World) => run(a, 'jobs run archive-verify t0');
+
+const ofBucket: Fault[] = [
+  {
+    name: 'the archive: cold storage',
+    async begin(world) {
+      await world.scheduler.io(world.archive.keepCopy());
+      world.archive.fail('cold-storage', world.sites);
+      await world.write(world.a, 't0');
+      await verifyArchive(world);
+    },
+    async repair(world) {
+      world.archive.heal();
+      await world.scheduler.sleep(60_000);
+      await verifyArchive(world);
+    },
+    ms: 180_000,
+    lines: { a: /^WARNING: .* cold storage class.* All 2 tenants are served\. / },
+  },
+];
+
+const ofBackground: Fault[] = [
+  {
+    name: "the catalogue's objects, which no tenant needs",
+    async begin({ archive, a }) {
+      archive.failingKeys = /^catalogue\//;
+      expect(await run(a, 'jobs schedule backup t0 --every 2d')).toMatchObject({ exitCode: 0 });
+    },
+    repair: ({ archive }) => Object.assign(archive, { failingKeys: null }),
+    ms: 240_000,
+    lines: {
+      a: /^WARNING: catalogue: every attempt to write it to an archive has failed .* since .* All 2 tenants are served\. /,
+    },
   },
 ];
 
@@ -213,6 +249,7 @@ class World extends ColdSites {
   }
 
   protected override async play(): Promise<Record<string, number>> {
+    if (this.#faults === ofBucket) await this.scheduler.io(this.archive.useBucket());
     await this.pair();
     for (const name of ['t0', 't1']) {
       await this.call(this.a, 'tenant-create', { name, rootPassword: 'secret' });
@@ -261,6 +298,8 @@ for (const isCold of [false, true])
   for (const [what, servers, faults] of [
     ['servers and the observer', 3, ofServers],
     ['sites, disks and archives', 1, ofSites],
+    ['a bucket', 1, ofBucket],
+    ['background work', 1, ofBackground],
   ] as const)
     test(`status names the cause with ${isCold ? 'cold' : 'warm'} tenants: ${what}`, { tags: 'shard3' }, () =>
       new World(servers, isCold, faults).run(),
