@@ -1,6 +1,6 @@
 /** Measures what two simulated sites occupy: on their disks, in their archive and in this process. */
 import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -45,6 +45,24 @@ export async function storedBy({ sites, archive }: ColdSites): Promise<Record<st
     archiveBytes: bytesOf(objects),
     sysBytes,
   };
+}
+
+/** The bytes of each kind of object in the archive, and the rows of each table of `sys`, to show what grows. */
+export async function partsStoredBy({ sites, archive }: ColdSites): Promise<Record<string, number>> {
+  const root = fileURLToPath(archive.location);
+  const kindOf = (path: string): string => relative(root, path).replaceAll(/[\da-f-]*\d[\da-f-]*/g, '#');
+  const parts: Record<string, number> = {};
+  for (const [kind, paths] of Map.groupBy(filesIn(root), kindOf)) parts[`bytes of ${kind}`] = bytesOf(paths);
+  for (const serving of sites.flatMap(servingAt)) {
+    const session = new SysSession(must(serving.parts.replicas.sys, 'sys').replica.engine);
+    for (const { name } of await session.query("SELECT name FROM sqlite_schema WHERE type = 'table'")) {
+      const [{ count }] = await session.query(`SELECT count(*) AS count FROM ${String(name)}`);
+      const part = `rows of ${String(name)}`;
+      parts[part] = (parts[part] ?? 0) + Number(count);
+    }
+    await session.close();
+  }
+  return parts;
 }
 
 /** Both sites and the simulator share this process. The heap is that of its main thread. */

@@ -1,6 +1,6 @@
 /**
- * Two sites live for months, and nobody repairs them. `OBSTANDBY_AGEING` selects a longer form, which prints
- * its figures. Only `full` runs the restore tests of the used tenants: each starts a thread and a process.
+ * Two sites live for months, and nobody repairs them. `OBSTANDBY_AGEING` selects a longer form.
+ * Only `full` runs the restore tests of the used tenants: each starts a thread and a process.
  */
 // @module-tag shard1
 import { mkdirSync, rmSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { AgeingSites, keepDays } from '../clusters/ageing.ts';
 import { runCommand } from '../clusters/cli.ts';
 import { executeAt } from '../clusters/clients.ts';
 import { servingAt } from '../clusters/cold-sites.ts';
-import { filesIn, heldByProcess, storedBy } from '../clusters/footprint.ts';
+import { filesIn, heldByProcess, partsStoredBy, storedBy } from '../clusters/footprint.ts';
 import type { Site } from '../clusters/server.ts';
 
 const daily = { tenants: 3, stride: 1, firstDay: 60, outageDay: 203, lastDay: 400, switchoverDays: 91 };
@@ -163,9 +163,13 @@ test(`day ${lastDay} costs what day ${firstDay} did, and ends with a failover an
       for (const tenant of ['t0', 't1'])
         await sites.call(site, 'job-pause', { tenant, kind: 'restore-test' });
     const year = new Year(sites, await sites.list(sites.a));
-    const [first, last] = [await year.liveUntil(firstDay), await year.liveUntil(lastDay)];
+    const [first, firstParts] = [await year.liveUntil(firstDay), await partsStoredBy(sites)];
+    const [last, lastParts] = [await year.liveUntil(lastDay), await partsStoredBy(sites)];
     const { primary, standby, dailyRequests } = year;
-    if (form !== 'short') console.log({ first, last, dailyRequests });
+    const grown = Object.entries(lastParts).flatMap(([part, size]) =>
+      size > (firstParts[part] ?? 0) ? `${part}: ${firstParts[part] ?? 0} to ${size}` : [],
+    );
+    console.log({ first, last, dailyRequests, grown });
     const level = ['allowedBytes', 'dataObjects', 'putsAndLists', 'sysBytes', 'heapBytes', 'descriptors'];
     // The short form's means have four samples, which one checkpoint or one wake moves too far.
     for (const key of form === 'short' ? level : [...level, 'diskBytes', 'objects', 'requests'])
