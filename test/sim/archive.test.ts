@@ -8,6 +8,7 @@ import { MemoryClog } from '../support/memory-clog.ts';
 import { noFaults, type StoreFaults, type WriteFate } from '../support/sim/object-store.ts';
 import { ArchiveWorld, differences, holdIsCovered, tenant } from './archive-scenario.ts';
 import { PruningWorld } from './pruning/world.ts';
+import { unreached } from './situations.ts';
 
 /** A life of an archiver with everything it does: rounds, batches, a seal; stops where it dies. */
 async function liveAndDie(world: ArchiveWorld, log: MemoryClog, fateOf: (request: number) => WriteFate) {
@@ -182,7 +183,7 @@ test('a claim by another site ends the old archiver, and the new history continu
 
 test.for([1, 2, 3])('a paused writer never wins the number of a pruned manifest (seed %i)', async seed => {
   const { recreated, left } = await new PruningWorld(seed).run();
-  expect(recreated).toBeGreaterThan(0);
+  expect(unreached('pruning', { recreated })).toEqual([]);
   expect(left).toBeLessThan(30);
 });
 

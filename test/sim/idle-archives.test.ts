@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { IdleArchiveWorld } from './idle-archives/world.ts';
+import { runSeeds } from './simulators.ts';
+import { unreached } from './situations.ts';
 
-test.for([1, 2, 3, 4])('archives of idle tenants vouch only for what they have (seed %i)', async seed => {
-  const { vouched, watched } = await new IdleArchiveWorld(seed).run();
-  expect(vouched).toBeGreaterThan(0);
-  expect(watched).toBeGreaterThan(0);
+test('archives of idle tenants vouch only for what they have', async () => {
+  const runs = await runSeeds('idle-archives', [1, 2, 3, 4]);
+  expect(runs.filter(({ vouched, watched }) => vouched === 0 || watched === 0)).toEqual([]);
+  expect(unreached('idle-archives', ...runs)).toEqual([]);
 });

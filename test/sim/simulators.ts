@@ -18,14 +18,20 @@ const logStream =
     const { GroupWorld } = await import('./group/world.ts');
     const world = new GroupWorld(seed, trace, alter, swarm);
     const { hash: _, seed: __, ...counts } = await world.run();
-    return { ...counts, ...world.faults.harsh?.counts, ...world.quiescence.crowd?.counts };
+    return {
+      ...counts,
+      'clocks out of bound': Number(world.options.clock.isOutOfBound),
+      ...world.faults.harsh?.counts,
+      ...world.quiescence.crowd?.counts,
+    };
   };
 
 const roleChanges =
   (failover: boolean): Simulator =>
   async (seed, { trace } = {}) => {
-    (await import('./role/random-run.ts')).runRandom({ seed, failover, trace });
-    return {};
+    const counts = {};
+    (await import('./role/random-run.ts')).runRandom({ seed, failover, trace, counts });
+    return counts;
   };
 
 export const simulators = {
@@ -92,3 +98,16 @@ export const simulators = {
 } satisfies Record<string, Simulator>;
 
 export type SwarmName = keyof typeof simulators;
+
+/** Runs the seeds in this process, and resolves with the counts of each. A failure says how to replay it. */
+export async function runSeeds(swarm: SwarmName, seeds: Iterable<number>): Promise<Counts[]> {
+  const runs: Counts[] = [];
+  for (const seed of seeds) {
+    try {
+      runs.push(await simulators[swarm](seed));
+    } catch (error) {
+      throw new Error(`replay: npm run sim -- --swarm ${swarm} --seed ${seed}`, { cause: error });
+    }
+  }
+  return runs;
+}

@@ -46,6 +46,8 @@ class IdentitySites extends ColdSites {
     await this.populate(2);
     if (this.#fault === 'foreign') await this.foundForeignArchive();
     await this.#script(this);
+    this.count(`${this.#fault} ${this.#isBucket ? 'bucket' : 'directory'}`);
+    if (!this.hasPromise) this.count('sites without a promise');
     return {};
   }
 

@@ -79,6 +79,7 @@ const disasters: Script = async (world, random, observer) => {
       const late = world.write(lost, 't0');
       await world.untilAll(survivor, 'are promoted', ({ role }) => role === 'PRIMARY');
       if (random.chance(1, 2)) world.kill(lost);
+      world.count(lost.isDown ? 'lost site killed' : 'lost site only cut off');
       for (const name of ['t0', 't1']) await mustKeep(world, survivor, name, 'X2');
       network.heal();
       observer.cutOff.clear();

@@ -228,7 +228,9 @@ const interruptedOrder: Script = async (world, random) => {
   const crash = scheduler.sleep(random.between(0, 300)).then(() => world.kill(b));
   await Promise.all([unlessRefused(world.changeRoles(b, { kind: 'failover' })), crash]);
   await world.start(b);
+  if (b.servers.length > 1) world.count('clusters that take over');
   if (random.chance(1, 2)) {
+    world.count('returns during an interrupted order');
     await world.start(a);
     await world.eventually(
       't0 has a primary',
@@ -537,5 +539,6 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
     trace,
   };
   const sites = new SiteRoles(options, world => script(world, random));
+  if (script === interruptedOrder && !hasArchive) sites.count('interrupted orders without an archive');
   return sites.run().finally(paceScratchWork(sites));
 }

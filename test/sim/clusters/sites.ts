@@ -41,6 +41,7 @@ export function shareWorkers(): () => Promise<void> {
 export abstract class SimSites {
   readonly scheduler = new Scheduler();
   readonly sites: readonly [Site, Site];
+  readonly counts: Record<string, number> = {};
   // No power loss is simulated, so flushes to a real disk would only cost time.
   protected readonly directory = mkdtempSync(
     join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'obstandby-clusters-'),
@@ -74,6 +75,11 @@ export abstract class SimSites {
     this.#surroundings = surroundings;
   }
 
+  /** Notes that a situation has occurred. `../situations.ts` lists those that must. */
+  count(what: string): void {
+    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  }
+
   /** A further site of one server, which is neither started nor paired. */
   addSite(name: string): Site {
     const site = new Site(name, 1, this.#surroundings);
@@ -94,7 +100,13 @@ export abstract class SimSites {
       for (const site of this.sites) await site.bootstrap();
       const playing = this.play();
       await this.scheduler.run(playing);
-      return { ...(await playing), virtualSeconds: Math.round(this.scheduler.now / 1000) };
+      const clusters = this.sites.filter(({ servers }) => servers.length > 1).length;
+      return {
+        ...this.counts,
+        ...(await playing),
+        clusters,
+        virtualSeconds: Math.round(this.scheduler.now / 1000),
+      };
     } catch (cause) {
       const what = cause instanceof Violation ? cause.message : ((cause as Error).stack ?? String(cause));
       throw Object.assign(new Violation(`${what} (at ${this.#time().trim()} s)`), {

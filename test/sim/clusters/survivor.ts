@@ -58,6 +58,7 @@ export class SurvivorWorld extends SimSites {
     // A lost server is either down or cut off.
     this.network.partition([survivor.name], site.hosts);
     const isCutOff = this.#random.pick([true, false]);
+    this.count(isCutOff ? 'lost servers cut off' : 'lost servers down');
     if (!isCutOff) for (const server of lost) server.kill();
     const isInterrupted = !(await this.#recover(survivor, this.#random.between(0, 24)));
     if (isInterrupted) await this.#recover(survivor);

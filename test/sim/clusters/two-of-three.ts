@@ -338,6 +338,7 @@ export function runTwoOfThree(seed: number, trace?: (line: string) => void): Pro
     const run = { world, isCold, choose };
     await settle(run, world.a);
     await script(run);
+    world.count(isCold ? 'cold tenants' : 'warm tenants');
   });
   for (const { config } of sites.sites.flatMap(({ servers }) => servers))
     Object.assign(config, { defaults: newestDefaults });

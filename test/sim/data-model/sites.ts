@@ -29,7 +29,6 @@ const waitMsMax = 90_000;
 export abstract class DataSites extends ColdSites {
   readonly folder = new Folder(join(this.directory, 'model'));
   readonly random: SimRandom;
-  readonly counts: Record<string, number> = {};
   primary = this.a;
   /** How long each kind of command last took, so that a kill can land inside the next one. */
   readonly #durations = new Map<string, number>();
@@ -47,10 +46,6 @@ export abstract class DataSites extends ColdSites {
   /** The time of day in microseconds. */
   get now(): number {
     return must(this.sites.flatMap(servingAt)[0], 'a server').process.clock.wall();
-  }
-
-  count(what: string): void {
-    this.counts[what] = (this.counts[what] ?? 0) + 1;
   }
 
   /** Starts a site on an empty disk. Only the time after which tenants become cold is shortened. */

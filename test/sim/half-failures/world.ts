@@ -59,6 +59,7 @@ export class HalfWorld extends Judge {
       await this.scheduler.sleep(1_000);
       this.tell(`the event: ${event.name}`);
       await event.happen(this);
+      this.count('events during a half-failure');
       await this.checkService(state.mayClose !== true && event.mayClose !== true);
       this.tell('the state ends');
       await state.heal(this);

@@ -10,6 +10,8 @@ import { explorerMutants } from '../explore/mutants.ts';
 import type { GroupResult } from '../group/tally.ts';
 import { GroupWorld } from '../group/world.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
+import { totalOf, unreached } from '../situations.ts';
 
 const run = (seed: number): Promise<GroupResult> =>
   new GroupWorld(seed, undefined, undefined, 'arbitration').run().catch((error: unknown) => {
@@ -19,18 +21,10 @@ const run = (seed: number): Promise<GroupResult> =>
 test(`${seedCounts.arbitration.long} seeds keep every invariant, and all are upgraded when the faults stop`, {
   tags: 'shard2',
 }, async () => {
-  const totals: Record<string, number> = {};
-  for (const seed of longSeeds('arbitration')) {
-    const { seed: _, hash: __, ...counts } = await run(seed);
-    for (const [name, count] of Object.entries(counts)) totals[name] = (totals[name] ?? 0) + count;
-  }
-  const { stranded, keysGivenUp, ...happened } = totals;
-  expect(keysGivenUp, 'keys of which K1 says nothing').toBeLessThan(3);
-  expect(stranded, 'runs without a leader at their end, which must be rare').toBeLessThan(3);
-  // A simulation in which nothing happens proves nothing.
-  expect(Object.entries(happened).filter(([, count]) => count === 0)).toEqual([]);
-  expect(totals['degrades']).toBeGreaterThan(40);
-  expect(totals['degradedCommits']).toBeGreaterThan(500);
+  const runs = await runSeeds('arbitration', longSeeds('arbitration'));
+  expect(totalOf('keysGivenUp', runs), 'keys of which K1 says nothing').toBeLessThan(3);
+  expect(totalOf('stranded', runs), 'runs without a leader at their end, which must be rare').toBeLessThan(3);
+  expect(unreached('arbitration', ...runs)).toEqual([]);
 });
 
 test('a seed decides everything: 5 seeds run twice are the same', { tags: 'shard4' }, async () => {

@@ -2,8 +2,11 @@
 import { expect, test } from 'vitest';
 import { archiveIdSeeds } from '../clusters/archive-id-runs.ts';
 import { runSeedRange } from '../command.ts';
+import { unreached } from '../situations.ts';
 
 test('an archive has an identity, as a directory and as a bucket', { tags: 'shard2' }, async () => {
   const seeds = Array.from({ length: archiveIdSeeds }, (_, index) => index + 1);
-  expect(await runSeedRange('archive-ids', seeds)).toMatchObject({ seeds: seeds.length, violations: 0 });
+  const counts = await runSeedRange('archive-ids', seeds);
+  expect(counts).toMatchObject({ seeds: seeds.length, violations: 0 });
+  expect(unreached('archive-ids', counts)).toEqual([]);
 });

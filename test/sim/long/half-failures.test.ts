@@ -4,6 +4,7 @@ import { inShards } from '../../support/shards.ts';
 import { shareWorkers } from '../clusters/sites.ts';
 import { expectedFailures, nameOf, selectSeries } from '../half-failures/pairs.ts';
 import { HalfWorld } from '../half-failures/world.ts';
+import { unreached } from '../situations.ts';
 
 /** A running command holds the console. */
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
@@ -17,9 +18,10 @@ for (const series of inShards('half-failures', selectSeries(process.env['OBS_HAL
   test(expected === undefined ? name : `${name} (an expected failure)`, { tags: 'sharded' }, async () => {
     const run = new HalfWorld(series, trace).run();
     if (expected !== undefined) return expect(run).rejects.toThrow(expected);
-    await run.catch((error: Error & { story: string }) => {
+    const counts = await run.catch((error: Error & { story: string }) => {
       print(error.story);
       throw new Error(`OBS_HALF_PAIRS='${name}': ${error.message}`);
     });
+    expect(unreached('half-failures', counts)).toEqual([]);
   });
 }

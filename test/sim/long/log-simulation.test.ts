@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest';
 import { LogStream } from '../../../src/logstream/log-stream.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
 import { LogWorld, type RunResult } from '../sites/world.ts';
+import { unreached } from '../situations.ts';
 
 const run = (seed: number): Promise<RunResult> =>
   new LogWorld(seed, LogStream.open).run(seed).catch((error: unknown) => {
@@ -11,17 +13,7 @@ const run = (seed: number): Promise<RunResult> =>
 test(`${seedCounts.sites.long} seeds keep every invariant, and the sites become equal when the faults stop`, {
   tags: 'shard1',
 }, async () => {
-  const totals = { crashes: 0, switchovers: 0, failovers: 0, rebuilds: 0, corruptions: 0 };
-  for (const seed of longSeeds('sites')) {
-    const result = await run(seed);
-    totals.crashes += result.crashes;
-    totals.switchovers += result.switchovers;
-    totals.failovers += result.failovers;
-    totals.rebuilds += result.rebuilds;
-    totals.corruptions += result.corruptions;
-  }
-  // A simulation in which nothing happens proves nothing.
-  expect(Object.entries(totals).filter(([, count]) => count === 0)).toEqual([]);
+  expect(unreached('sites', ...(await runSeeds('sites', longSeeds('sites'))))).toEqual([]);
 });
 
 test('a seed decides everything: 20 seeds run twice are the same', async () => {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
 import { OverloadWorld } from '../overload/world.ts';
 import { longSeeds } from '../seeds.ts';
+import { unreached } from '../situations.ts';
 
 test.for(inShards('overload', longSeeds('overload')))(
   'npm run sim -- --swarm overload --seed %i',
@@ -11,7 +12,7 @@ test.for(inShards('overload', longSeeds('overload')))(
     const { takeovers } = await world.run();
     // Saturated servers may keep all their leaders (N8).
     if (world.outage !== 'saturation') expect(takeovers).toBeGreaterThan(0);
-    expect(world.counts.commits).toBeGreaterThan(0);
+    expect(unreached('overload', world.counts)).toEqual([]);
   },
 );
 

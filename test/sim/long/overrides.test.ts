@@ -3,15 +3,13 @@ import { expect, test } from 'vitest';
 import { overrideMutants } from '../role/override-mutants.ts';
 import { runOverrides } from '../role/override-run.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
+import { unreached } from '../situations.ts';
 
 test(`${seedCounts.overrides.long} runs keep the invariants, and reach every outcome`, {
   tags: 'shard2',
-}, () => {
-  const reached = longSeeds('overrides').flatMap(seed => Object.keys(runOverrides({ seed })));
-  const ofCascades = ['resumed behind a standby', 'returned behind a standby', 'replaced'];
-  expect(new Set(reached)).toEqual(
-    new Set(['decided', 'resumed', 'refused', 'returned', 'overridden', ...ofCascades]),
-  );
+}, async () => {
+  expect(unreached('overrides', ...(await runSeeds('overrides', longSeeds('overrides'))))).toEqual([]);
 });
 
 test.for(Object.entries(overrideMutants))('the simulation notices when %s', ([, mutant]) => {

@@ -4,22 +4,11 @@ import { inShards } from '../../support/shards.ts';
 import { protectionMutants } from '../role/protection-mutants.ts';
 import { runProtection } from '../role/protection-run.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
+import { unreached } from '../situations.ts';
 
-test(`${seedCounts.protection.long} runs keep the invariants, and reach every verdict`, () => {
-  const reached = longSeeds('protection').flatMap(seed =>
-    Object.entries(runProtection({ seed })).flatMap(([outcome, count]) => (count > 0 ? [outcome] : [])),
-  );
-  expect(new Set(reached)).toEqual(
-    new Set([
-      'acknowledged',
-      'degrades',
-      'seals that wait for a lease',
-      'certified',
-      'conditional',
-      'conditional without a lease',
-      'uncertified',
-    ]),
-  );
+test(`${seedCounts.protection.long} runs keep the invariants, and reach every verdict`, async () => {
+  expect(unreached('protection', ...(await runSeeds('protection', longSeeds('protection'))))).toEqual([]);
 });
 
 test.for(inShards('protection mutants', Object.entries(protectionMutants)))(

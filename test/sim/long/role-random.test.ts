@@ -10,6 +10,8 @@ import { runRandom } from '../role/random-run.ts';
 import { type Form, type Recovery, runScenario } from '../role/scenario.ts';
 import type { Mutant } from '../role/world.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
+import { unreached } from '../situations.ts';
 
 const seeds = (from: number, count: number): number[] =>
   Array.from({ length: count }, (_, index) => from + index);
@@ -26,14 +28,14 @@ function runSeed(seed: number, failover: boolean, mutant?: Mutant): string {
 
 test(`three sites keep the role invariants through ${seedCounts.switchovers.long} runs of switchovers under faults`, {
   tags: 'shard1',
-}, () => {
-  for (const seed of longSeeds('switchovers')) runSeed(seed, false);
+}, async () => {
+  expect(unreached('switchovers', ...(await runSeeds('switchovers', longSeeds('switchovers'))))).toEqual([]);
 });
 
 test(`three sites keep the role invariants through ${seedCounts.failovers.long} runs with failovers under faults`, {
   tags: 'shard4',
-}, () => {
-  for (const seed of longSeeds('failovers')) runSeed(seed, true);
+}, async () => {
+  expect(unreached('failovers', ...(await runSeeds('failovers', longSeeds('failovers'))))).toEqual([]);
 });
 
 test('a seed decides everything: run twice it ends the same', () => {

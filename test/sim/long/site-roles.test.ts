@@ -12,10 +12,13 @@ import { SiteRoles } from '../clusters/site-roles.ts';
 import { runSeedRange } from '../command.ts';
 import { applyPatches, wrap } from '../patch.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
+import { unreached } from '../situations.ts';
 
 test('every script keeps its invariants', async () => {
   const counts = await runSeedRange('site-roles', longSeeds('site-roles'));
   expect(counts).toMatchObject({ seeds: seedCounts['site-roles'].long, violations: 0 });
+  // Those seeds run each script on the fewest servers. This one interrupts the failover of a cluster.
+  expect(unreached('site-roles', counts, await runSeedRange('site-roles', [318]))).toEqual([]);
 });
 
 test.for([3, 20])(

@@ -2,13 +2,16 @@
 import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
 import { longSeeds, seedCounts } from '../seeds.ts';
-import { runCrash, runRandom, victims } from '../tenant-groups/runs.ts';
+import { runSeeds } from '../simulators.ts';
+import { unreached } from '../situations.ts';
+import { runCrash, victims } from '../tenant-groups/runs.ts';
 
 test(`${seedCounts['tenant-groups'].long} runs keep the invariants, and reach every outcome`, {
   tags: 'shard3',
-}, () => {
-  const reached = longSeeds('tenant-groups').flatMap(seed => Object.keys(runRandom(seed)));
-  expect(new Set(reached)).toEqual(new Set(['switchovers', 'failovers', 'losses', 'reinstated']));
+}, async () => {
+  expect(
+    unreached('tenant-groups', ...(await runSeeds('tenant-groups', longSeeds('tenant-groups')))),
+  ).toEqual([]);
 });
 
 const cases = ['switchover', 'failover'].flatMap(kind =>

@@ -8,18 +8,71 @@ import { runCommand } from '../clusters/cli.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 import { applyPatches, wrap } from '../patch.ts';
 import { tenantsNamedBy } from '../twins/inputs.ts';
-import { differences } from '../twins/twins.ts';
+import { compare } from '../twins/twins.ts';
 
 const all = Object.keys(operations).filter(isOperationName);
 
+/**
+ * These succeed in neither world, so the test shows only that they are refused alike. Before you add one, try to
+ * give it the inputs that it needs in `twins/inputs.ts`.
+ */
+const alwaysRefused: readonly string[] = [
+  // They need a state that the worlds do not have, such as a free name, a token, a group or a lost primary.
+  'tenant-create',
+  'tenant-adopt',
+  'token-revoke',
+  'tenant-token-revoke',
+  'standby-forget',
+  'archive-start',
+  'switchover-to-primary',
+  'failover',
+  'rollback',
+  'site-restore',
+  'standby-follow',
+  'group-list',
+  'group-drop',
+  'group-role-change',
+  'tenant-undrop',
+  'invitation-revoke',
+  // They need a cluster, an arbiter, an observer or a proxy.
+  'proxy-requests',
+  'cluster-bootstrap',
+  'cluster-add-server',
+  'cluster-remove-server',
+  'cluster-stop-server',
+  'cluster-arbiter-add',
+  'cluster-arbiter-replace',
+  'cluster-arbiter-remove',
+  'auto-failover-enable',
+  'proxy-fleet-take-over',
+  'proxy-fleet-connect',
+  'proxy-fleet-disconnect',
+  'proxy-add',
+  'proxy-take-over',
+  'proxy-delete',
+  'proxy-parameters',
+  'proxy-set',
+  'proxy-refresh',
+  'proxy-restart',
+  'proxy-upgrade',
+  'proxy-performance',
+];
+const refusedAmong = (names: readonly string[]) => names.filter(name => alwaysRefused.includes(name));
+
 test('every operation on a tenant treats a cold one as a warm one', async () => {
   const named = all.filter(each => tenantsNamedBy(each) > 0);
-  expect(await differences({ operations: named, tenants: Math.ceil(named.length / 2.5) })).toEqual([]);
+  expect(await compare({ operations: named, tenants: Math.ceil(named.length / 2.5) })).toEqual({
+    differences: [],
+    refused: refusedAmong(named),
+  });
 });
 
 test('every operation on a site treats a cold tenant as a warm one', async () => {
   const unnamed = all.filter(each => tenantsNamedBy(each) === 0);
-  expect(await differences({ operations: unnamed, tenants: 1 })).toEqual([]);
+  expect(await compare({ operations: unnamed, tenants: 1 })).toEqual({
+    differences: [],
+    refused: refusedAmong(unnamed),
+  });
 });
 
 test('the guards of a synchronous standby hold while it is cold', async () => {
@@ -29,7 +82,7 @@ test('the guards of a synchronous standby hold while it is cold', async () => {
     await world.untilAll(world.b, 'are protected', ({ protection }) => protection?.level === mode);
   };
   const guarded = ['standby-recover', 'tenant-drop', 'standby-source'] as const;
-  expect(await differences({ operations: guarded, tenants: 3, prepare })).toEqual([]);
+  expect((await compare({ operations: guarded, tenants: 3, prepare })).differences).toEqual([]);
 });
 
 test('mutant: a row that does not wait for the standby to reconnect is caught', async () => {
@@ -37,7 +90,7 @@ test('mutant: a row that does not wait for the standby to reconnect is caught', 
   const original = { ...route };
   Object.assign(route, { wakes: 'leading' });
   onTestFinished(() => void Object.assign(route, original));
-  expect(await differences({ operations: ['standby-forget'], tenants: 2 })).toContain(
+  expect((await compare({ operations: ['standby-forget'], tenants: 2 })).differences).toContain(
     'standby-forget at a: result.error.code: OBS_SERVER_FOLLOWER_CONNECTED (warm)',
   );
 });

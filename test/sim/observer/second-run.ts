@@ -40,7 +40,9 @@ export const runSecondDisaster = (seed: number, trace?: Trace): Promise<Record<s
       let steps = sim.random.between(1, 80);
       sim.onStep = ({ machine }) => {
         steps -= 1;
-        if (steps === 0) sim.loop.after(0, () => sim.loop.after(0, world.crash([machine])));
+        if (steps !== 0) return;
+        sim.count('crashes while rearming');
+        sim.loop.after(0, () => sim.loop.after(0, world.crash([machine])));
       };
       restore();
       mustRecover(world);

@@ -16,6 +16,8 @@ export interface RandomRun {
   readonly seed: number;
   readonly failover: boolean;
   readonly mutant?: Mutant;
+  /** Receives a 1 for each situation that the run reaches. */
+  readonly counts?: Record<string, number>;
   readonly trace?: ((line: string) => void) | undefined;
 }
 
@@ -83,11 +85,23 @@ export function runRandom(run: RandomRun): string {
     if (random() < faults.command) giveCommand(world, promoted, run.seed % 3 === 0, pick);
     if (random() < 0.1) world.wake();
     world.event();
+    if (run.counts !== undefined) noteSituations(world, run.counts);
   }
   if (promoted !== null && world.chain.fault !== null) promoteWithoutArchive(world, promoted);
   heal(world, promoted);
   checkAtRest(world);
   return JSON.stringify(world.sites.map(site => [site.row, site.end, site.log.length]));
+}
+
+function noteSituations({ sites, cut, chain }: World, counts: Record<string, number>): void {
+  if (cut.size > 0) counts['cut links'] = 1;
+  if (!chain.up) counts['archive outages'] = 1;
+  if (chain.fault !== null) counts['archive refusals'] = 1;
+  for (const { name, core, row, writable } of sites) {
+    if (core === null && isUnfinished(row)) counts['crashes in a role change'] = 1;
+    if (writable) counts[`primaries at ${name}`] = 1;
+    if (row.fenced !== null) counts['fenced primaries'] = 1;
+  }
 }
 
 const hasRefusals = (seed: number): boolean => seed % 7 === 4 || seed % 7 === 6;

@@ -24,6 +24,12 @@ export interface Twins {
   readonly prepare?: (world: SiteRoles) => Promise<unknown>;
 }
 
+interface Comparison {
+  readonly differences: readonly string[];
+  /** The operations that succeeded at no site of either world, so that only their refusals were compared. */
+  readonly refused: readonly OperationName[];
+}
+
 interface Case {
   readonly operation: OperationName;
   readonly at: 'a' | 'b';
@@ -38,7 +44,7 @@ const aftermathMs = 8_000;
  * Creating a tenant costs more than most operations. So the cases run in rounds, and a tenant is used again if
  * it has cooled in its first state. The cold world chooses the rounds, and the warm one repeats them.
  */
-export async function differences(twins: Twins): Promise<string[]> {
+export async function compare(twins: Twins): Promise<Comparison> {
   const waiting = twins.operations.flatMap(operation => (['a', 'b'] as const).map(at => ({ operation, at })));
   const rounds: Case[][] = [];
   const cold = await observe(twins, true, async (world, run) => {
@@ -63,10 +69,16 @@ export async function differences(twins: Twins): Promise<string[]> {
   const warm = await observe(twins, false, async (_world, run) => {
     for (const round of rounds) await run(round);
   });
-  return [
+  const differences = [
     ...[...warm.difference(cold)].map(line => `${line} (warm)`),
     ...[...cold.difference(warm)].map(line => `${line} (cold)`),
   ].sort();
+  const isRefusedIn = (lines: ReadonlySet<string>, operation: OperationName): boolean =>
+    ['a', 'b'].every(at =>
+      lines.values().some(line => line.startsWith(`${operation} at ${at}: result.error.code`)),
+    );
+  const refused = twins.operations.filter(each => isRefusedIn(cold, each) && isRefusedIn(warm, each));
+  return { differences, refused };
 }
 
 async function observe(
