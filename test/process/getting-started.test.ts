@@ -6,18 +6,28 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { freePort } from '../../src/lab/free-port.ts';
+import { freePort, reservePort } from '../../src/lab/free-port.ts';
 import { isPresent } from '../support/requirement.ts';
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const portPattern = /\b[23]\d8[12356]\b/g;
-const withoutLsns = (text: string): string => text.replaceAll(/LSN \d+/g, 'LSN');
+const withoutTimes = (text: string): string => text.replaceAll(/since [^(]+\([^)]+\)/g, 'since');
+
+/** A server's other ports are at fixed distances from its SQL port. */
+async function freeRange(): Promise<number> {
+  for (let tries = 0; tries < 100; tries += 1) {
+    const first = await freePort();
+    const others = await Promise.all([1, 4, 5].map(distance => reservePort(first + distance)));
+    if (others.every(Boolean)) return first;
+  }
+  throw new Error('no range of ports is free');
+}
 
 async function blocksOf(page: string) {
   const text = readFileSync(join(root, page), 'utf8');
   const blocks = [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(match => match[1] ?? '');
   const ports = new Map<string, string>();
-  for (const port of new Set(blocks.join('').match(portPattern))) ports.set(port, String(await freePort()));
+  for (const port of new Set(blocks.join('').match(portPattern))) ports.set(port, String(await freeRange()));
   return {
     ports,
     /** For each `sh` block, the `text` block after it, which is a part of its output. */
@@ -71,27 +81,16 @@ async function run(page: string) {
   };
 }
 
-describe.skipIf(!isPresent('the examples of the manual', ['bash']))('the manual', () => {
-  test('the tour writes to one address, without retries, through a leader kill, a switchover and a failover', {
+describe.skipIf(!isPresent('the examples of the manual', ['bash', 'sqlite3']))('the manual', () => {
+  test('the tour undoes a DELETE, and writes to one address through a switchover, a failover and a lost server', {
     tags: 'shard1',
   }, async () => {
     const { ports, excerpts, outputs, failures, outputOf } = await run('docs/start/getting-started.md');
-    // A status command exits with 4 while work is in progress. The only other failure is the strong read at a
-    // follower.
-    expect(failures.filter(line => !/^4 obstandby (cluster )?status /.test(line))).toEqual([
-      `1 obstandby sql orders --address 127.0.0.1:${ports.get('2281')} -e "SELECT * FROM t"`,
-    ]);
+    // A status command exits with 4 while work is in progress.
+    expect(failures.filter(line => !line.startsWith('4 obstandby status '))).toEqual([]);
     for (const [index, excerpt] of excerpts.entries())
-      expect(withoutLsns(outputs[index] ?? '')).toContain(withoutLsns(excerpt));
-    const refusal = outputOf(`:${ports.get('2281')} -e "SELECT`);
-    expect(refusal).toContain('error 4038');
-    expect(refusal).toContain(`serves clients at 127.0.0.1:${ports.get('2181')}`);
-    expect(outputOf('from the next leader')).toMatch(/1 +hello\n2 +from the next leader\n/);
-    expect(outputOf('orders#oslo')).toMatch(/1 +hello\n2 +from the next leader\n/);
-    expect(outputOf('obstandby dashboard')).toContain(`http://127.0.0.1:${ports.get('3886')}/`);
-    expect(outputOf("'WEAK'")).toMatch(/ +written in oslo\n/);
-    expect(outputOf('failover')).toMatch(/certificate/i);
-    expect(outputOf('failover')).toMatch(/3 +written in oslo\n4 +held during the failover\n/);
-    expect(outputOf('2>>$server.log')).toContain('STANDBY');
+      expect.soft(withoutTimes(outputs[index] ?? '')).toContain(withoutTimes(excerpt));
+    expect(outputOf('obstandby dashboard')).toContain(`http://127.0.0.1:${Number(ports.get('2881')) + 5}/`);
+    expect(outputOf('2>>oslo.log')).toContain('STANDBY');
   });
 });
