@@ -16,6 +16,7 @@ export function stuckFindings(
       problem: `every attempt to ${kind.what} has failed (${error.code}: ${error.message})`,
       nextStep: `${error.hint} The server keeps retrying.`,
       cause: 'background',
+      errorCode: error.code,
       since,
     });
   }

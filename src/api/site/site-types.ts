@@ -127,6 +127,8 @@ export interface SiteFinding {
   readonly nextStep: string;
   /** Present if it is known what broke. Absent before release 0.6.0. */
   readonly cause?: CauseCode;
+  /** The code of the error with which background work fails. */
+  readonly errorCode?: string;
   /** When the root service first saw the problem, in microseconds since 1970. */
   readonly since?: number;
   /** The subject is a closed tenant whose name a newer one has taken. */

@@ -30,10 +30,9 @@ export function diagnose(facts: OutageFacts): Diagnosis {
   const byName = new Map(facts.tenants.map(info => [info.name, info]));
   const affected = new Set(outages.flatMap(({ tenants }) => tenants));
   const refused = new Set(outages.flatMap(outage => outage.refused ?? []));
-  // Background work needs the servers, their disks, the paired sites and the archive, but not these two.
-  const stopsWork = outages.some(({ cause }) => cause !== 'proxy' && cause !== 'observer');
+  const stoppedWork = workStoppedBy(outages, facts);
   const isSymptom = (finding: Finding): boolean => {
-    if (finding.cause === 'background') return stopsWork;
+    if (finding.cause === 'background') return stoppedWork.has(finding.problem);
     if (finding.area !== 'tenant') return outages.some(({ explains }) => explains(finding));
     const info = byName.get(finding.tenant ?? '');
     return (
@@ -61,6 +60,24 @@ export function diagnose(facts: OutageFacts): Diagnosis {
   );
   const rank = ({ severity }: Cause): number => causeSeverities.indexOf(severity);
   return { causes: causes.sort((one, other) => rank(one) - rank(other)), folded };
+}
+
+/** The errors with which background work fails during each kind of outage. */
+const errorsDuring: Partial<Record<CauseCode, RegExp>> = {
+  archive: /^OBS_ARCHIVE_/,
+  site: /^OBS_PEER_/,
+  server: /^OBS_(CLUSTER|NODE|LOG)_/,
+  disk: /_FULL$/,
+  lease: /^OBS_(FAILOVER|PEER)_/,
+  'restart-check': /^OBS_(ARCHIVE|PEER|ROLE)_/,
+};
+
+/** The problems of the background work that fails because of these outages. */
+function workStoppedBy(outages: readonly Outage[], { site }: OutageFacts): Set<string> {
+  const stopped = site?.findings.filter(({ errorCode = '' }) =>
+    outages.some(({ cause }) => errorsDuring[cause]?.test(errorCode)),
+  );
+  return new Set(stopped?.map(each => ofSubject(each).problem));
 }
 
 const outageStatuses = [

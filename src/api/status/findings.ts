@@ -16,7 +16,7 @@ import { type LimitWarning, tenantWarnings } from './limit-warnings.ts';
 import type { Health } from './overview-types.ts';
 import { type CauseCode, ofSubject, type Problem } from './problem.ts';
 import { seeTenant, type UnreadyTenant, unreadyAmong, withReadiness } from './readiness.ts';
-import type { SiteFinding, SiteInfo } from '../site/site-types.ts';
+import type { SiteInfo } from '../site/site-types.ts';
 import { commandsIn, type StepCommand } from './step-commands.ts';
 import type { JobReport } from './survival.ts';
 import { attention } from './tenant-attention.ts';
@@ -103,8 +103,12 @@ export function assessSite(facts: SiteFacts): {
  * The findings about copies whose name a newer tenant has taken, by name. They replace such a copy's own
  * advice: its role manager knows only that it is fenced, and would suggest a forced failover.
  */
-export const supersededTenants = (site: SiteInfo | null): ReadonlyMap<string, SiteFinding> =>
-  new Map(site?.findings.filter(each => each.isSuperseded).map(each => [each.subject, each]));
+export const supersededTenants = (site: SiteInfo | null): ReadonlyMap<string, Finding> =>
+  new Map(
+    site?.findings
+      .filter(each => each.isSuperseded)
+      .map(each => [each.subject, newFinding('warning', 'tenant', each, each.subject)]),
+  );
 
 export const needsAction = ({ severity }: Finding): boolean => severity !== 'advice';
 

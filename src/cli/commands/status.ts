@@ -117,7 +117,7 @@ export function addStatus(program: CliCommand): void {
             each => each.tenant === shown.name || (each.area === 'job' && each.tenant === null),
           );
           const lostName = superseded.get(shown.name);
-          if (lostName !== undefined) own.push(newFinding('warning', 'tenant', lostName, shown.name));
+          if (lostName !== undefined) own.push(lostName);
           const nextSteps = siteSteps(own);
           output.result(
             { ...shown, findings: own, nextSteps },
@@ -347,16 +347,18 @@ const waitingText = ({ clusterName, pid }: { clusterName: string; pid: number })
   `${clusterName}: waiting to join a cluster, pid ${pid}\n${waitingStep}`;
 
 function detailText(info: JudgedTenant, cluster: ClusterInfo, findings: readonly Finding[]): string {
-  const role = `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}${info.cold ? ', cold' : ''}`;
-  const lines: [string, string][] = [
-    ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
-    ['role', stateOf(info) === 'unreachable' ? 'unknown' : role],
+  const ofReplica: [string, string][] = [
+    ['role', `${info.role}, ${info.switchoverStatus}, epoch ${info.roleEpoch}${info.cold ? ', cold' : ''}`],
     [
       'log',
       `LSN ${info.log.beginLsn} … ${info.log.endLsn}, SCN ${info.log.endScn}, ${info.log.accessMode}, proposal ${info.log.proposalId}`,
     ],
     ['database', `applied to LSN ${info.applied.lsn}, durable to LSN ${info.applied.checkpointLsn}`],
     ['SCN', `sync ${info.syncScn}, replayable ${info.replayableScn}, readable ${info.readableScn}`],
+  ];
+  const lines: [string, string][] = [
+    ['tenant', `${info.name} (id ${info.tenantId}, incarnation ${info.incarnation})`],
+    ...(stateOf(info) === 'unreachable' ? [] : ofReplica),
   ];
   if (info.staysWarm !== undefined) lines.push(['stays warm', info.staysWarm]);
   if (info.group !== undefined) lines.push(['group', `${info.group.name}: ${info.group.members.join(', ')}`]);

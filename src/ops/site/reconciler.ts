@@ -202,16 +202,21 @@ export class Reconciler {
   }
 
   async #run(task: Task): Promise<void> {
+    const { logger } = this.#options;
     const { name: tenant, kind } = task;
     try {
       await this.#perform(task);
-      this.#options.logger[kind === 'archive' ? 'debug' : 'info'](
-        { tenant, task: kind },
-        'reconciled a tenant',
-      );
+      logger[kind === 'archive' ? 'debug' : 'info']({ tenant, task: kind }, 'reconciled a tenant');
     } catch (error) {
       // The end of the term closes the stores under a running task, and the next leader plans it again.
-      if (!this.#isStopped) throw error;
+      if (this.#isStopped) return;
+      // The queue's warning covers all tenants with this cause, and names none.
+      if (isSurvivable(error))
+        logger.info(
+          { tenant, task: kind, code: error.code },
+          'failed to reconcile a tenant; it will be retried',
+        );
+      throw error;
     }
   }
 

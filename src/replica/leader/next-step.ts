@@ -108,6 +108,15 @@ const advise = (code: AdviceCode, text: string | null): Advice | null =>
 
 const roleChangeRuns: Advice = { code: 'wait-for-role-change', text: 'Wait: a role change is in progress.' };
 
+/** The failures of an ordered promotion that end without an operator. */
+const promotionDelays: ReadonlySet<ErrorCode> = new Set([
+  'OBS_FAILOVER_NO_LEASE',
+  'OBS_LOG_IMPAIRED',
+  'OBS_LOG_NOT_CAUGHT_UP',
+  'OBS_PEER_NOT_READY',
+  'OBS_ROLE_OPERATION_RUNNING',
+]);
+
 const addressOf = ({ followers }: TenantSituation, site: string | undefined): string | null =>
   followers.find(follower => follower.site === site)?.address ?? null;
 
@@ -126,8 +135,8 @@ export function roleAdvice(situation: TenantSituation): Advice | null {
     return { code: 'restart-check-unanswered', text: restartStep(name, row, writesRefused) };
   if (decidedOrder(row) !== undefined) {
     if (writesRefused === null) return roleChangeRuns;
-    const lacksLease = writesRefused.code === 'OBS_FAILOVER_NO_LEASE';
-    return { code: lacksLease ? 'wait-for-lease' : 'role-change-unfinished', text: writesRefused.hint };
+    const isDelayed = promotionDelays.has(writesRefused.code);
+    return { code: isDelayed ? 'wait-for-role-change' : 'role-change-unfinished', text: writesRefused.hint };
   }
   if (isUnfinished(row)) {
     if (running === null) return { code: 'role-change-unfinished', text: unfinishedStep(name, row) };

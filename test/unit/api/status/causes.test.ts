@@ -37,6 +37,14 @@ test('a lost standby site is one warning, which also names the next outage', () 
   ]);
 });
 
+test.each([
+  ['OBS_PEER_UNREACHABLE', 1],
+  ['OBS_ARCHIVE_DENIED', 2],
+])('with background work that fails with %s, it gives %i lines', (errorCode, count) => {
+  const stuck = { subject: 'catalogue', problem: 'it fails', nextStep: '', cause: 'background', errorCode };
+  expect(linesOf(many(2), [lost, stuck])).toHaveLength(count);
+});
+
 test('it is critical if commits wait for it', () => {
   const protection = { mode: 'maximum-protection', standby: 's2', problem: 'commits wait' };
   expect(linesOf(many(2, { protection }))).toEqual([
