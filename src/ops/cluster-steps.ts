@@ -58,7 +58,13 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
         `${name} is running without ${degraded.map(nodeId => addressOf(cluster, nodeId)).join(', ')} (degraded)`,
         'Bring the server back and its replica is upgraded automatically. Until then, new commits are stored only on the remaining replicas.',
       );
-    steps.push(...lostSteps(cluster, tenant, present), ...columnstoreSteps(cluster, name, present));
+    // If no replica has opened, the tenant's own status has the failure, and these only repeat it.
+    const hasFailed = replicas.length > 0 && present.filter(failureOf).length >= replicas.length;
+    const marked = (problem: Problem): Problem => (hasFailed ? { ...problem, cause: 'replica' } : problem);
+    steps.push(
+      ...lostSteps(cluster, tenant, present).map(marked),
+      ...columnstoreSteps(cluster, name, present),
+    );
     if (present.some(({ role }) => role === 'LEADER')) continue;
     const full = replicas.filter(({ type }) => type === 'FULL').map(({ nodeId }) => nodeId);
     const open = new Set(present.filter(replica => failureOf(replica) === null).map(({ nodeId }) => nodeId));
@@ -66,11 +72,12 @@ export function clusterProblems(cluster: ClusterInfo): Problem[] {
     const down = gone.filter(nodeId => cluster.silent.includes(nodeId));
     const start =
       down.length === 0 ? '' : `start ${down.map(nodeId => addressOf(cluster, nodeId)).join(', ')}; `;
+    const noMajority = `${name} has no leader: ${start}a majority of its full replicas must be running`;
     if (tenant.status === 'CREATING' && down.length === 0) add(`${name} is still being created`);
     else if (tenant.status === 'NORMAL' && replicas.length === 0)
       add(`${name} has no replica left`, noReplicaStep(name));
-    else if (gone.length * 2 >= full.length)
-      addOutage(`${name} has no leader: ${start}a majority of its full replicas must be running`);
+    else if (hasFailed) steps.push(marked({ problem: noMajority, nextStep: null }));
+    else if (gone.length * 2 >= full.length) addOutage(noMajority);
     else if (!present.some(replica => replica.dormant === true || replica.waking === true))
       addOutage(`${name} has no leader: an election is in progress`);
   }

@@ -41,6 +41,7 @@ export function serverWarnings(usage: ServerUsage, now: number): LimitWarning[] 
       tokens.map(({ name, expireTime = Number.POSITIVE_INFINITY }) => ({ name, expireTime })),
       now,
     ),
+    ...certificates.flatMap(each => (each === null ? [] : rejectionWarnings(each, address))),
     ...certificates.flatMap(
       each =>
         each?.validities?.flatMap(validity =>
@@ -63,6 +64,18 @@ export function serverWarnings(usage: ServerUsage, now: number): LimitWarning[] 
         ),
       )
       .slice(0, namedTenantsMax),
+  ];
+}
+
+function rejectionWarnings({ listener, rejection = [] }: Renewable, address: string): LimitWarning[] {
+  if (rejection.length === 0) return [];
+  return [
+    {
+      problem: `${address} cannot use its changed ${listener} certificate files, and would not start with them: ${rejection.join('; ')}`,
+      nextStep:
+        'Correct the files, or put the earlier ones back. Until then, the server uses those that it has loaded.',
+      isUrgent: true,
+    },
   ];
 }
 

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { ProtectionPolicy } from '../../role/protection/policy.ts';
 import { localityLengthMax } from '../../base/limits.ts';
 import type { FailoverOverride } from '../../role/row.ts';
+import type { AdviceCode } from '../status/advice.ts';
 import type { AutoFailoverInfo } from './auto-failover-types.ts';
 import type { InvitationOperations } from './invitation-types.ts';
 import type { OpenDecisionInfo } from './open-types.ts';
@@ -131,8 +132,8 @@ export interface SiteFinding {
   readonly errorCode?: string;
   /** When the root service first saw the problem, in microseconds since 1970. */
   readonly since?: number;
-  /** The subject is a closed tenant whose name a newer one has taken. */
-  readonly isSuperseded?: true;
+  /** Present if the subject is a closed tenant, and this step replaces the one that its replica suggests. */
+  readonly nextStepCode?: Extract<AdviceCode, 'superseded' | 'primary-elsewhere'>;
 }
 
 export interface SiteInfo {

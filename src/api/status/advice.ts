@@ -23,6 +23,7 @@ const endedBy = {
   'group-stalled': 'operator',
   'no-replica': 'operator',
   'no-source': 'operator',
+  'primary-elsewhere': 'operator',
   'restart-check-unanswered': 'operator',
   'restored-copy': 'operator',
   'role-change-unfinished': 'operator',

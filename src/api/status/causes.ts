@@ -31,8 +31,10 @@ export function diagnose(facts: OutageFacts): Diagnosis {
   const affected = new Set(outages.flatMap(({ tenants }) => tenants));
   const refused = new Set(outages.flatMap(outage => outage.refused ?? []));
   const stoppedWork = workStoppedBy(outages, facts);
+  const hasFailedTenant = facts.tenants.some(({ failure }) => failure !== null);
   const isSymptom = (finding: Finding): boolean => {
     if (finding.cause === 'background') return stoppedWork.has(finding.problem);
+    if (finding.cause === 'replica' && finding.area === 'cluster') return hasFailedTenant;
     if (finding.area !== 'tenant') return outages.some(({ explains }) => explains(finding));
     const info = byName.get(finding.tenant ?? '');
     return (
@@ -86,6 +88,7 @@ const outageStatuses = [
   'CHECK NETWORK',
   'FETCH LOG TIMEOUT',
   'STANDBY LOG DISK IS FULL',
+  'WAIT LOG STREAM CREATED',
 ];
 
 /** Such a fault outlasts every outage, so none may hide it. */

@@ -3,6 +3,7 @@
  * only these two lists, so they cannot disagree. Pure.
  */
 import { countText, secondsText } from '../../base/quantities.ts';
+import type { AdviceCode } from './advice.ts';
 import {
   type AutoFailoverSummary,
   failoverProblems,
@@ -77,7 +78,7 @@ export function assessSite(facts: SiteFacts): {
   const autoFailover = failover && summarizeAutoFailover(failover);
   const standbys = Map.groupBy(remote, ({ tenant }) => tenant);
   const isStopped = isSiteStopped(autoFailover?.state);
-  const superseded = supersededTenants(site);
+  const replaced = replacedCopies(site);
   const findings = [
     ...alarms(facts, autoFailover),
     ...(failover ? failoverProblems(failover) : []).map(each => newFinding('warning', 'failover', each)),
@@ -91,7 +92,7 @@ export function assessSite(facts: SiteFacts): {
     ...(site?.openDecisions ?? []).map(each => newFinding('advice', 'site', decisionProblem(each))),
     ...(site?.advice ?? []).map(each => newFinding('advice', 'site', ofSubject(each))),
     ...tenants.flatMap(info =>
-      superseded.has(info.name) ? [] : (tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
+      replaced.has(info.name) ? [] : (tenantFinding(info, standbys.get(info.name) ?? [], isStopped) ?? []),
     ),
     ...limitFindings(facts),
   ];
@@ -100,14 +101,18 @@ export function assessSite(facts: SiteFacts): {
 }
 
 /**
- * The findings about copies whose name a newer tenant has taken, by name. They replace such a copy's own
- * advice: its role manager knows only that it is fenced, and would suggest a forced failover.
+ * The findings about closed copies that another primary has replaced, by name. Such a copy cannot know that,
+ * and would go on suggesting a forced failover, so these steps replace its own.
  */
-export const supersededTenants = (site: SiteInfo | null): ReadonlyMap<string, Finding> =>
+export const replacedCopies = (
+  site: SiteInfo | null,
+): ReadonlyMap<string, Finding & { readonly nextStepCode: AdviceCode }> =>
   new Map(
-    site?.findings
-      .filter(each => each.isSuperseded)
-      .map(each => [each.subject, newFinding('warning', 'tenant', each, each.subject)]),
+    site?.findings.flatMap(({ subject, nextStepCode, ...problem }) =>
+      nextStepCode === undefined
+        ? []
+        : [[subject, { ...newFinding('warning', 'tenant', problem, subject), nextStepCode }] as const],
+    ),
   );
 
 export const needsAction = ({ severity }: Finding): boolean => severity !== 'advice';
@@ -181,7 +186,12 @@ function tenantFinding(
   const { name, role, followers, archive, standby } = info;
   const found = (severity: Finding['severity'], problem: string, step: string | null = null): Finding => {
     const nextStep = isStopped && role === 'PRIMARY' ? null : (info.nextStep ?? step);
-    return newFinding(severity, 'tenant', { problem, nextStep }, name);
+    return newFinding(
+      severity,
+      'tenant',
+      { problem, nextStep, ...(info.failure && { cause: 'replica' }) },
+      name,
+    );
   };
   if (info.waking) return found('advice', 'it was cold, and is waking');
   const problem = attention(info);

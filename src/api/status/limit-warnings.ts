@@ -13,7 +13,7 @@ import type { TenantInfo } from '../tenant-types.ts';
 import type { Problem } from './problem.ts';
 
 export interface LimitWarning extends Problem {
-  /** Clients are being refused, so an operator must act now. */
+  /** Clients are being refused, or would be after a restart, so an operator must act now. */
   readonly isUrgent: boolean;
 }
 

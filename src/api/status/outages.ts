@@ -4,14 +4,15 @@
  */
 import { countText, secondsText } from '../../base/quantities.ts';
 import type { ClusterInfo } from '../cluster/cluster-types.ts';
+import { matchesGlob } from '../tenant-batch.ts';
 import type { TenantInfo } from '../tenant-types.ts';
 import { type AutoFailoverSummary, leaseAlarm } from './auto-failover-summary.ts';
 import type { Finding, SiteFacts } from './findings.ts';
 import { lagsOf } from './lags.ts';
 import type { ProxySummary } from './overview-types.ts';
 import type { CauseCode, Problem } from './problem.ts';
-import type { UnreadyTenant } from './readiness.ts';
-import { knowsRole } from './tenant-state.ts';
+import { seeTenant, type UnreadyTenant } from './readiness.ts';
+import { isLed, knowsRole } from './tenant-state.ts';
 import { unansweredProblem } from './witnesses.ts';
 
 export interface OutageFacts extends Pick<SiteFacts, 'tenants' | 'site' | 'siteNames'> {
@@ -38,9 +39,18 @@ export interface Outage extends Problem {
 }
 
 export const outagesOf = (facts: OutageFacts): Outage[] =>
-  [lease, restartCheck, fullDisks, servers, sites, archives, standbyArchives, observer, proxies].flatMap(
-    rule => rule(facts),
-  );
+  [
+    lease,
+    restartCheck,
+    fullDisks,
+    servers,
+    sites,
+    closedPrimaries,
+    archives,
+    standbyArchives,
+    observer,
+    proxies,
+  ].flatMap(rule => rule(facts));
 
 const isPrimary = ({ role }: TenantInfo): boolean => role === 'PRIMARY';
 
@@ -210,6 +220,17 @@ function remoteSite(
   // With two of three, the archive can answer a restart check in place of the site.
   const closing = primaries.filter(({ archive }) => !pairing?.restartArchive || archive?.fault !== undefined);
   const isDecided = site?.openDecisions?.some(decision => decision.sites.includes(id)) === true;
+  // A primary that has opened without its standby, or was created meanwhile, lists none.
+  const unlinked =
+    isLost && pairing !== undefined
+      ? tenants.filter(
+          info =>
+            isLed(info) &&
+            isPrimary(info) &&
+            info.followers.length === 0 &&
+            matchesGlob(pairing.pattern, info.name),
+        )
+      : [];
   return [
     {
       ...outage,
@@ -221,7 +242,7 @@ function remoteSite(
         standbys.length === 0
           ? undefined
           : `If it is down, no site takes writes for ${countText(standbys.length, 'tenant')}.`,
-      risks: [...lossRisk(primaries), ...(isDecided ? [] : restartRisk(closing))],
+      risks: [...lossRisk([...primaries, ...unlinked]), ...(isDecided ? [] : restartRisk(closing))],
       nextStep: isLost
         ? lostSiteStep(name, standbys, refused)
         : `Run obstandby status at ${name} to see why.`,
@@ -239,6 +260,32 @@ function lostSiteStep(name: string, standbys: readonly TenantInfo[], held: reado
   return held[0] === undefined
     ? start
     : `${start} To release a tenant's commits without it: obstandby protection ${held[0].name} maximum-performance`;
+}
+
+/** The primaries that are closed at a site which still responds. Their standbys are here. */
+function closedPrimaries({ tenants, site }: OutageFacts): Outage[] {
+  const closed = new Map(
+    site?.unready
+      ?.filter(({ kind, remote }) => kind === 'closed' && remote !== undefined)
+      .map(each => [each.tenant, each]),
+  );
+  const waiting = tenants.filter(
+    ({ name, standby }) => standby?.syncStatus === 'WAIT LOG STREAM CREATED' && closed.has(name),
+  );
+  const first = closed.get(waiting[0]?.name ?? '');
+  if (first === undefined) return [];
+  const whom = waiting.length === 1 ? first.tenant : `${first.tenant} and ${waiting.length - 1} more`;
+  return [
+    {
+      cause: 'no-primary',
+      problem: `The source of ${whom} at ${first.remote?.site} has been closed (${first.problem})`,
+      since: latest(waiting.map(({ standby }) => standby?.lag.datumTime)),
+      nextStep: `${seeTenant(first)} If that is the primary and cannot be repaired, promote this standby: obstandby failover ${first.tenant} --force`,
+      tenants: waiting,
+      refusal: `Neither site takes writes for ${countText(waiting.length, 'tenant')}.`,
+      explains: () => false,
+    },
+  ];
 }
 
 function lossRisk(primaries: readonly TenantInfo[]): string[] {

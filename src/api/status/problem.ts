@@ -10,6 +10,7 @@ export const causeCodes = [
   'disk',
   'exhausted',
   'server',
+  'replica',
   'site',
   'archive',
   'observer',

@@ -10,7 +10,7 @@ import {
   type Finding,
   needsAction,
   newFinding,
-  supersededTenants,
+  replacedCopies,
 } from '../../api/status/findings.ts';
 import { problemText } from '../../api/status/problem.ts';
 import { isUnprotected, unprotectedText } from '../../api/status/site-attention.ts';
@@ -102,12 +102,12 @@ export function addStatus(program: CliCommand): void {
           time,
         });
         const survivalOf = survivalIn(cluster, jobs, site);
-        const superseded = supersededTenants(site);
+        const replaced = replacedCopies(site);
         const tenants = infos.map((info): JudgedTenant => {
-          const nextStep = superseded.get(info.name)?.nextStep;
+          const step = replaced.get(info.name);
           return {
             ...info,
-            ...(nextStep && { nextStep, nextStepCode: 'superseded' }),
+            ...(step && { nextStep: step.nextStep, nextStepCode: step.nextStepCode }),
             survival: survivalOf(info),
           };
         });
@@ -116,8 +116,8 @@ export function addStatus(program: CliCommand): void {
           const own = findings.filter(
             each => each.tenant === shown.name || (each.area === 'job' && each.tenant === null),
           );
-          const lostName = superseded.get(shown.name);
-          if (lostName !== undefined) own.push(lostName);
+          const replacement = replaced.get(shown.name);
+          if (replacement !== undefined) own.push(replacement);
           const nextSteps = siteSteps(own);
           output.result(
             { ...shown, findings: own, nextSteps },

@@ -131,7 +131,7 @@ export function supersededFindings(
   const { name, incarnation, archives } = record;
   if (copies.some(copy => copy.name === name)) {
     const { message, hint } = new ObError('OBS_SITE_TENANT_SUPERSEDED', { tenant: name });
-    return [{ subject: name, problem: message, nextStep: hint, isSuperseded: true }];
+    return [{ subject: name, problem: message, nextStep: hint, nextStepCode: 'superseded' }];
   }
   // A creation that knew of the tenant has found no backup. Any other could not read the archive.
   const wasKnown = successionIds(successor.parameters[successionParameter]).includes(incarnation);

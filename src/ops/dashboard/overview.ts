@@ -2,7 +2,7 @@
 import type { ClusterInfo, ReplicaInfo } from '../../api/cluster/cluster-types.ts';
 import { causeHarm, causeTitle } from '../../api/status/cause.ts';
 import { diagnose } from '../../api/status/causes.ts';
-import { assessSite, type Finding, healthOf, supersededTenants } from '../../api/status/findings.ts';
+import { assessSite, type Finding, healthOf, replacedCopies } from '../../api/status/findings.ts';
 import { atRiskWarningSeconds, lagsOf } from '../../api/status/lags.ts';
 import type {
   Health,
@@ -66,7 +66,7 @@ export function overviewOf(
   const { causes } = diagnose({ tenants, site, siteNames, cluster, proxies, findings, autoFailover });
   const alarms = findings.filter(({ area }) => area === 'alarm');
   const others = findings.filter(({ area }) => area !== 'alarm');
-  const findingsOf = Map.groupBy([...supersededTenants(site).values(), ...findings], ({ tenant }) => tenant);
+  const findingsOf = Map.groupBy([...replacedCopies(site).values(), ...findings], ({ tenant }) => tenant);
   const survivalOf = survivalIn(cluster, jobs, site);
   const summaries = tenants
     .map(info =>

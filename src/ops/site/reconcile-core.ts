@@ -102,8 +102,8 @@ function pairingPlan(
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
   const tasks: Task[] = [];
   const findings: SiteFinding[] = [];
-  for (const { name, incarnation, role, isNameReused, wasHere, isSuccessor } of listed.filter(each =>
-    matchesGlob(pairing.pattern, each.name),
+  for (const { name, incarnation, role, obstacle, isNameReused, wasHere, isSuccessor } of listed.filter(
+    each => matchesGlob(pairing.pattern, each.name),
   )) {
     const own = here.get(name);
     if (role === 'STANDBY' && own?.incarnation === incarnation && followsOnly(own, pairing))
@@ -120,6 +120,9 @@ function pairingPlan(
         });
     } else if (own.status !== 'NORMAL' || isSuccessor) continue;
     else if (!shared.has(own.incarnation)) findings.push(conflict(name, pairing));
+    // A primary that takes no writes may be the older one, which waits for this site in its restart check.
+    else if (role === 'PRIMARY' && !obstacle && own.incarnation === incarnation && isDamagedPrimary(own))
+      findings.push(replacedPrimary(own, pairing));
     else if (hasRevokedCredential(own, pairing))
       tasks.push({ kind: 'set-source', name, source: sourceOf(pairing, name) });
   }
@@ -207,6 +210,17 @@ const conflict = (name: string, { site }: Pairing): SiteFinding => ({
   subject: name,
   problem: `${site} has a different tenant of the same name, which has no standby here`,
   nextStep: `Keep both: obstandby standby create NEW_NAME --from HOST:PORT --user root@${name}. Or, if the data here is not needed: obstandby tenant drop ${name} --force`,
+});
+
+const isDamagedPrimary = ({ role, failure }: TenantInfo): boolean =>
+  role === 'PRIMARY' && failure?.kind === 'corrupt';
+
+/** A primary learns of a failover when it opens, so one that cannot open never does. */
+const replacedPrimary = ({ name, tenantId }: TenantInfo, { site }: Pairing): SiteFinding => ({
+  subject: name,
+  problem: `${site} has taken it over, and the copy here is damaged, so it has no standby`,
+  nextStep: `The folder tenants/${tenantId} may hold commits that ${site} lacks; copy it if you need them. Then make room for a new standby: obstandby tenant drop ${name} --force`,
+  nextStepCode: 'primary-elsewhere',
 });
 
 const dropped = (name: string, { site }: Pairing): SiteFinding => ({

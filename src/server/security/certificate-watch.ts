@@ -42,6 +42,7 @@ export function watchCertificates(
     for (const certificate of watched) {
       const { listener } = certificate;
       const found = certificate.renew();
+      certificate.rejection = found.problems;
       if (found.renewed) renewed.push(listener);
       if (found.problems.length > 0)
         warnDaily(

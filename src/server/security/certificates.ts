@@ -31,6 +31,8 @@ export interface Renewable {
   readonly paths: readonly string[];
   /** Of the listener's own certificate, and then of the CAs that it depends on. */
   readonly validities?: readonly Validity[];
+  /** Why the watch could not use the files at its last check. A restart would fail for the same reasons. */
+  rejection?: readonly string[];
   /** Loads the files if they have changed and are usable together. */
   renew(): { readonly renewed: boolean; readonly problems: readonly string[] };
 }

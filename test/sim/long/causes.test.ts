@@ -3,7 +3,8 @@
  * the severity of what a client then gets, and the repair must end the report.
  */
 import { execFileSync } from 'node:child_process';
-import { renameSync, rmSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { certificateWarnings } from '../../../src/api/status/limit-warnings.ts';
 import { ArchiveProbes } from '../../../src/replica/sites/archive-probes.ts';
@@ -210,6 +211,35 @@ const ofBackground: Fault[] = [
   },
 ];
 
+const ofFiles: Fault[] = [
+  {
+    name: "a lone primary's log",
+    async begin(world) {
+      // A cold primary's copies are known to be complete, so the server would repair it by itself.
+      await world.write(world.a, 't1');
+      await world.scheduler.sleep(1_000);
+      const { tenantId } = await world.call(world.a, 'tenant-show', { name: 't1' });
+      const log = join(directoryOf(world.a), `tenants/${tenantId}/log`);
+      await world.whileDown(world.a, () => {
+        for (const path of readdirSync(log).map(name => join(log, name)))
+          writeFileSync(path, Buffer.alloc(statSync(path).size, 'damage'));
+      });
+    },
+    async repair({ a, b, scheduler }) {
+      expect(await run(b, 'failover t1 --force')).toMatchObject({ exitCode: 0 });
+      await scheduler.sleep(10_000);
+      const { output } = await run(a, 'status');
+      expect(output).toMatch(/^WARNING: t1: b has taken it over.* obstandby tenant drop t1 --force\n\n/);
+      expect(output).not.toContain('failover t1');
+      expect(await run(a, 'tenant drop t1 --force')).toMatchObject({ exitCode: 0 });
+    },
+    lines: {
+      b: /^CRITICAL: The source of t1 at a has been closed \(it failed to open\).* obstandby failover t1 --force$/,
+      a: /^CRITICAL: t1: failed to open: .* Clients of 1 of 2 tenants are refused\./,
+    },
+  },
+];
+
 class World extends ColdSites {
   observer: SimObserver;
   readonly #isCold: boolean;
@@ -300,6 +330,7 @@ for (const isCold of [false, true])
     ['sites, disks and archives', 1, ofSites],
     ['a bucket', 1, ofBucket],
     ['background work', 1, ofBackground],
+    ['damaged files', 1, ofFiles],
   ] as const)
     test(`status names the cause with ${isCold ? 'cold' : 'warm'} tenants: ${what}`, { tags: 'shard3' }, () =>
       new World(servers, isCold, faults).run(),

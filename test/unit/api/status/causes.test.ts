@@ -23,7 +23,7 @@ const many = (count, more = {}) =>
   );
 
 function linesOf(tenants, findings = [lost], proxies = [], unready = []) {
-  const site = { pairings: [{ site: 'oslo', id: 's2' }], findings, interrupted: null, unready };
+  const site = { pairings: [{ site: 'oslo', id: 's2', pattern: '*' }], findings, interrupted: null, unready };
   const facts = { tenants, site, siteNames: {}, clusterProblems: [], jobs: null, twoPrimaries: [], time: 0 };
   const { causes } = diagnose({ ...facts, ...assessSite(facts), cluster: clusterInfo(1), proxies });
   return causes.map(cause => causeText(cause, 300e6));
@@ -43,6 +43,12 @@ test.each([
 ])('with background work that fails with %s, it gives %i lines', (errorCode, count) => {
   const stuck = { subject: 'catalogue', problem: 'it fails', nextStep: '', cause: 'background', errorCode };
   expect(linesOf(many(2), [lost, stuck])).toHaveLength(count);
+});
+
+test('it names the risk of primaries that have opened without it', () => {
+  expect(linesOf(many(2, { followers: [] }))).toEqual([
+    expect.stringContaining('No other copy of 2 tenants is known to be current.'),
+  ]);
 });
 
 test('it is critical if commits wait for it', () => {

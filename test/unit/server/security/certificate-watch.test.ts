@@ -14,6 +14,7 @@ import {
   type ListenerCertificate,
   readListenerCertificate,
 } from '../../../../src/server/security/certificates.ts';
+import { serverWarnings } from '../../../../src/server/server-limits.ts';
 import { makeCertificate } from '../../../support/certificate.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { afterwards, introduce, say, startNode, stopNodes } from '../../../support/nodes.ts';
@@ -115,6 +116,24 @@ test.each([
   renew(directory, 'old');
   await until(() => lines.filter(line => line === used).length === 2);
   expect(tls.client.own).toEqual(old);
+});
+
+test('status warns while the files would keep the server from starting', () => {
+  const [directory, clock] = [temporaryDirectory(), new ManualClock()];
+  const pair = makeCertificate();
+  put(directory, pair);
+  const tls = read(directory);
+  watched(tls, clock);
+  const frontEnd = { connectionCount: 0, connectionsOfTenant: new Map(), limits: { connectionsMax: 10 } };
+  const warningsWith = (key: string) => {
+    put(directory, { ...pair, key });
+    clock.advance(60_000);
+    return serverWarnings({ address: 'a1', tenants: 0, tokens: [], certificates: [tls], frontEnd }, 0);
+  };
+  expect(warningsWith('half a key')).toMatchObject([
+    { problem: expect.stringContaining('would not start'), isUrgent: true },
+  ]);
+  expect(warningsWith(pair.key)).toEqual([]);
 });
 
 test('files that do not fit together change nothing until they do, and are told once a day', () => {
