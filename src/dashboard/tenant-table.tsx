@@ -103,7 +103,7 @@ function Row({ tenant, isStale }: { tenant: TenantSummary; isStale: boolean }): 
       <th class="grow">
         <a href={`#/tenants/${name}`}>{name}</a>
         {problem !== null && !isStale && (
-          <small class={`status ${health}`}>
+          <small class={`status symptom ${health}`}>
             <Named text={sentence(problem)} />
           </small>
         )}

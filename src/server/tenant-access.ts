@@ -6,15 +6,7 @@
 import type { LeaderReport } from '../api/status/tenant-state.ts';
 import type { TenantInfo } from '../api/tenant-types.ts';
 import { ObError } from '../base/errors.ts';
-import {
-  type NodeId,
-  roleEpoch,
-  scn,
-  sysTenantId,
-  type TenantId,
-  tenantId,
-  wallMicros,
-} from '../base/scalars.ts';
+import { type NodeId, roleEpoch, sysTenantId, type TenantId, tenantId, wallMicros } from '../base/scalars.ts';
 import { noReplica } from '../mysql/proxy-frames.ts';
 import type { NodeEndpoints, TenantHost } from '../replica/host.ts';
 import { tenantJson, withoutReplica } from '../replica/status/tenant-json.ts';

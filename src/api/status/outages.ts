@@ -332,10 +332,13 @@ function archives({ tenants, site }: OutageFacts): Outage[] {
     const names = new Set<string | null>(group.map(({ name }) => name));
     const isStorage = fault === 'unavailable';
     const isDecided = site?.openDecisions?.some(decision => decision.archives.includes(dest)) === true;
+    // An SCN is a time, and the archive is complete up to this one.
+    const since = isStorage ? latest(group.map(({ archive }) => archive?.checkpointScn)) : undefined;
     const whom = group.length === 1 ? first.name : `${first.name} and ${group.length - 1} more`;
     return {
       cause: 'archive',
-      problem: `Archiving fails for ${whom}: ${comment.includes(dest) ? comment : `${dest}: ${comment}`}`,
+      problem: `Archiving fails for ${whom}: ${comment.includes(dest) ? comment : `${dest}: ${comment}`}${since === undefined ? '' : '. It has been behind'}`,
+      since,
       nextStep: isStorage
         ? `Repair the archive's storage or its mount; archiving resumes by itself. If it is full or lost, see: obstandby status ${first.name}`
         : (first.nextStep ?? `See obstandby archive status ${first.name}`),

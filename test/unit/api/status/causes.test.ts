@@ -71,10 +71,16 @@ test.each([
 
 test('an archive that fails at both sites is one warning, also before each primary has noticed', () => {
   const [first, second] = many(2, { followers: [{ ...away, connected: true }] });
-  const archive = { dest: 'file:///a', state: 'INTERRUPTED', fault: 'unavailable', comment: 'it is full' };
+  const archive = {
+    dest: 'file:///a',
+    state: 'INTERRUPTED',
+    fault: 'unavailable',
+    comment: 'it is full',
+    checkpointScn: 60e6,
+  };
   const unready = [{ tenant: 't1', kind: 'refused', problem: 'it is full', remote: { site: 'oslo' } }];
   expect(linesOf([{ ...first, archive }, second], [], [], unready)).toEqual([
-    expect.stringMatching(/^WARNING: Archiving fails for t0/),
+    expect.stringMatching(/^WARNING: Archiving fails for t0.* It has been behind since .* \(4 min ago\)/),
   ]);
 });
 
