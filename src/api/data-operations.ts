@@ -86,7 +86,7 @@ export const dataOperations = {
     changes: true,
     method: 'runScript',
     parameters: ({ name, ...request }) => [name, request],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, demand: 'guest' },
   }),
   'tenant-script': operation({
     summary:
@@ -106,7 +106,7 @@ export const dataOperations = {
     changes: true,
     method: 'runScriptWithOptions',
     parameters: ({ name, ...request }) => [name, request],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, demand: 'guest' },
   }),
   'tenant-migrations': operation({
     summary: 'List the named migrations that a tenant has applied, and show its dialect.',
@@ -114,7 +114,7 @@ export const dataOperations = {
     changes: false,
     method: 'migrations',
     parameters: input => [input.name],
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true, demand: 'guest' },
   }),
   'tenant-migration-amend': operation({
     summary: "Replace the text in a tenant's record of a migration, or remove that record. Nothing runs.",
@@ -127,7 +127,7 @@ export const dataOperations = {
     changes: true,
     method: 'amendMigration',
     parameters: ({ name, ...change }) => [name, change],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, demand: 'guest' },
   }),
   'tenant-login': operation({
     summary:

@@ -40,6 +40,8 @@ export interface ForwardedRoute<Arity extends number = number> {
   readonly wakes?: Exclude<WakeStage, 'elected'>;
   /** At the root service: an option of the last parameter that makes the wake unnecessary when it is true. */
   readonly wakesUnless?: string;
+  /** For work that jobs and `--all` do on every tenant: its wake yields to those of clients. */
+  readonly demand?: 'guest';
 }
 
 /** `here`: the server that receives the call runs it, by a method written out in `ops/router.ts`. */

@@ -397,7 +397,7 @@ export const operations = {
     changes: false,
     method: 'verify',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'followed' },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'followed', demand: 'guest' },
   }),
   'standby-create': operation({
     summary: 'Create a standby tenant from a primary or an archive.',
@@ -476,7 +476,7 @@ export const operations = {
     ...tenantOnly,
     changes: false,
     method: 'verifyArchive',
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true, demand: 'guest' },
   }),
   'archive-purge': operation({
     summary: 'Delete base backups and archived log outside the retention window.',
@@ -484,7 +484,7 @@ export const operations = {
     changes: true,
     method: 'purgeArchive',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, demand: 'guest' },
   }),
   backup: operation({
     summary: 'Take a base backup of a running tenant.',
@@ -492,7 +492,7 @@ export const operations = {
     changes: true,
     method: 'backup',
     parameters: ({ name, ...options }) => [name, defined(options)],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'following' },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: false, wakes: 'following', demand: 'guest' },
   }),
   restore: operation({
     summary: 'Restore a base backup and archived log into a new standby tenant.',
@@ -509,14 +509,14 @@ export const operations = {
     ...tenantOnly,
     changes: true,
     method: 'restoreTest',
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true, demand: 'guest' },
   }),
   'expire-cells': operation({
     summary: "Delete the cells of the table API that exceed their family's TTL or number of versions.",
     ...tenantOnly,
     changes: true,
     method: 'expireCells',
-    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true },
+    route: { runsAt: 'tenant-leader', arity: 1, repeatable: true, demand: 'guest' },
   }),
   jobs: operation({
     summary: 'List the background jobs with their schedules and last runs.',
@@ -685,7 +685,7 @@ export const operations = {
     changes: true,
     method: 'drill',
     parameters: ({ name, ...options }) => [name, options],
-    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'following' },
+    route: { runsAt: 'tenant-leader', arity: 2, repeatable: true, wakes: 'following', demand: 'guest' },
   }),
   'role-history': operation({
     summary: 'List the latest role changes of a tenant, with their steps.',

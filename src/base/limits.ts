@@ -163,7 +163,6 @@ export const clockStepMsMin = 1_000;
 export const clockHoldMsMin = 60_000;
 /** For this long after a boot or an unconfirmed step, deletions go by the time from before it. */
 export const clockDoubtMs = 600_000;
-export const clockCheckMs = 1_000;
 export const clockSaveMs = 600_000;
 export const clockCorrectionsMax = 16;
 /** Tenants in one group. */

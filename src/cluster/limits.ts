@@ -12,8 +12,7 @@ export const leaseDiffersLogMs = 60_000;
 export const leaderDiskRoomBytes = 33_554_432;
 /** Below this free space, logs retain only what is needed, so that the databases can still grow. */
 export const logDiskRoomBytes = 1_073_741_824;
-/** Intervals at which the root service checks servers and tasks, and probes unreachable servers. */
-export const rootTickMs = 500;
+/** Interval at which the root service probes unreachable servers. */
 export const silentServerProbeMs = 2_000;
 /** User tenants in one cluster. */
 export const tenantsMax = 20_000;

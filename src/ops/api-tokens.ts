@@ -23,6 +23,7 @@ import type { Disk } from '../platform/disk.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
+import { onTick } from '../platform/tick.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import type { SysStore } from '../sys/sys-store.ts';
 import type { StoredToken } from '../sys/token-table.ts';
@@ -78,7 +79,7 @@ export class ApiTokens {
 
   constructor(options: ApiTokensOptions) {
     this.#options = options;
-    this.#polls = new Periodic(options.clock, tokenPollMs, () => this.#poll());
+    this.#polls = new Periodic(onTick(options.clock), tokenPollMs, () => this.#poll());
   }
 
   /** Loads this server's copy and starts to keep it current. */

@@ -159,7 +159,7 @@ async function runHere(
   { verb: method, parameters }: z.output<typeof forwardedCall>,
   progress: Progress,
 ): Promise<unknown> {
-  const { runsAt, arity, repeatable, wakes, wakesUnless } = must(
+  const { runsAt, arity, repeatable, wakes, wakesUnless, demand } = must(
     routes.get(method),
     'the route of a forwarded method',
   );
@@ -181,7 +181,7 @@ async function runHere(
       throw new ObError('OBS_CLUSTER_OUTCOME_UNKNOWN', { node: self, what: method }, error);
     }
   };
-  if (runsAt !== 'root') return local.whileAwake(String(given[0]), wakes ?? 'serving', run);
+  if (runsAt !== 'root') return local.whileAwake(String(given[0]), wakes ?? 'serving', run, demand);
   const options = given.at(-1) as Readonly<Record<string, unknown>> | null | undefined;
   const isExempt = wakesUnless !== undefined && options?.[wakesUnless] === true;
   if (wakes !== undefined && !isExempt) await wakeAtRoot(String(given[0]), wakes);

@@ -4,14 +4,15 @@ import type { SiteFinding } from '../api/site/site-types.ts';
 import { sharedSettingsSchema } from '../archive/catalogue/records.ts';
 import { catalogue } from '../base/catalogue.ts';
 import { isObError, ObError } from '../base/errors.ts';
-import { clockCheckMs, rootCallMs } from '../base/limits.ts';
+import { rootCallMs } from '../base/limits.ts';
 import { bytesText, secondsText } from '../base/quantities.ts';
 import type { NodeId } from '../base/scalars.ts';
 import { type HeldStep, othersAgree } from '../base/steady-time.ts';
 import { leaderDiskRoomBytes } from '../cluster/limits.ts';
 import { type Clock, systemWall, within } from '../platform/clock.ts';
-import { aligned, Periodic } from '../platform/periodic.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
+import { housekeepingMs, onTick } from '../platform/tick.ts';
 import { parseBody } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
 import { configDifferences } from './catalogue/differences.ts';
@@ -72,7 +73,7 @@ export class ServerConditions {
   constructor(options: ServerConditionsOptions) {
     const { calls, clock, onFatal } = options;
     this.#options = options;
-    this.#comparison = new Periodic(clock, aligned(clock, clockCheckMs), () => this.#compare(), onFatal);
+    this.#comparison = new Periodic(onTick(clock), housekeepingMs, () => this.#compare(), onFatal);
     calls.onRequest(
       'node.condition',
       async (): Promise<Condition> => ({

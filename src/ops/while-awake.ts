@@ -23,14 +23,15 @@ export type WhileAwake = <Result>(
   tenant: string | TenantId,
   stage: WakeStage,
   work: (tenant: UserTenant) => Promise<Result>,
+  demand?: 'client' | 'guest',
 ) => Promise<Result>;
 
 export function wakeGate(host: TenantHost, registry: TenantRegistry): WhileAwake {
-  return async (key, stage, work) => {
+  return async (key, stage, work, demand = 'client') => {
     const replica = registry.replica(key);
     if (replica === undefined) throw new ObError('OBS_SERVER_NO_SUCH_TENANT', { tenant: key });
     const { name } = replica.file.tenant;
-    registry.want(key, 'client');
+    registry.want(key, demand);
     await replica.dormant?.opened.promise;
     const tenant = replica.userTenant;
     if (tenant === undefined)

@@ -7,19 +7,8 @@ type Pause = number | null;
 /** A task may return the pause before its next run, which replaces the interval. */
 type Task = () => void | Pause | Promise<void | Pause>;
 
-/**
- * An interval whose runs fall on its multiples, so that the housekeeping of a process shares its wake-ups,
- * which cost more than the work. A pause may be half an interval shorter or longer: do not use it for leases.
- */
-export const aligned =
-  (clock: Clock, intervalMs: number): (() => number) =>
-  () => {
-    const now = clock.now();
-    return Math.round((Math.round(now / intervalMs) + 1) * intervalMs - now);
-  };
-
 export class Periodic {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, 'after'>;
   readonly #interval: Pause | (() => Pause);
   readonly #task: Task;
   readonly #onError: ((error: unknown) => void) | undefined;
@@ -29,7 +18,12 @@ export class Periodic {
   #isDue = false;
 
   /** A failed run ends the repetition for good. `onError` receives the rejection of an asynchronous task. */
-  constructor(clock: Clock, interval: Pause | (() => Pause), task: Task, onError?: (error: unknown) => void) {
+  constructor(
+    clock: Pick<Clock, 'after'>,
+    interval: Pause | (() => Pause),
+    task: Task,
+    onError?: (error: unknown) => void,
+  ) {
     this.#clock = clock;
     this.#interval = interval;
     this.#task = task;

@@ -16,8 +16,9 @@ import {
 import { type Clock, sleep } from './clock.ts';
 import { IdleConnections } from './idle-connections.ts';
 import type { Logger } from './logger.ts';
-import { aligned, Periodic } from './periodic.ts';
+import { Periodic } from './periodic.ts';
 import { ResourceGauge } from './resource-gauge.ts';
+import { onTick } from './tick.ts';
 
 export interface OpenDatabase {
   readonly idleMs: number;
@@ -60,7 +61,7 @@ export class ResourceBudget {
     this.#logger = logger;
     this.#memory = gauge.memory();
     this.#relief = new Periodic(clock, budgetTiming.reliefMs, () => this.#relieve());
-    this.#checks = new Periodic(clock, aligned(clock, budgetTiming.checkMs), () => {
+    this.#checks = new Periodic(onTick(clock), budgetTiming.checkMs, () => {
       this.#memory = gauge.memory();
       if (isTight(this.resources)) this.#relief.start({ runNow: true });
       else gauge.holdSpares();

@@ -4,7 +4,7 @@
  * the supervisor's own ticks, so a pause of the supervisor or of the whole machine does not count.
  */
 
-/** Interval of a worker's heartbeats and of the supervisor's checks. */
+/** Interval of the supervisor's checks, and of the heartbeats of a worker that has clients. */
 export const tickMs = 100;
 /** A worker that is stopped or blocked is killed after this much silence. */
 const blockedMs = 700;

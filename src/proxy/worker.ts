@@ -61,6 +61,7 @@ export interface ProxyStats extends Readonly<ProxyCounters> {
 }
 
 export interface ProxyWorker {
+  readonly hasConnections: boolean;
   /** Takes over a connected socket. */
   accept(socket: Socket): void;
   /** Continues a session that another worker has handed over. */
@@ -164,6 +165,10 @@ class Worker implements ProxyWorker, ConnectionHost {
       .tenants.filter(({ tenantId, site }) => tenantId === sysTenantId && siteKeys.has(site))
       .map(async ({ site, identity }) => [site, await answers(identity)] as const);
     return Object.fromEntries(await Promise.all(checks));
+  }
+
+  get hasConnections(): boolean {
+    return this.#connections.size > 0;
   }
 
   stats(): ProxyStats {

@@ -33,11 +33,6 @@ export const contactsSaveMsPerTenant = 20;
 export const shippingWaitMs = 5_000;
 /** Polls in flight from this server to one other. */
 export const leaderPollsMax = 32;
-/**
- * Interval at which leaders check whether they have news for their quiet followers. Well below
- * `leaderPollMs`.
- */
-export const leaderSweepMs = 1_000;
 /** A leader gets this many sweeps after a commit or a change, and more until it is quiet. */
 export const sweepsAfterTouch = 5;
 /** A log's block file is closed, and its tail cache dropped, when nothing was written for this long. */

@@ -9,6 +9,7 @@ import type { LogStream } from '../logstream/log-stream.ts';
 import { isUnfinished } from '../role/row.ts';
 import type { StoredTenant } from '../sys/sys-store.ts';
 import type { TenantEngine } from '../tenant/engine.ts';
+import { stillMsMax } from './cold/limits.ts';
 import type { TenantHost } from './host.ts';
 import { TenantLeader } from './leader/tenant-leader.ts';
 import { askerOf } from './lifecycle/open-queue.ts';
@@ -36,11 +37,15 @@ export class UserTenant {
   #closed = false;
   #usedAt: number;
   #usedEnd = -1;
+  /** When a client last used it, or null until that visit has ended. */
+  #visitedAt: number | null;
   #operations = 0;
 
   private constructor(host: TenantHost, record: StoredTenant, replica: TenantReplica, forkState: ForkState) {
     this.#host = host;
     this.#usedAt = host.clock.now();
+    // A tenant that is new, or was warm before a restart, counts as just used.
+    this.#visitedAt = this.#usedAt;
     this.#forkState = forkState;
     this.record = record;
     this.replica = replica;
@@ -80,7 +85,10 @@ export class UserTenant {
     forkState.start();
     const userTenant = new UserTenant(host, record, replica, forkState);
     userTenant.#isNew = birth?.late !== undefined;
-    if (birth?.cold !== undefined) userTenant.#coldUntil = host.clock.now();
+    if (birth?.cold !== undefined) {
+      userTenant.#coldUntil = host.clock.now();
+      userTenant.#visitedAt = Number.NEGATIVE_INFINITY;
+    }
     return userTenant;
   }
 
@@ -154,7 +162,19 @@ export class UserTenant {
     const hasSessions = this.replica.hasEngine && this.engine.state().sessions > 0;
     if (hasSessions || this.#operations > 0 || maxLsn !== this.#usedEnd) this.#usedAt = now;
     this.#usedEnd = maxLsn;
+    if (now - this.#usedAt >= stillMsMax) this.#visitedAt ??= this.#usedAt;
     return now - this.#usedAt;
+  }
+
+  /** As `idleMs`, but operations and jobs do not count. */
+  get unvisitedMs(): number {
+    return this.#host.clock.now() - (this.#visitedAt ?? this.#usedAt);
+  }
+
+  /** A client logs in. Its visit lasts until the tenant is idle again. */
+  noteVisit(): void {
+    this.#usedAt = this.#host.clock.now();
+    this.#visitedAt = null;
   }
 
   /** Keeps the tenant warm until the returned function is called. */

@@ -20,10 +20,11 @@ import { serverVersion } from '../mysql/wire-constants.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { ServerTls } from '../platform/net.ts';
-import { aligned, Periodic } from '../platform/periodic.ts';
+import { Periodic } from '../platform/periodic.ts';
 import type { Random } from '../platform/random.ts';
 import type { ResourceBudget } from '../platform/resource-budget.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
+import { housekeepingMs, onTick } from '../platform/tick.ts';
 import { Connection, type ConnectionHost } from './connection.ts';
 import type { DirectoryOwner, LoginOptions } from './connection-login.ts';
 import type { TenantAccess, TenantDirectory } from './directory.ts';
@@ -58,8 +59,6 @@ export interface MysqlFrontEndOptions extends ServicePorts {
   readonly version: string;
   readonly defaultPlugin?: AuthenticationPlugin;
 }
-
-const idleSweepMs = 1_000;
 
 export class MysqlFrontEnd implements ConnectionHost {
   readonly services: StatementServices;
@@ -133,7 +132,7 @@ export class MysqlFrontEnd implements ConnectionHost {
     this.#server = server;
     await once(server.listen(this.#address.port, this.#address.host), 'listening');
     server.on('error', error => this.logger.error({ error }, 'the MySQL listener failed'));
-    this.#sweep = new Periodic(this.clock, aligned(this.clock, idleSweepMs), () => this.#closeIdle()).start();
+    this.#sweep = new Periodic(onTick(this.clock), housekeepingMs, () => this.#closeIdle()).start();
     const bound = must(server.address(), 'address of a listening server');
     return { port: typeof bound === 'string' ? 0 : bound.port };
   }

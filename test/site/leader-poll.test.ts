@@ -9,15 +9,10 @@ import { followerHoldMs, recycleAtShare } from '../../src/base/limits.ts';
 import type { LogState } from '../../src/base/log-access.ts';
 import { lsn, type NodeId, nodeId, tenantId } from '../../src/base/scalars.ts';
 import { nodeRandom } from '../../src/platform/random.ts';
+import { housekeepingMs } from '../../src/platform/tick.ts';
 import { type LeaderPolicy, LeaderPoll } from '../../src/replica/follower/leader-poll.ts';
 import { type Moment, momentOf } from '../../src/replica/moment.ts';
-import {
-  leaderPollMs,
-  leaderPollsMax,
-  leaderSweepMs,
-  sweepsAfterTouch,
-  sweptReplicas,
-} from '../../src/replica/limits.ts';
+import { leaderPollMs, leaderPollsMax, sweepsAfterTouch, sweptReplicas } from '../../src/replica/limits.ts';
 import { PollScheduler } from '../../src/replica/follower/poll-scheduler.ts';
 import { ManualClock } from '../support/manual-clock.ts';
 import { rows, run, type TenantNode, TenantNodes, weakly } from '../support/tenant-nodes.ts';
@@ -365,11 +360,11 @@ test('a sweep visits the leaders that are awake or were touched, and only a few 
   const visited = new Set<number>();
   const leaders = Array.from({ length: 1_000 }, (_, n) => ({ sweep: () => visited.add(n) && n !== 998 }));
   for (const leader of leaders) polls.add(leader);
-  clock.advance(sweepsAfterTouch * leaderSweepMs);
+  clock.advance(sweepsAfterTouch * housekeepingMs);
   visited.clear();
   polls.touch(leaders[999]);
-  clock.advance(leaderSweepMs);
+  clock.advance(housekeepingMs);
   expect([visited.size, visited.has(998), visited.has(999)]).toEqual([sweptReplicas + 2, true, true]);
-  clock.advance((leaders.length / sweptReplicas) * leaderSweepMs);
+  clock.advance((leaders.length / sweptReplicas) * housekeepingMs);
   expect(visited.size).toBe(leaders.length);
 });

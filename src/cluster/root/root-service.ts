@@ -6,7 +6,8 @@
 import { isSurvivable, ObError } from '../../base/errors.ts';
 import { type MonoMs, monoMs, type NodeId } from '../../base/scalars.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { readoptMs, rootTickMs, serverSilenceMs } from '../limits.ts';
+import { onTick, tickMs } from '../../platform/tick.ts';
+import { readoptMs, serverSilenceMs } from '../limits.ts';
 import {
   type Heartbeat,
   isNewer,
@@ -51,7 +52,7 @@ export class RootService {
     this.balancer = new RootBalance(this.#context);
     this.#sweeps = new RootSweeps(this.#context);
     this.#leaseCheck = new LeaseCheck(options.leaseMs, options.logger);
-    this.#ticks = new Periodic(options.clock, rootTickMs, () => this.#tick(), options.onFatal);
+    this.#ticks = new Periodic(onTick(options.clock), tickMs, () => this.#tick(), options.onFatal);
   }
 
   /** Creates the initial rows if there are none, and starts the service. */
@@ -117,7 +118,7 @@ export class RootService {
 
   /** Resolves when every server has reported or has timed out. */
   async settled(): Promise<void> {
-    await this.#context.until(serverSilenceMs + rootTickMs, () => this.rootState.heardFromAll());
+    await this.#context.until(serverSilenceMs + tickMs, () => this.rootState.heardFromAll());
   }
 
   async #tick(): Promise<void> {

@@ -1,14 +1,12 @@
 /** Fixed limits of the site's catalogue. */
 
-/** How often the root service polls for changed rows. It reads nothing while the sys tenant's log is idle. */
-export const catalogueTickMs = 1_000;
 /** The rows in one query or transaction. */
 export const catalogueRowsMax = 1_000;
 /** The records in one message to a paired site, as JSON, and the unfinished erasures that it names. */
 export const pageBytesMax = 400_000;
 export const erasingMax = 2_000;
 /** The bounds of the pause after a failure. */
-export const retryPause = { firstMs: catalogueTickMs, maxMs: 30_000 };
+export const retryPause = { firstMs: 1_000, maxMs: 30_000 };
 /** How often a site asks for the changes of a paired site that cannot call it. */
 export const oneWayPollMs = 5_000;
 /** How often an archive's catalogue is compared with the site's. */

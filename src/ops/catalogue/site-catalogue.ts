@@ -18,6 +18,7 @@ import { isObError, ObError } from '../../base/errors.ts';
 import { placeOf } from '../../base/location.ts';
 import { within } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { userOf } from '../site/credential.ts';
 import { listedSources, type Observation, type RemoteTenant, sourceOf } from '../site/reconcile-core.ts';
@@ -41,7 +42,7 @@ import {
 } from './entries.ts';
 import { Erasure } from './erasure.ts';
 import { unconfirmedFindings } from './findings.ts';
-import { catalogueTickMs, publishWaitMs, refreshWaitMs } from './limits.ts';
+import { publishWaitMs, refreshWaitMs } from './limits.ts';
 import { wasDisplaced } from './name-core.ts';
 import { Names } from './names.ts';
 import { type ChangeSome, withNewcomers } from './newcomers.ts';
@@ -126,7 +127,12 @@ export class SiteCatalogue {
     this.#chores = new Chores(ports, this.#erasure, this.names);
     this.#revocations = new Revocations(ports, this.sites, this.archives);
     this.#recovery = new Recovery(ports);
-    this.#ticks = new Periodic(ports.clock, catalogueTickMs, () => this.#tick(), ports.onFatal).start();
+    this.#ticks = new Periodic(
+      onTick(ports.clock),
+      housekeepingMs,
+      () => this.#tick(),
+      ports.onFatal,
+    ).start();
   }
 
   /** The ids of the tenants whose creation or removal has not ended. */
@@ -331,7 +337,7 @@ export class SiteCatalogue {
     await store.update();
     if (kind === 'switchover') await within(clock, refreshWaitMs, this.sites.send('reachable'));
     else await this.refresh('now');
-    await within(clock, catalogueTickMs, this.#chores.settle());
+    await within(clock, housekeepingMs, this.#chores.settle());
     const missing = (): Missing[] => this.#missing().filter(({ name }) => matchesGlob(pattern, name));
     const before = missing();
     const looksAgain = !planOnly && kind !== 'resume';

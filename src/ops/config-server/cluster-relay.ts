@@ -11,7 +11,7 @@ import type { NodeId } from '../../base/scalars.ts';
 import { type Clock, sleep } from '../../platform/clock.ts';
 import { parseBody } from '../../rpc/node-body.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
-import { levelSampleMs, relayRetryMsMax, relayRetryMsMin, relayWaitMs, tenantSampleMs } from './limits.ts';
+import { levelSampleMs, relayRetryMsMax, relayRetryMsMin, relayWaitMs, progressCallMs } from './limits.ts';
 import type { RouteFeed } from './route-feed.ts';
 
 /** Pairs of a tenant id and the SCN that its replica shows to readers. */
@@ -81,7 +81,7 @@ export class ClusterRelay {
     for (const id of tenants) this.#level.set(id, own.get(id));
     const measure = async (server: NodeId): Promise<void> => {
       const theirs = new Map(
-        await this.#ask(server, 'routes.progress', { tenants }, progressSchema, tenantSampleMs),
+        await this.#ask(server, 'routes.progress', { tenants }, progressSchema, progressCallMs),
       );
       const lags = this.#lagMs.get(server) ?? new Map<number, number>();
       this.#lagMs.set(server, lags);

@@ -6,9 +6,10 @@
 import type { NodeId } from '../../base/scalars.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
+import { housekeepingMs, onTick, tickMs } from '../../platform/tick.ts';
 import type { FleetService } from '../fleet/fleet-service.ts';
 import { ClusterRelay, type ClusterRelayOptions } from './cluster-relay.ts';
-import { tenantSampleMs, tenantSampleMsMax, tenantSampleMsPerTenant, topologySampleMs } from './limits.ts';
+import { tenantSampleMsMax, tenantSampleMsPerTenant } from './limits.ts';
 import { ProxyList } from './proxy-list.ts';
 import { type PublisherOptions, RoutePublisher } from './publisher.ts';
 import { RouteFeed } from './route-feed.ts';
@@ -60,12 +61,12 @@ export class ConfigServer {
       const servers = topology()?.servers.map(({ nodeId }) => nodeId) ?? knownServers;
       this.#relay.setServers(servers.filter(server => server !== self));
       this.publisher.sampleTopology();
-      return topologySampleMs;
+      return tickMs;
     });
     this.#repeat(async () => {
       this.links.prune();
       const pauseMs = (await this.publisher.sampleTenants()) * tenantSampleMsPerTenant;
-      return Math.min(tenantSampleMsMax, Math.max(tenantSampleMs, pauseMs));
+      return Math.min(tenantSampleMsMax, Math.max(housekeepingMs, pauseMs));
     });
   }
 
@@ -76,6 +77,6 @@ export class ConfigServer {
   /** `work` resolves with the pause before its next run. */
   #repeat(work: () => Promise<number>): void {
     const { clock, onFatal } = this.#options;
-    this.#samplers.push(new Periodic(clock, null, work, onFatal).start({ runNow: true }));
+    this.#samplers.push(new Periodic(onTick(clock), null, work, onFatal).start({ runNow: true }));
   }
 }

@@ -2,9 +2,8 @@
 
 /** The pauses before the samples that follow a change of leader or role. The first gathers a burst. */
 export const changeSamplePausesMs: readonly number[] = [5, 20, 50, 150, 400];
-/** Intervals at which the topology, and the active tenants with the lag of their replicas, are sampled. */
-export const topologySampleMs = 200;
-export const tenantSampleMs = 1_000;
+/** The time limit of a request for the progress of another server's replicas. */
+export const progressCallMs = 1_000;
 /** Replicas that were level with an unchanged leader are asked again only at this interval. */
 export const levelSampleMs = 10_000;
 /** The pause after a round grows by this much for each sampled tenant, up to the maximum. */

@@ -8,6 +8,7 @@ import { isObError } from '../../base/errors.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { onTick } from '../../platform/tick.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import { busiestTenantsMax, loadCallMs, loadSampleMs, loadSamplesMax } from '../limits.ts';
 
@@ -84,7 +85,7 @@ export class LoadMeter {
   #startSampling(): Periodic {
     const { clock, cpuMs, takeWork } = this.#options;
     let [start, cpuAtStart] = [clock.now(), cpuMs()];
-    return new Periodic(clock, loadSampleMs, () => {
+    return new Periodic(onTick(clock), loadSampleMs, () => {
       const ms = clock.now() - start;
       const perSecond = (count: number): number => Math.round((count / ms) * 1e4) / 10;
       const { statements, commits, commitSeconds } = takeWork();

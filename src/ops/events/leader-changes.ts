@@ -5,9 +5,10 @@
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import type { Topology } from '../../cluster/topology.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { aligned, Periodic } from '../../platform/periodic.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import { onTick, tickMs } from '../../platform/tick.ts';
 import type { NewEvent } from './event-log.ts';
-import { leaderBatchMs, leaderEventsMax, leaderPollMs, leaderQuietMs } from './limits.ts';
+import { leaderBatchMs, leaderEventsMax, leaderQuietMs } from './limits.ts';
 
 export interface LeaderChangesOptions {
   readonly self: NodeId;
@@ -32,7 +33,7 @@ export function watchLeaderChanges(options: LeaderChangesOptions): () => void {
   const known = new Map<TenantId, NodeId | null>();
   /** The batches are keyed by the previous leader. */
   const batches = new Map<NodeId, Batch>();
-  const polls = new Periodic(clock, aligned(clock, leaderPollMs), () => {
+  const polls = new Periodic(onTick(clock), tickMs, () => {
     const now = clock.now();
     for (const [tenant, leader] of options.leaders()) {
       const previous = known.get(tenant) ?? null;

@@ -11,8 +11,6 @@ export const eventRetryMs = 1_000;
 export const eventStopMs = 500;
 /** Recorded events that `cluster-events` returns in addition to all degrades and upgrades. */
 export const recordedServerEventsMax = 1_000;
-/** Interval at which a server looks for tenants that it has started to lead. */
-export const leaderPollMs = 500;
 /** Leader changes are collected until none occurs for `leaderQuietMs`, but for at most `leaderBatchMs`. */
 export const leaderQuietMs = 1_000;
 export const leaderBatchMs = 10_000;

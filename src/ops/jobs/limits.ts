@@ -1,7 +1,5 @@
 /** Fixed limits of background jobs. */
 
-/** Interval of the scheduler's loop. An idle pass makes a few comparisons and no query. */
-export const schedulerTickMs = 250;
 /** Interval at which an unfinished run is offered to the queue again, in case the queue lost it. */
 export const offerAgainMs = 2_000;
 

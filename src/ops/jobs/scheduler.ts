@@ -20,6 +20,7 @@ import { SerialQueue } from '../../base/serial-queue.ts';
 import { sleep } from '../../platform/clock.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { ServicePorts } from '../../platform/service-ports.ts';
+import { onTick, tickMs } from '../../platform/tick.ts';
 import type { StoredTenant } from '../../sys/sys-store.ts';
 import { cachedCalendars } from '../../platform/calendar.ts';
 import type { Assignment, RunReport } from './assignment.ts';
@@ -33,7 +34,6 @@ import {
   jobsPerPage,
   offerAgainMs,
   parseSliceMs,
-  schedulerTickMs,
   settleMs,
 } from './limits.ts';
 import type { JobQueue } from './queue.ts';
@@ -70,7 +70,7 @@ export class Scheduler {
 
   constructor(options: SchedulerOptions) {
     this.#options = options;
-    this.#ticks = new Periodic(options.clock, schedulerTickMs, () => this.#step(), options.onFatal).start();
+    this.#ticks = new Periodic(onTick(options.clock), tickMs, () => this.#step(), options.onFatal).start();
   }
 
   async stop(): Promise<void> {
@@ -141,8 +141,10 @@ export class Scheduler {
     });
   }
 
-  run(kind: JobKind, tenant: string): Promise<JobRun> {
-    return this.#withCore((core, now) => core.run(this.#idOf(tenant), kind, now));
+  async run(kind: JobKind, tenant: string): Promise<JobRun> {
+    const run = await this.#withCore((core, now) => core.run(this.#idOf(tenant), kind, now));
+    this.#ticks.wake();
+    return run;
   }
 
   setSchedule(kind: JobKind, tenant: string | null, schedule: JobSchedule | null): Promise<void> {

@@ -7,6 +7,7 @@
  * before the order was stored (Z3).
  */
 import { z } from 'zod';
+import type { TenantInfo } from '../../api/tenant-types.ts';
 import type { FailoverNotice } from '../../archive/watermark/format.ts';
 import { parseAddress } from '../../base/address.ts';
 import { must } from '../../base/assert.ts';
@@ -18,6 +19,7 @@ import type { Logger } from '../../platform/logger.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
+import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import { rearmMsMax } from '../../replica/cold/limits.ts';
 import { lastContactOf } from '../../replica/cold/report.ts';
 import type { ColdView } from '../../replica/cold/view.ts';
@@ -45,7 +47,7 @@ import type { Vouching } from '../cold/vouching.ts';
 import type { ArchiveReview, ColdArchives } from './cold-archives.ts';
 import { type ColdStandby, idsOf, pagesOf } from './cold-standby.ts';
 import { withLease } from './lapsed-lease.ts';
-import { coldRolesPageMax, coldSettleMs, handoverRetryMs } from './limits.ts';
+import { coldRolesPageMax, handoverRetryMs } from './limits.ts';
 
 const token = z.string().max(64);
 const epoch = z.int().min(1).transform(roleEpoch);
@@ -66,10 +68,18 @@ export const handoverRequest = z.object({
 });
 export type HandoverRequest = z.output<typeof handoverRequest>;
 
+/** Asks a primary of the warm set to cool, so that it can be handed over. */
+export const coolingRequest = z.object({ kind: z.literal('cool-primary'), name: z.string().max(128) });
+
 export interface ColdRolesOptions {
   readonly table: ColdTable;
   readonly view: ColdView;
-  readonly askSite: (site: string, request: HandoverRequest) => Promise<unknown>;
+  readonly askSite: (
+    site: string,
+    request: HandoverRequest | z.output<typeof coolingRequest>,
+  ) => Promise<unknown>;
+  /** A tenant without a write for this long may be idle in the warm set. Null if the site has none. */
+  readonly idleAfterMs: number | null;
   readonly store: Pick<SysTables, 'primariesOf'>;
   readonly archives: ColdArchives;
   readonly vouching: Pick<Vouching, 'byMajority'>;
@@ -110,8 +120,8 @@ export class ColdRoles {
     this.#failures = new FailureLog(options, 'cold tenants');
     this.settlements = new BackgroundWork(options, { subject: 'cold tenants', what: 'finish role changes' });
     this.#settling = new Periodic(
-      clock,
-      coldSettleMs,
+      onTick(clock),
+      housekeepingMs,
       () => this.settlements.attempt(() => this.settle()),
       onFatal,
     ).start();
@@ -136,6 +146,24 @@ export class ColdRoles {
 
   isCold(id: TenantId): boolean {
     return this.#options.view.entries.has(id);
+  }
+
+  /**
+   * Has the primary of an idle standby cool, because that and a handover cost less than a warm switchover.
+   * Returns whether it has cooled. Throws if its site does not respond, or runs a release before 0.6.0.
+   */
+  async cool(peer: string, { name, log }: TenantInfo): Promise<boolean> {
+    const { askSite, idleAfterMs, clock } = this.#options;
+    if (idleAfterMs === null || clock.wall() - log.endScn < idleAfterMs * 1_000) return false;
+    return (await askSite(peer, { kind: 'cool-primary', name })) === true;
+  }
+
+  /** A standby's record is pending, and cannot be handed over, until a beat has shown that of its primary. */
+  async confirmRecords(peer: string): Promise<void> {
+    const { view, nextBeat } = this.#options;
+    await view.refresh();
+    await nextBeat(peer);
+    await view.refresh();
   }
 
   /** The tenant is listed as primary, but must still wake to finish its failover. */

@@ -58,8 +58,6 @@ export const policyParallel = 16;
 export const coldRolesPageMax = 500;
 /** How long a page of cold tenants waits for the running promotions of other tenants. */
 export const coldPageDelayMsMax = 3_000;
-/** The interval at which stored orders and requests are sent to the paired site. */
-export const coldSettleMs = 1_000;
 /** How long a role change waits for a lapsed lease of `sys`. By then, another server would lead it. */
 export const leaseReturnMs = 5_000;
 /** The pause before a switchover repeats a failed request. The beat reconnects within it. */

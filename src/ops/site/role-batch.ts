@@ -133,7 +133,7 @@ export class RoleBatch {
     );
     const cold = await command.coldStandbys(tenants.filter(info => info.cold === true));
     const first = await change.run(planSiteChange(candidates, cold, 'command'));
-    // Standbys that had cooled by their turn in a switchover share a second handover.
+    // Standbys that cooled before or in their turn in a switchover share a second handover.
     const isLeft = ({ name }: { name: string }): boolean => !first.has(name);
     const cooled = await command.cooledStandbys(tenants.filter(isLeft));
     const outcomes = await change.run(planSiteChange(candidates.filter(isLeft), cooled, 'command'));

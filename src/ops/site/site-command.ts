@@ -59,6 +59,9 @@ export class SiteCommand implements Authority {
   readonly #ordered: ReadonlySet<TenantInfo>;
   /** The standbys that share a second handover if they have cooled by their turn in a switchover. */
   readonly #mayCool: Set<string>;
+  /** The primary sites at which this command has had tenants cooled, and those that failed to respond. */
+  readonly #cooledAt = new Set<string>();
+  readonly #failedToCool = new Set<string>();
   /** The probes, keyed by the source's addresses. */
   readonly #probes = new Map<
     string,
@@ -104,6 +107,9 @@ export class SiteCommand implements Authority {
 
   /** As `coldStandbys`, for the tenants that `changeTenant` has left. If it fails, they are all woken. */
   async cooledStandbys(tenants: readonly TenantInfo[]): Promise<ColdStandby[]> {
+    const cold = this.#options.coldRoles?.();
+    for (const peer of this.#cooledAt)
+      if (cold) await this.#failures.attempt('confirm cold records', cold.confirmRecords(peer));
     return (await this.#failures.attempt('read cold records', this.coldStandbys(tenants))) ?? [];
   }
 
@@ -112,12 +118,24 @@ export class SiteCommand implements Authority {
   }
 
   async changeTenant(name: string, group: GroupChange | null): Promise<Result | null> {
-    const { operations, coldRoles } = this.#options;
+    const { operations } = this.#options;
     const info = must(this.#tenants.get(name), 'a selected tenant');
     const roles = group === null ? operations : memberOperations(operations, group);
     if (this.#ordered.has(info)) return activate(info, this.#request, null, roles);
-    if (this.#mayCool.delete(name) && coldRoles?.()?.isCold(info.tenantId) === true) return null;
+    if (this.#mayCool.delete(name) && group === null && (await this.#hasCooled(info))) return null;
     return this.#change(info, roles);
+  }
+
+  /** Whether a standby is cold by its turn in a switchover. One that is idle in the warm set cools now. */
+  async #hasCooled(info: TenantInfo): Promise<boolean> {
+    const cold = this.#options.coldRoles?.();
+    if (cold?.isCold(info.tenantId) === true) return true;
+    const peer = info.standby?.sourceSite;
+    if (!cold || peer === undefined || this.#request.planOnly || this.#failedToCool.has(peer)) return false;
+    const hasCooled = await this.#failures.attempt('cool an idle tenant', cold.cool(peer, info));
+    if (hasCooled === undefined) this.#failedToCool.add(peer);
+    if (hasCooled === true) this.#cooledAt.add(peer);
+    return hasCooled === true;
   }
 
   #newColdBatch(cold: ColdRoles): ColdBatch | null {

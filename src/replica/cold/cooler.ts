@@ -1,5 +1,5 @@
 /**
- * Cools the idle tenants that this server leads. A primary checks its replicas and its standby, stores a
+ * Cools an idle tenant that this server leads. A primary checks its replicas and its standby, stores a
  * pending record, closes them all, marks its archive, and confirms the record. The standby's leader does the
  * same at its site, where the beat confirms the record. A standby or an archive that is away is left out, and
  * the record says so.
@@ -31,9 +31,10 @@ import { hasOldBlocks } from '../storage/cold-log.ts';
 import { debtsOf, oldPrimaryOf } from './debts.ts';
 import { whyWarm } from './eligibility.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
-import { changeSearchBytes, coolingsAtOnceMax } from './limits.ts';
+import { changeSearchBytes } from './limits.ts';
 import { type ColdSnapshot, isHeard, storedInfo } from './report.ts';
 import type { ColdView } from './view.ts';
+import { type CoolingPolicy, hasWarmSet, stillAfterMs } from './warm-set.ts';
 
 /** A leader's request to another replica. Without `close` it only asks whether that is idle and level. */
 export interface ReplicaRequest {
@@ -58,7 +59,7 @@ export interface CoolerOptions {
   readonly host: TenantHost;
   readonly registry: TenantRegistry;
   readonly view: ColdView;
-  readonly coolAfterMs: number;
+  readonly policy: CoolingPolicy;
   /** The tenant's voters, or null if its placement or a server's release keeps it warm. */
   readonly votersOf: (id: TenantId) => readonly NodeId[] | null;
   /** Whether all servers of this site know `ColdDebts`. */
@@ -95,30 +96,31 @@ function backupOf({ archive }: TenantLeader): ColdBackup | undefined {
 export class Cooler {
   readonly #options: CoolerOptions;
   readonly #failures: FailureLog;
-  readonly #retryAt = new WeakMap<UserTenant, number>();
+  readonly #cooling = new Set<UserTenant>();
 
   constructor(options: CoolerOptions) {
     this.#options = options;
     this.#failures = new FailureLog(options.host, 'cold tenants');
   }
 
-  async sweep(): Promise<void> {
-    const { host, registry, coolAfterMs } = this.#options;
-    for (const tenant of registry.userTenants)
-      if (tenant.idleMs < coolAfterMs || tenant.leadership === null) tenant.staysWarm = idleClientOf(tenant);
-    const due = registry.userTenants.filter(
-      tenant =>
-        tenant.idleMs >= coolAfterMs &&
-        tenant.leadership?.serves === true &&
-        host.clock.now() >= (this.#retryAt.get(tenant) ?? 0),
-    );
-    const work = async (): Promise<void> => {
-      for (let tenant = due.pop(); tenant !== undefined; tenant = due.pop()) {
-        await this.#attempt(tenant, 'cool a tenant', this.#coolPrimary(tenant));
-        this.#retryAt.set(tenant, host.clock.now() + coolAfterMs / 4);
-      }
-    };
-    await Promise.all(Array.from({ length: coolingsAtOnceMax }, work));
+  /** Returns whether the primary that this server leads has become cold. */
+  async cool(tenant: UserTenant): Promise<boolean> {
+    if (this.#cooling.has(tenant)) return false;
+    this.#cooling.add(tenant);
+    try {
+      return (await this.#attempt(tenant, 'cool a tenant', this.#coolPrimary(tenant))) === true;
+    } finally {
+      this.#cooling.delete(tenant);
+    }
+  }
+
+  /** Cools an idle primary whose standby at `peer` is about to take over. Throws OBS_TENANT_NOT_LEADER. */
+  async coolForHandover(peer: string, name: string): Promise<boolean> {
+    const { host, registry, policy } = this.#options;
+    const tenant = registry.find(name);
+    if (tenant === undefined || !hasWarmSet(policy) || !tenant.lead().serves) return false;
+    const isFollowed = host.followers(tenant.record.incarnation).some(({ site }) => site === peer);
+    return isFollowed && tenant.idleMs >= stillAfterMs(policy) && this.cool(tenant);
   }
 
   async serveReplica(request: ReplicaRequest): Promise<boolean> {
@@ -274,9 +276,10 @@ export class Cooler {
 
   /** The reasons to stay warm that the tenant's status does not show. */
   #obstacleTo(attempt: Attempt): string | null {
-    const { host, view, votersOf, coolAfterMs } = this.#options;
+    const { host, view, votersOf, policy } = this.#options;
     const [{ tenant, peer, owes }, { head }] = [attempt, view];
-    if (coolAfterMs === 0) return 'its primary could become cold, but tenant.coolAfterMs is 0 at this site';
+    if (policy.coolAfterMs === 0)
+      return 'its primary could become cold, but tenant.coolAfterMs is 0 at this site';
     if (head === null) return 'the root service does not respond';
     if (peer !== null && !owes?.standby && !isHeard(head, peer, host.clock.wall()))
       return 'the site of its other copy is not paired, does not respond, or runs a release before 0.4.0';
@@ -306,9 +309,8 @@ export class Cooler {
 
   /** A suspended database has had its checkpoint and its page check. */
   #isStill({ replica, log, idleMs }: UserTenant, { end, proposalId }: ReplicaRequest): boolean {
-    const { coolAfterMs } = this.#options;
-    if (coolAfterMs === 0 || idleMs < coolAfterMs || !replica.hasEngine || replica.problem !== null)
-      return false;
+    const stillMs = stillAfterMs(this.#options.policy);
+    if (stillMs === 0 || idleMs < stillMs || !replica.hasEngine || replica.problem !== null) return false;
     const [state, { isSuspended, appliedLsn }] = [log.state(), replica.engine.state()];
     const isLevel = samePosition(state.end, end) && state.maxLsn === end.lsn;
     const isApplied = replica.engine.leads || appliedLsn === end.lsn;
@@ -412,11 +414,4 @@ export class Cooler {
       release();
     }
   }
-}
-
-/** A client that uses the tenant needs no explanation, but one that only stays connected does. */
-function idleClientOf({ replica, leadership }: UserTenant): string | null {
-  if (leadership === null || !replica.hasEngine) return null;
-  const { isSuspended, sessions } = replica.engine.state();
-  return isSuspended && sessions > 0 ? 'a client or a proxy keeps a connection open' : null;
 }

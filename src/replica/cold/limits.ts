@@ -12,9 +12,11 @@ export const awayAfterMs = 30_000;
 export const beatRefusedMs = 60_000;
 /** The tokens that are kept for one paired site. */
 export const beatTokensMax = 1_000_000;
-/** The interval at which a server looks for idle tenants, and how many it cools at once. */
-export const coolSweepMs = 1_000;
 export const coolingsAtOnceMax = 8;
+/** How often a server with idle tenants works out which of them are in the warm set. */
+export const rankingMs = 10_000;
+/** A login takes no longer than this, so a tenant that has been idle this long has none under way. */
+export const stillMsMax = 10_000;
 /**
  * The end of its log in which a cooling tenant looks for its last change. A role change adds about 300 bytes.
  */

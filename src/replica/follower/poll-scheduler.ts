@@ -8,8 +8,9 @@ import { ChangeCursor } from '../../base/change-cursor.ts';
 import type { NodeId } from '../../base/scalars.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
 import type { Clock } from '../../platform/clock.ts';
-import { aligned, Periodic } from '../../platform/periodic.ts';
-import { leaderPollsMax, leaderSweepMs, sweepsAfterTouch, sweptReplicas } from '../limits.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import { housekeepingMs, onTick } from '../../platform/tick.ts';
+import { leaderPollsMax, sweepsAfterTouch, sweptReplicas } from '../limits.ts';
 
 interface Swept {
   /** Returns true if the leader is quiet, and its followers know its policy. */
@@ -25,7 +26,7 @@ export class PollScheduler {
   readonly #sweeps: Periodic;
 
   constructor(clock: Clock) {
-    this.#sweeps = new Periodic(clock, aligned(clock, leaderSweepMs), () => this.#sweep());
+    this.#sweeps = new Periodic(onTick(clock), housekeepingMs, () => this.#sweep());
   }
 
   /** Runs `poll` when there is room for another request to that server. */

@@ -25,11 +25,13 @@ import {
 
 /**
  * - `client`: a client or an operator waits.
+ * - `guest`: work that visits many tenants, such as a migration or a job. It has slots of its own, and only
+ *   one while clients wait.
  * - `peer`: an election, a commit or another site waits. Turns alternate between the newest request, because
  *   many older ones may have timed out, and the oldest, which a stream of new ones would otherwise starve.
  * - `owed`: nobody waits yet, but the replica has work to do.
  */
-export type Demand = 'client' | 'peer' | 'owed';
+export type Demand = 'client' | 'guest' | 'peer' | 'owed';
 
 export const askerOf = (demand: Demand): Asker => (demand === 'client' ? 'client' : 'standby');
 
@@ -38,7 +40,7 @@ export interface OpenQueueOptions {
   readonly isBusy: () => boolean;
   /** Must not reject. */
   readonly open: (id: TenantId) => Promise<void>;
-  /** Called just before `open`, for a replica that a client waits for. */
+  /** Called just before `open`, for a replica that a client or a guest waits for. */
   readonly wakeEnded: (id: TenantId) => Promise<unknown>;
 }
 
@@ -47,6 +49,7 @@ export class OpenQueue {
   /** The replicas whose open has not begun, and the demand for each. That of a peer is kept. */
   readonly #waiting = new Map<TenantId, Demand | null>();
   readonly #clients = new Set<TenantId>();
+  readonly #guests = new Set<TenantId>();
   readonly #owed = new Set<TenantId>();
   /** May list replicas that no longer wait. So may `#background`. Both are taken from the end. */
   readonly #peers: TenantId[] = [];
@@ -58,6 +61,7 @@ export class OpenQueue {
   #extraWake: Timer | null = null;
   /** Wakes that a client waits for, whichever lane has opened them. */
   #clientWakes = 0;
+  #guestWakes = 0;
   #peerOpens = 0;
 
   constructor(options: OpenQueueOptions) {
@@ -71,10 +75,11 @@ export class OpenQueue {
   /** Does nothing for a replica whose open has begun. */
   want(id: TenantId, demand: Demand): void {
     const before = this.#waiting.get(id);
-    if (before === undefined || (before !== null && demand === 'owed')) return;
+    if (before === undefined || (before !== null && before !== 'guest' && demand === 'owed')) return;
     // It may wait in two lanes, because another server's election must not wait for this one's clients.
     if (before !== 'peer') this.#waiting.set(id, demand);
     if (demand === 'client') this.#clients.add(id);
+    else if (demand === 'guest') this.#guests.add(id);
     else if (demand === 'owed') this.#owed.add(id);
     else {
       if (before === 'peer') this.#peers.splice(this.#peers.lastIndexOf(id), 1);
@@ -96,6 +101,7 @@ export class OpenQueue {
     this.#extraWake?.cancel();
     this.#waiting.clear();
     this.#clients.clear();
+    this.#guests.clear();
     this.#owed.clear();
     this.#peersByAge.clear();
   }
@@ -106,6 +112,10 @@ export class OpenQueue {
       void this.#open(id);
     }
     if (this.#clients.size > 0 && this.#clientWakes < clientWakesMax) this.#addWakeLater();
+    for (const id of this.#guests) {
+      if (this.#guestWakes >= this.#guestSlots) break;
+      void this.#open(id);
+    }
     while (this.#peerOpens < openingsAtOnce.peer) {
       const id = this.#nextPeer() ?? first(this.#owed);
       if (id === undefined) break;
@@ -115,6 +125,11 @@ export class OpenQueue {
         this.#admit();
       });
     }
+  }
+
+  get #guestSlots(): number {
+    if (this.#clientWakes > 0) return 1;
+    return this.#options.isBusy() ? clientWakesMin : clientWakesMax;
   }
 
   #addWakeLater(): void {
@@ -137,10 +152,17 @@ export class OpenQueue {
     this.#waiting.delete(id);
     this.#owed.delete(id);
     this.#peersByAge.delete(id);
+    const isForGuest = this.#guests.delete(id);
     if (this.#clients.delete(id)) {
       this.#clientWakes += 1;
       void this.#options.wakeEnded(id).then(() => {
         this.#clientWakes -= 1;
+        this.#admit();
+      });
+    } else if (isForGuest) {
+      this.#guestWakes += 1;
+      void this.#options.wakeEnded(id).then(() => {
+        this.#guestWakes -= 1;
         this.#admit();
       });
     }

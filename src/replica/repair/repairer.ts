@@ -17,6 +17,7 @@ import type { LogPosition } from '../../base/log-access.ts';
 import { sysTenantId, type TenantId } from '../../base/scalars.ts';
 import type { LogStream } from '../../logstream/log-stream.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { onTick } from '../../platform/tick.ts';
 import { beforeFailover } from '../../role/protection/record.ts';
 import { type ScratchTenant, ScratchWork } from '../creation/scratch-work.ts';
 import type { CreatedFiles } from '../creation/standby-creation.ts';
@@ -88,7 +89,7 @@ export class Repairer {
     const { host } = options;
     this.#options = options;
     this.scratch = new ScratchWork(host, 'scratch-repair');
-    this.#sweeps = new Periodic(host.clock, repairPollMs, () => this.#sweep(), host.onFatal);
+    this.#sweeps = new Periodic(onTick(host.clock), repairPollMs, () => this.#sweep(), host.onFatal);
   }
 
   /** Call once the registry has found its replicas. */

@@ -19,6 +19,10 @@ type LevelSetting = {
   }[keyof ServerConfig[Name] & string];
 }[Section];
 
+/** Each warm tenant makes a failover slower. `docs/operate/performance.md` has the measurement. */
+export const warmMaxOfInit = 200;
+
+/** Oldest first, because a later level may give a key another value. */
 export const levelSettings: readonly LevelSetting[] = [
   { path: 'archive.standbyLagTargetMs', value: 60_000, since: '0.4' },
   { path: 'archive.inlineLog', value: 'new', since: '0.4' },
@@ -30,9 +34,13 @@ export const levelSettings: readonly LevelSetting[] = [
   { path: 'archive.batchInDirectories', value: true, since: '0.5' },
   { path: 'archive.pruneManifests', value: 'new', since: '0.5' },
   { path: 'log.quiesceAfterMs', value: 1, since: '0.5' },
+  { path: 'tenant.coolAfterMs', value: 36 * 3_600_000, since: '0.6' },
+  { path: 'tenant.warmMax', value: warmMaxOfInit, since: '0.6' },
 ];
 
-export const isLevelKey = (path: string): boolean => levelSettings.some(each => each.path === path);
+export const levelKeys: readonly string[] = [...new Set(levelSettings.map(({ path }) => path))];
+
+export const isLevelKey = (path: string): boolean => levelKeys.includes(path);
 
 const withoutLevel = configSchema.parse({ dataDirectory: '.' });
 
@@ -55,12 +63,13 @@ export const effectiveConfig = (config: ServerConfig, recorded: DefaultsLevel | 
 
 export function atLevel(config: ServerConfig, level: DefaultsLevel | null): ServerConfig {
   const filled = { ...structuredClone(config), defaults: level };
-  for (const { path, value, since } of implied(config)) {
+  for (const path of implied(config)) {
     const [section, key] = path.split('.') as [Section, string];
-    Object.assign(filled[section], {
-      [key]: hasDefaults(level, since) ? value : valueAt(withoutLevel, path),
-    });
+    const setting = levelSettings.findLast(each => each.path === path && hasDefaults(level, each.since));
+    Object.assign(filled[section], { [key]: setting?.value ?? valueAt(withoutLevel, path) });
   }
+  // An explicit time means what it does without a warm set: a tenant cools then, and no sooner.
+  if (config.written?.levelKeys.includes('tenant.coolAfterMs') === true) filled.tenant.warmMax = 0;
   return filled;
 }
 
@@ -69,7 +78,7 @@ export function withoutImplied(
   config: ServerConfig,
   sections: Record<string, object>,
 ): Record<string, object> {
-  const paths = new Set<string>(implied(config).map(({ path }) => path));
+  const paths = new Set(implied(config));
   return Object.fromEntries(
     Object.entries(sections).map(([name, section]) => [
       name,
@@ -79,5 +88,5 @@ export function withoutImplied(
 }
 
 /** A configuration that was not read from a file or from variables has only explicit values. */
-const implied = ({ written }: ServerConfig): readonly LevelSetting[] =>
-  written === undefined ? [] : levelSettings.filter(({ path }) => !written.levelKeys.includes(path));
+const implied = ({ written }: ServerConfig): readonly string[] =>
+  written === undefined ? [] : levelKeys.filter(path => !written.levelKeys.includes(path));

@@ -1,4 +1,5 @@
 /** The part of its configuration that a server sends to an invited one, because all must have the same. */
+import { hasDefaults } from '../../base/defaults-level.ts';
 import { configuredLevel, withoutImplied } from './level-settings.ts';
 import type { ServerConfig } from './schema.ts';
 
@@ -15,7 +16,12 @@ export function memberSettings(config: ServerConfig): object {
       archive,
       jobs,
       log: { quiesceAfterMs: log.quiesceAfterMs },
-      tenant: { collation: tenant.collation, coolAfterMs: tenant.coolAfterMs },
+      tenant: {
+        collation: tenant.collation,
+        coolAfterMs: tenant.coolAfterMs,
+        // A release before 0.6.0 rejects this key, so it is sent only where it has an effect.
+        ...((tenant.warmMax > 0 || hasDefaults(defaults, '0.6')) && { warmMax: tenant.warmMax }),
+      },
     }),
   };
 }

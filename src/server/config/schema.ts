@@ -247,7 +247,7 @@ export const configSchema = z.strictObject({
         300_000,
         'Maximum time between checkpoints, if anything was written.',
       ),
-      // Only a closed database cools, so the default is below the `coolAfterMs` that `init` writes.
+      // Only a closed database cools, so the default is below the `coolAfterMs` of every level.
       closeAfterMs: whole(
         0,
         86_400_000,
@@ -256,9 +256,16 @@ export const configSchema = z.strictObject({
       ),
       coolAfterMs: whole(
         0,
-        86_400_000,
+        604_800_000,
         0,
         'Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never.',
+      ),
+      warmMax: whole(
+        0,
+        20_000,
+        0,
+        'How many of its most recently used tenants a site keeps warm. The others cool when their databases close. ' +
+          'Ignored if you set coolAfterMs. 0: tenants cool by time alone.',
       ),
       sizeBytesMax: whole(
         0,

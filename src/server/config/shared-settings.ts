@@ -5,7 +5,7 @@ import { publicLocation } from '../../archive/store/location.ts';
 import { type DefaultsLevel, hasDefaults } from '../../base/defaults-level.ts';
 import type { ServerLevels } from '../../ops/site/defaults-core.ts';
 import type { DataDirectory } from '../directory/data-directory.ts';
-import { atLevel, configuredLevel, effectiveConfig, levelSettings, siteLevel } from './level-settings.ts';
+import { atLevel, configuredLevel, effectiveConfig, levelKeys, siteLevel } from './level-settings.ts';
 import { configKeys, type ServerConfig } from './schema.ts';
 import { valueAt } from './values.ts';
 
@@ -52,8 +52,8 @@ export class ServerSettings {
 
   changesAt(level: DefaultsLevel): SettingChange[] {
     const raised = atLevel(this.#latest, level);
-    return levelSettings
-      .map(({ path }) => ({ key: path, from: valueAt(this.#started, path), to: valueAt(raised, path) }))
+    return levelKeys
+      .map(path => ({ key: path, from: valueAt(this.#started, path), to: valueAt(raised, path) }))
       .filter(({ from, to }) => from !== to) as SettingChange[];
   }
 
@@ -97,6 +97,7 @@ const sharedSettings = ({
   'log.diskBytesMax': log.diskBytesMax,
   'tenant.stuckMs': tenant.stuckMs,
   'tenant.coolAfterMs': tenant.coolAfterMs,
+  'tenant.warmMax': tenant.warmMax,
   'tenant.sizeBytesMax': tenant.sizeBytesMax,
   'tenant.pageBytes': tenant.pageBytes,
   'tenant.collation': tenant.collation ?? presence(null),

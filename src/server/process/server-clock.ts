@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { ObError } from '../../base/errors.ts';
-import { clockCheckMs, clockSaveMs, clockStepMsMin } from '../../base/limits.ts';
+import { clockSaveMs, clockStepMsMin } from '../../base/limits.ts';
 import { type WallMicros, wallMicros } from '../../base/scalars.ts';
 import { SerialQueue } from '../../base/serial-queue.ts';
 import { SteadyTime, stateAtBoot } from '../../base/steady-time.ts';
@@ -14,6 +14,7 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Disk } from '../../platform/disk.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { housekeepingMs, onTick } from '../../platform/tick.ts';
 
 const offset = z.object({ ms: z.number(), since: z.number() });
 const savedSchema = z.object({
@@ -104,7 +105,7 @@ export async function openServerClock(
     if (hasJumped || isAccepted || system.now() - savedAt >= clockSaveMs) await save();
   };
   await save();
-  const checks = new Periodic(system, clockCheckMs, check).start();
+  const checks = new Periodic(onTick(system), housekeepingMs, check).start();
 
   return {
     now: () => system.now(),

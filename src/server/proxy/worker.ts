@@ -5,6 +5,7 @@ import type { RouteSource, RouteTable } from '../../api/proxy/route-types.ts';
 import { nodeClock } from '../../platform/clock.ts';
 import { nodeLogger } from '../../platform/logger.ts';
 import { shareLookups } from '../../platform/name-lookups.ts';
+import { Periodic } from '../../platform/periodic.ts';
 import { setPinSuccessors } from '../../platform/pinned-tls.ts';
 import { nodeRandom } from '../../platform/random.ts';
 import { tuneRuntime } from '../../platform/runtime-settings.ts';
@@ -19,7 +20,8 @@ import { openLinkKey } from '../security/link-keys.ts';
 import type { ProxyConfig } from './config.ts';
 import { applyDelta, type SiteKey, type WorkerReport, type WorkerUpdate } from './messages.ts';
 
-const heartbeatsPerReport = 5;
+/** A report is a heartbeat too, and comes before the supervisor would take the worker for blocked. */
+const reportMs = 5 * tickMs;
 /** How long after its drain time a worker exits in any case. */
 const exitMs = 5_000;
 
@@ -53,6 +55,11 @@ export function runProxyWorker(): void {
   const settings = proxyParametersSchema.parse({});
   const keys = new SiteKeys();
   let worker: ProxyWorker | null = null;
+  // Without clients, the reports are enough: a kill during a short pause would then disconnect nobody.
+  const heartbeats = new Periodic(nodeClock, tickMs, () => {
+    send({ kind: 'heartbeat' });
+    return worker?.hasConnections === true ? tickMs : null;
+  });
   let stopping: Promise<void> | null = null;
   const close = async (to?: HandOver): Promise<void> => {
     if (worker === null) process.exit(0);
@@ -74,6 +81,7 @@ export function runProxyWorker(): void {
     if (message.kind === 'connection') {
       send({ kind: 'accepted' });
       if (socket === undefined) return;
+      heartbeats.start();
       if (message.snapshot === undefined) worker?.accept(socket);
       else worker?.resume(socket, message.snapshot as ConnectionSnapshot);
       return;
@@ -123,11 +131,8 @@ function startWorker(
     random: nodeRandom,
     logger,
   });
-  let count = 0;
-  const heartbeat = (): void =>
-    send(count++ % heartbeatsPerReport === 0 ? reportOf(worker) : { kind: 'heartbeat' });
-  heartbeat();
-  setInterval(heartbeat, tickMs);
+  send(reportOf(worker));
+  setInterval(() => send(reportOf(worker)), reportMs);
   return worker;
 }
 

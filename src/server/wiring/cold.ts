@@ -12,14 +12,17 @@ import { LocalColdTenants } from '../../ops/cold/local-tenants.ts';
 import { coldVoters } from '../../ops/cold/placement.ts';
 import { Vouching } from '../../ops/cold/vouching.ts';
 import { ColdArchives } from '../../ops/site/cold-archives.ts';
-import { ColdRoles, handoverRequest } from '../../ops/site/cold-roles.ts';
+import { ColdRoles, coolingRequest, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { stuckFindings } from '../../ops/stuck-findings.ts';
-import { aligned, Periodic } from '../../platform/periodic.ts';
+import { Periodic } from '../../platform/periodic.ts';
+import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
-import { coldCallMs, coldPollMs, coolSweepMs, scrubPollMs } from '../../replica/cold/limits.ts';
+import { CoolingSweep } from '../../replica/cold/cooling-sweep.ts';
+import { coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
 import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
+import { type CoolingPolicy, dueAfterMs, hasWarmSet } from '../../replica/cold/warm-set.ts';
 import { lackOfRoom } from '../../replica/disk-room.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
@@ -43,7 +46,7 @@ export interface ColdComponentsOptions {
   readonly calls: NodeCalls;
   readonly box: SecretBox;
   readonly site: SiteComponents;
-  readonly coolAfterMs: number;
+  readonly policy: CoolingPolicy;
   /** Throws OBS_CLUSTER_NOT_LEADER unless this server leads the sys tenant. */
   readonly table: () => ColdTable;
 }
@@ -72,6 +75,7 @@ const siteRequest = z.discriminatedUnion('kind', [
       .optional(),
     owes: z.object({ archive: z.literal(true) }).optional(),
   }),
+  coolingRequest,
   handoverRequest,
 ]);
 
@@ -88,11 +92,12 @@ export class ColdComponents implements Service {
   readonly #loops: readonly Periodic[];
   readonly #vouching: Vouching;
   readonly #cooler: Cooler;
+  readonly #sweep: CoolingSweep;
   #keeper: ColdKeeper | null = null;
   #isStarted = false;
 
   constructor(options: ColdComponentsOptions) {
-    const { host, registry, node, calls, coolAfterMs } = options;
+    const { host, registry, node, calls, policy } = options;
     const { clock, onFatal } = host;
     this.#options = options;
     this.#failures = new FailureLog(host, 'cold tenants');
@@ -103,7 +108,7 @@ export class ColdComponents implements Service {
     });
     this.view = view;
     const topology = () => node.topology;
-    this.local = new LocalColdTenants({ host, registry, view, topology, isEnabled: coolAfterMs > 0 });
+    this.local = new LocalColdTenants({ host, registry, view, topology, isEnabled: policy.coolAfterMs > 0 });
     const votersOf = (id: TenantId) => coldVoters(node.topology, id);
     const encrypted = new EncryptedCalls(options.box);
     this.#encrypted = encrypted;
@@ -126,11 +131,18 @@ export class ColdComponents implements Service {
       askStandby: (site, request) => this.askSite(site, { kind: 'cool', ...request }),
       onCold: id => this.#review([id]),
     });
+    this.#sweep = new CoolingSweep({
+      ...options,
+      // The topology also lists the sys tenant.
+      warmTenants: () => (node.topology?.tenants.length ?? 1) - 1 - view.entries.size,
+      visitsElsewhere: () => this.#visitsElsewhere(),
+      cool: tenant => this.#cooler.cool(tenant),
+    });
     const scrub = new ColdScrub(host, registry);
     this.#loops = [
-      new Periodic(clock, scrubPollMs, () => scrub.run(), onFatal),
-      new Periodic(clock, coldPollMs, () => this.#poll(), onFatal),
-      new Periodic(clock, aligned(clock, coolSweepMs), () => this.#cooler.sweep(), onFatal),
+      new Periodic(onTick(clock), scrubPollMs, () => scrub.run(), onFatal),
+      new Periodic(onTick(clock), coldPollMs, () => this.#poll(), onFatal),
+      new Periodic(onTick(clock), housekeepingMs, () => this.#sweep.run(), onFatal),
     ];
   }
 
@@ -145,6 +157,8 @@ export class ColdComponents implements Service {
     encrypted.serve(calls, 'cold.release', async entry => table().release([entry]));
     encrypted.serve(calls, 'cold.replica', request => this.#cooler.serveReplica(request));
     encrypted.serve(calls, 'cold.standby', ([site, request]) => this.#cooler.serveStandby(site, request));
+    encrypted.serve(calls, 'cold.primary', ([site, name]) => this.#cooler.coolForHandover(site, name));
+    encrypted.serve(calls, 'cold.visits', async () => this.#sweep.visits());
     encrypted.serve(calls, 'cold.vouch', periods => this.#vouching.vouch(periods));
     encrypted.serve(calls, 'cold.fence', async ([id, claim]) => {
       // The root service repeats this until the role row shows the fence.
@@ -166,7 +180,7 @@ export class ColdComponents implements Service {
   /** Call once the local replicas are known. Resolves after the first attempt to read the records. */
   async start(): Promise<void> {
     this.#isStarted = true;
-    if (this.#options.coolAfterMs === 0) return this.#review([]);
+    if (this.#options.policy.coolAfterMs === 0) return this.#review([]);
     for (const loop of this.#loops) loop.start();
     await this.#poll();
     this.#checkFiles().catch(this.#options.host.onFatal);
@@ -191,10 +205,10 @@ export class ColdComponents implements Service {
   /** Cold tenants have no leaders, so the root service sends their heartbeats and changes their roles. */
   lead({ store }: RootTerm): StepDown {
     const { cold: table } = store;
-    const { host, node, site, coolAfterMs } = this.#options;
+    const { host, node, site, policy } = this.#options;
     const control = site.control();
     const [topology, pairings] = [() => node.topology, () => control.pairings];
-    if (coolAfterMs === 0) return async () => {};
+    if (policy.coolAfterMs === 0) return async () => {};
     const { view } = this;
     const keeper = new ColdKeeper({
       host,
@@ -213,6 +227,7 @@ export class ColdComponents implements Service {
       table,
       view,
       askSite: (peer, request) => keeper.askSite(peer, request),
+      idleAfterMs: hasWarmSet(policy) ? dueAfterMs(policy) : null,
       nextBeat: peer => keeper.nextBeat(peer),
       archives: new ColdArchives({
         ...host,
@@ -261,7 +276,18 @@ export class ColdComponents implements Service {
     const id = await node.tenantId(request.name);
     if (id === sysTenantId) return false;
     if (request.kind === 'routes') return this.exchangeRoutes?.(id, request.message) ?? { links: [] };
+    if (request.kind === 'cool-primary')
+      return this.#encrypted.ask(this.#leaderOf(id), 'cold.primary', [peer.site, request.name]);
     return this.#encrypted.ask(this.#leaderOf(id), 'cold.standby', [peer.site, request]);
+  }
+
+  async #visitsElsewhere(): Promise<number[]> {
+    const { host, node, calls } = this.#options;
+    const asks = (node.topology?.servers ?? [])
+      .filter(({ nodeId, status }) => nodeId !== host.self && status === 'ACTIVE')
+      .map(({ nodeId }) => this.#encrypted.ask(toServer(calls, nodeId, coldCallMs), 'cold.visits', null))
+      .map(visits => this.#failures.attempt('ask a server about its warm tenants', visits));
+    return (await Promise.all(asks)).flatMap(visits => visits ?? []);
   }
 
   #review(changed: Iterable<TenantId>): void {

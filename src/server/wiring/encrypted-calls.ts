@@ -72,6 +72,8 @@ const table = {
   'cold.release': cold<ColdEntry>(),
   'cold.replica': cold<ReplicaRequest>(),
   'cold.standby': cold<[site: string, StandbyRequest]>(),
+  'cold.primary': cold<[site: string, name: string]>(),
+  'cold.visits': cold<null, readonly number[]>(),
   'cold.vouch': cold<readonly ColdPeriod[], readonly TenantId[]>(),
   'cold.fence': cold<[TenantId, { epoch: RoleEpoch; site: string }]>(),
   'cold.poll': cold<null>(),

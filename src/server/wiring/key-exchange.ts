@@ -7,6 +7,7 @@ import { type ServerEntry, serverWithout } from '../../cluster/topology.ts';
 import { keyPollMs, siteCallMs } from '../../ops/site/limits.ts';
 import { type KeyState, SiteKeys } from '../../ops/site/site-keys.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { onTick } from '../../platform/tick.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { NodeCalls } from '../../rpc/node-calls.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
@@ -43,7 +44,7 @@ export class KeyExchange extends SiteKeys {
 
   /** Polls until the returned function is called. */
   keepCurrent(): () => void {
-    const polls = new Periodic(this.#options.host.clock, keyPollMs, () => this.refresh()).start();
+    const polls = new Periodic(onTick(this.#options.host.clock), keyPollMs, () => this.refresh()).start();
     return () => {
       this.#isStopped = true;
       polls.stop();

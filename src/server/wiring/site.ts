@@ -37,6 +37,7 @@ import { SiteControl, type SitePorts } from '../../ops/site/site-control.ts';
 import { SiteDefaults } from '../../ops/site/site-defaults.ts';
 import { SiteStore } from '../../ops/site/site-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
+import { onTick } from '../../platform/tick.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import { openHostStore, storeOpener } from '../../replica/sites/host-store.ts';
 import { PeerLink } from '../../replica/leader/peer-link.ts';
@@ -116,7 +117,7 @@ export class SiteComponents implements Service {
   constructor(options: SiteComponentsOptions) {
     const { box, host } = options;
     this.#options = options;
-    this.#moves = new Periodic(host.clock, movesMs, () => this.#publishMoves());
+    this.#moves = new Periodic(onTick(host.clock), movesMs, () => this.#publishMoves());
     this.keys = new KeyExchange({ ...options, stored: () => this.control().keyState });
     this.demand = new PromotionDemand(host.clock);
     this.defaults = new SiteDefaults({

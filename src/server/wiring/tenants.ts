@@ -202,7 +202,7 @@ export class TenantComponents {
     this.cold = new ColdComponents({
       ...shared,
       site: this.site,
-      coolAfterMs: config.tenant.coolAfterMs,
+      policy: config.tenant,
       table: () => replicaCalls.sysTables().cold,
     });
     this.#rejoin = composeRejoin(this);

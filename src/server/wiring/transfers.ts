@@ -16,7 +16,7 @@ export function createTransfers(
   const refresh = (): Promise<void> => parts.cold.view.refresh();
   const exportOf = async (name: string, until: Scn | null): Promise<ExportedFile> =>
     (until === null ? await openColdExport({ host, registry, staging, refresh }, name) : undefined) ??
-    parts.local.whileAwake(name, 'elected', tenant => openExport(host, staging, tenant, until));
+    parts.local.whileAwake(name, 'elected', tenant => openExport(host, staging, tenant, until), 'guest');
   return {
     staging,
     openExport: (name, until, caller) =>

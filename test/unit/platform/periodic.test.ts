@@ -1,6 +1,6 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { aligned, Periodic } from '../../../src/platform/periodic.ts';
+import { Periodic } from '../../../src/platform/periodic.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 /** A task whose runs end when the test says so. */
@@ -103,15 +103,4 @@ test('a task chooses its next pause, and null waits for a wake', () => {
   clock.advance(100);
   periodic.wake();
   expect(times).toEqual([10, 13, 23, 100]);
-});
-
-test('aligned tasks run at the same instants, whenever they were started', () => {
-  const clock = new ManualClock();
-  const runs = [];
-  for (const intervalMs of [500, 1_000, 1_000]) {
-    clock.advance(70);
-    new Periodic(clock, aligned(clock, intervalMs), () => void runs.push(clock.now() % 1_000)).start();
-  }
-  clock.advance(2_000);
-  expect(runs).toEqual([500, 0, 0, 0, 500, 0, 0, 0]);
 });

@@ -274,6 +274,28 @@ test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to
   expect(begun).toHaveLength(clientWakesMax);
 });
 
+test('guests take no slot of a client, and wake one at a time while clients do', async () => {
+  const [begun, ends] = [[], new Map()];
+  const queue = new OpenQueue({
+    clock: new ManualClock(),
+    isBusy: () => true,
+    open: async id => void begun.push(id),
+    wakeEnded: id => new Promise(resolve => ends.set(id, resolve)),
+  });
+  for (let id = 0; id < 20; id += 1) {
+    queue.add(id);
+    queue.want(id, 'guest');
+  }
+  queue.want(19, 'client');
+  expect(begun.splice(0)).toEqual([0, 1, 2, 3, 19]);
+  for (const id of [0, 1, 2, 3]) ends.get(id)();
+  await turn();
+  expect(begun.splice(0)).toEqual([4]);
+  ends.get(19)();
+  await turn();
+  expect(begun).toEqual([5, 6, 7]);
+});
+
 /** Fills every slot with a wake that stays in the given state, and queues `t60` behind them. */
 async function stuck(state) {
   const server = await restarted();

@@ -3,7 +3,8 @@ import { type NodeId, nodeId, type TenantId, tenantId } from '../../../../src/ba
 import type { Topology } from '../../../../src/cluster/topology.ts';
 import type { NewEvent } from '../../../../src/ops/events/event-log.ts';
 import { watchLeaderChanges } from '../../../../src/ops/events/leader-changes.ts';
-import { leaderBatchMs, leaderPollMs } from '../../../../src/ops/events/limits.ts';
+import { leaderBatchMs } from '../../../../src/ops/events/limits.ts';
+import { tickMs } from '../../../../src/platform/tick.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const [a, b, c] = [nodeId('a'), nodeId('b'), nodeId('c')];
@@ -28,7 +29,7 @@ function eventsOf(...polls: (readonly (NodeId | null)[])[]): NewEvent[] {
     record: event => events.push(event),
     clock,
   });
-  clock.advance(polls.length * leaderPollMs + leaderBatchMs);
+  clock.advance(polls.length * tickMs + leaderBatchMs);
   return events;
 }
 

@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest';
+import { dueToCool } from '../../../../src/replica/cold/warm-set.ts';
+import { parseConfig } from '../../../../src/server/config/server-config.ts';
+
+const policyOf = yaml => parseConfig(`dataDirectory: data\n${yaml}`, '/site').tenant;
+const pair = policyOf("defaults: '0.6'\ntenant: {warmMax: 2}");
+const minute = 60_000;
+
+/** Each tenant has the minutes since its last client, and since its last guest if that came later. */
+const due = (policy, tenants, site = {}) =>
+  dueToCool(
+    policy,
+    Object.entries(tenants).map(([name, [client, guest = client]]) => ({
+      name,
+      unvisitedMs: client * minute,
+      idleMs: guest * minute,
+    })),
+    { elsewhere: [], hasRoom: true, ...site },
+  ).map(({ name }) => name);
+
+test('the most recently used tenants stay, and those in use take a place too', () => {
+  expect(due(pair, { old: [90], busy: [0], older: [600], recent: [10] })).toEqual(['old', 'older']);
+  expect(due(pair, { one: [0], two: [1], three: [2] })).toEqual([]);
+});
+
+test('the number is that of the whole site', () => {
+  expect(due(pair, { a: [10], b: [30] }, { elsewhere: [20 * minute, 40 * minute] })).toEqual(['b']);
+});
+
+test('a guest neither wins a place nor extends one', () => {
+  expect(due(pair, { migrated: [Infinity, 5], customer: [600] })).toEqual(['migrated']);
+  expect(due(pair, { yesterday: [35 * 60, 5], before: [36 * 60, 5] })).toEqual(['before']);
+});
+
+test('a server that is short of memory keeps no idle tenant', () => {
+  expect(due(pair, { busy: [0], idle: [5] }, { hasRoom: false })).toEqual(['idle']);
+});
+
+test.for([
+  ["defaults: '0.5'", ['b', 'c']],
+  ["defaults: '0.6'", []],
+  ["defaults: '0.6'\ntenant: {coolAfterMs: 5m}", ['b', 'c']],
+  ["defaults: '0.6'\ntenant: {coolAfterMs: 1h, warmMax: 1}", ['c']],
+])('a released level and an explicit time keep their meaning: %j', ([yaml, names]) => {
+  expect(due(policyOf(yaml), { a: [4.5], b: [5], c: [60] })).toEqual(names);
+});
