@@ -31,8 +31,11 @@ const cached = {
  */
 const native = { ...cached, experimental: { viteModuleRunner: false, nodeLoader: false } };
 
+/** A simulation runs twice as fast once V8 has compiled it, so the files share a process. */
+const warm = { ...native, isolate: false };
+
 /** Simulations use virtual time, so they can yield the CPU to tests that have real leases and timeouts. */
-const simulation = { ...native, testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
+const simulation = { ...warm, testTimeout: 3_000_000, setupFiles: ['test/support/low-priority.ts'] };
 
 const inProcess = { ...cached, setupFiles: ['test/support/use-spare-pools.ts'] };
 const reportLogs = 'test/support/report-logs.ts';
@@ -76,7 +79,7 @@ const leaseSensitive = [
 ];
 
 export const projects = [
-  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...native, testTimeout: 900_000 },
+  { name: 'quick:sim', include: ['test/sim/*.test.ts'], ...warm, testTimeout: 900_000 },
   { name: 'quick:smoke', include: ['test/smoke/*.test.ts', 'test/compat/surface.test.ts'], ...servers },
   { name: 'quick:unit', include: [unitTests], exclude: isolated, isolate: false, ...inProcess, ...native },
   { name: 'quick:isolated', include: isolated, ...inProcess },

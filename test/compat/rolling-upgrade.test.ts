@@ -57,8 +57,9 @@ async function startPreviousRelease() {
   await fillCompileCache({}, oldProgram);
   const directory = temporaryDirectory();
   const environment = { ...process.env, ...parseEnv(previousFile(chartFile)) };
-  const rome = await LocalCluster.make('rome', directory, { environment });
-  const oslo = await LocalCluster.make('oslo', directory, { servers: 1, environment });
+  const settings = { defaults: undefined };
+  const rome = await LocalCluster.make('rome', directory, { environment, settings });
+  const oslo = await LocalCluster.make('oslo', directory, { servers: 1, environment, settings });
   const observer = new LocalObserver('observer', directory);
   const proxy = new LocalProxy(directory, { workers: 1 });
   const servers = [...rome.servers, ...oslo.servers];

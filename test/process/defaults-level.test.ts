@@ -25,7 +25,7 @@ class JoiningSite extends LocalSite {
 
 test('a site keeps its level through a lost volume and an invitation, and a command raises it', async () => {
   const directory = temporaryDirectory();
-  const rome = await LocalCluster.make('rome', directory);
+  const rome = await LocalCluster.make('rome', directory, { settings: { defaults: undefined } });
   const oslo = new JoiningSite('oslo', directory, process.env, { defaults: '0.6', fallbackDefaults: '0.4' });
   for (const each of [...rome.servers, oslo]) atEnd(() => each.kill());
   await rome.start();

@@ -13,16 +13,7 @@ import { openHostStore } from '../../src/replica/sites/host-store.ts';
 import { executeAt } from './clusters/clients.ts';
 import { SimObserver } from './clusters/observer.ts';
 import type { Site } from './clusters/server.ts';
-import {
-  archivePath,
-  findings,
-  inheritAt,
-  namesAt,
-  play,
-  run,
-  show,
-  succeed,
-} from './clusters/site-commands.ts';
+import { archivePath, findings, namesAt, play, run, show, succeed } from './clusters/site-commands.ts';
 import { SiteRoles } from './clusters/site-roles.ts';
 
 /**
@@ -42,7 +33,6 @@ test('a dropped tenant leaves both sites, and comes back with its last commit an
   play(
     async world => {
       const { a, b } = world;
-      inheritAt(b);
       await succeed(a, 'jobs schedule backup t0 --every 3h');
       await succeed(a, 'protection t0 maximum-availability');
       await world.mustWrite(a, 't0');
@@ -231,7 +221,6 @@ test('cold tenants are dropped and erased like any other', () =>
 test('tokens move with the whole site, and a revocation reaches both', () =>
   play(async world => {
     const { a, b } = world;
-    inheritAt(b);
     const tokensAt = async (site: Site) => {
       await world.scheduler.sleep(4_000);
       return (await world.call<{ name: string }[]>(site, 'token-list')).map(({ name }) => name);

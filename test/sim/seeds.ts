@@ -28,13 +28,11 @@ export const seedCounts = {
   cold: { quick: 0, long: 2 },
   survivor: { quick: 0, long: 4 },
   'site-roles': { quick: 0, long: 26 },
+  'warm-set': { quick: 0, long: 7 },
   planned: { quick: 0, long: 3 },
 } as const;
 
 export type Swarm = keyof typeof seedCounts;
-
-/** The long run of `group` goes on up to this many seeds while it has time left. */
-export const groupSeedsMax = 1_000;
 
 /** Above every long seed. */
 const firstQuickSeed = 10_001;

@@ -67,34 +67,27 @@ export const simulators = {
   pruning: async seed => new (await import('./pruning/world.ts')).PruningWorld(seed).run(),
   'idle-archives': async (seed, { trace } = {}) =>
     new (await import('./idle-archives/world.ts')).IdleArchiveWorld(seed, trace).run(),
-  /**
-   * Needs a process of its own: it takes over the console, the exit code and all file archives, and watches
-   * every pending immediate.
-   */
+  // The rest are whole sites. Nothing may run beside one: it takes over the console, the exit code and all
+  // file archives, and watches every pending immediate.
   clusters: async (seed, { trace } = {}) =>
     new (await import('./clusters/world.ts')).ClusterWorld(seed, trace).run(),
-  /** Needs a process of its own, like `clusters`. */
   'archive-ids': async (seed, { trace } = {}) =>
     (await import('./clusters/archive-id-runs.ts')).runArchiveIds(seed, trace),
-  /** Needs a process of its own, like `clusters`. */
   planned: async (seed, { trace } = {}) =>
     new (await import('./clusters/planned.ts')).PlannedWorld(seed, trace).run(),
-  /** Needs a process of its own, like `clusters`. */
   survivor: async (seed, { trace } = {}) =>
     new (await import('./clusters/survivor.ts')).SurvivorWorld(seed, trace).run(),
-  /** Needs a process of its own, like `clusters`. */
   cold: async (seed, { trace } = {}) => new (await import('./clusters/cold.ts')).ColdWorld(seed, trace).run(),
-  /** Needs a process of its own, like `clusters`. */
   protected: async (seed, { trace } = {}) =>
     (await import('./clusters/protected-runs.ts')).runProtected(seed, trace),
-  /** Needs a process of its own, like `clusters`. */
   'two-of-three': async (seed, { trace } = {}) =>
     (await import('./clusters/two-of-three.ts')).runTwoOfThree(seed, trace),
-  /** Needs a process of its own, like `clusters`. */
   'half-failures': async (seed, { trace } = {}) =>
     (await import('./half-failures/swarm.ts')).runHalfFailures(seed, trace),
   'site-roles': async (seed, { trace } = {}) =>
     (await import('./clusters/site-role-runs.ts')).runSiteRoles(seed, trace),
+  'warm-set': async (seed, { trace } = {}) =>
+    (await import('./clusters/warm-set-runs.ts')).runWarmSet(seed, trace),
 } satisfies Record<string, Simulator>;
 
 export type SwarmName = keyof typeof simulators;

@@ -178,6 +178,14 @@ const situations: Record<SwarmName, Counts> = {
     'interrupted orders without an archive',
     'returns during an interrupted order',
   ),
+  'warm-set': once(
+    'clusters',
+    'visits of guests',
+    'calm switchovers',
+    'returns in a switchover',
+    'restarts in a switchover',
+    'failovers',
+  ),
   'two-of-three': once('clusters', 'cold tenants', 'warm tenants'),
   'half-failures': once('events during a half-failure'),
 };

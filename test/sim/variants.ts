@@ -46,8 +46,10 @@ export const variants: Readonly<Record<string, Variant>> = {
   },
   /** Renews leases on the same coarse schedule as a server. */
   coarse: { limits: {}, options: { hasServerRenewals: true } },
-  /** Logs open some time after their process has started, and it records their durable ends. */
-  late: { limits: {}, options: { opensLate: true, recordsEnds: true } },
+  /** Logs open some time after their process has started. */
+  late: { limits: {}, options: { opensLate: true } },
+  /** No record of durable ends exists, as at the first start after a release before 0.5.0. */
+  unrecorded: { limits: {}, options: { recordsEnds: false } },
 };
 
 const urlOf = (folder: string): string => new URL(`../../src/${folder}/limits.ts`, import.meta.url).href;

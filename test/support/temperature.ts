@@ -2,23 +2,13 @@
 import { newestDefaults } from '../../src/base/defaults-level.ts';
 import type { LocalCluster } from '../../src/lab/local-cluster.ts';
 import type { LocalSite } from '../../src/lab/local-site.ts';
-import { levelSettings } from '../../src/server/config/level-settings.ts';
 import { until } from './wait.ts';
 
 export type Temperature = 'warm' | 'cold';
 
-/**
- * The level that `init` writes. Its values are spelled out too, for the simulator, which reads no file. Cold
- * tenants cool in seconds, not minutes.
- */
+/** The level that `init` writes. Cold tenants cool within seconds. */
 export function settingsOfInit(temperature: Temperature) {
-  const sections = { archive: {}, jobs: {}, log: {}, role: {}, tenant: {} };
-  for (const { path, value } of levelSettings) {
-    const [section, key] = path.split('.');
-    sections[section][key] = value;
-  }
-  if (temperature === 'cold') sections.tenant = { ...sections.tenant, coolAfterMs: 1_500 };
-  return { defaults: newestDefaults, ...sections };
+  return { defaults: newestDefaults, tenant: temperature === 'cold' ? { coolAfterMs: 1_500 } : {} };
 }
 
 /** In a cold run, waits until these sites' tenants are cold: all of them, or the named ones. */

@@ -10,6 +10,8 @@ export const schema = [
   `INSERT INTO orders VALUES ${Array.from({ length: rows }, (_, id) => `(${id}, 0)`).join(', ')}`,
 ];
 
+export const migration = 'ALTER TABLE orders ADD COLUMN note TEXT';
+
 export const update = (): string => `UPDATE orders SET quantity = quantity + 1 WHERE id = ${randomInt(rows)}`;
 
 export interface Customer {
@@ -24,7 +26,13 @@ export interface DaySystem {
   cpuMs(): number;
   /** Resolves when the new databases are protected, and need no more work. */
   signUp(names: readonly string[]): Promise<void>;
-  /** Ends any setting that only shortened the wait for cold tenants. */
+  /** From now on, tenants that clients have used stay warm, although their databases still close early. */
+  useWarmSet?(): Promise<void>;
+  /** Moves idle tenants to the other site. */
+  switchOver?(): Promise<void>;
+  /** Runs `migration` in each database. */
+  migrate(names: readonly string[]): Promise<void>;
+  /** Ends any setting that only shortened the wait for idle tenants. */
   useDefaults?(): Promise<void>;
   connect(name: string): Promise<Customer>;
 }

@@ -2,7 +2,8 @@
  * The peer of `bench day`: PostgreSQL with a database for each tenant, two quorum standbys, a third standby
  * and a WAL archive. It has no proxy, and archives once a minute.
  */
-import { type DaySystem, schema, update } from './day-load.ts';
+import { type DaySystem, migration, schema, update } from './day-load.ts';
+import { forEach } from './fleet-sites.ts';
 import { treeCpuMs } from './machine.ts';
 import { startPostgres } from './postgres.ts';
 
@@ -24,6 +25,12 @@ export async function startDayPeer(directory: string, tenants: number): Promise<
       for (const name of names) await query(`CREATE DATABASE ${name} TEMPLATE bench`);
       for (const server of postgres.pids.keys()) await postgres.connect(server)('CHECKPOINT');
     },
+    migrate: names =>
+      forEach(names, 4, async name => {
+        const query = postgres.connect(0, name);
+        await query(migration);
+        await query.end();
+      }),
     connect: async name => {
       const query = postgres.connect(0, name);
       return {

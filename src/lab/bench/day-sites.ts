@@ -1,6 +1,6 @@
 /**
  * The recommended layout on one machine: three servers, a standby site, an archive and a proxy. The servers
- * have the settings of `init`, except that tenants cool sooner until `useDefaults`.
+ * have the settings of `init`, except that tenants go idle sooner until `useDefaults`.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
@@ -15,7 +15,7 @@ import type { LocalProcess } from '../local-process.ts';
 import { LocalProxy } from '../local-proxy.ts';
 import { mustSucceed } from '../paired-sites.ts';
 import { waitFor } from '../wait.ts';
-import { type Customer, type DaySystem, schema, update } from './day-load.ts';
+import { type Customer, type DaySystem, migration, schema, update } from './day-load.ts';
 import { forEach, password } from './fleet-sites.ts';
 import { treeCpuMs } from './machine.ts';
 
@@ -45,11 +45,13 @@ export class DaySites implements DaySystem, AsyncDisposable {
   /** Each tenant's token for libSQL clients. */
   readonly tokens = new Map<string, string>();
   readonly #proxy: LocalProxy;
+  readonly #coolAfterMs: number;
   readonly #acknowledged = new Map<string, number>();
   #primary: LocalCluster;
   #standby: LocalCluster;
 
-  private constructor(primary: LocalCluster, standby: LocalCluster, proxy: LocalProxy) {
+  private constructor(primary: LocalCluster, standby: LocalCluster, proxy: LocalProxy, coolAfterMs: number) {
+    this.#coolAfterMs = coolAfterMs;
     this.#primary = primary;
     this.#standby = standby;
     this.#proxy = proxy;
@@ -69,6 +71,7 @@ export class DaySites implements DaySystem, AsyncDisposable {
       await site('rome', 3, true),
       await site('oslo', 1, false),
       new LocalProxy(directory, proxy),
+      coolAfterMs,
     );
   }
 
@@ -99,12 +102,29 @@ export class DaySites implements DaySystem, AsyncDisposable {
     await this.untilCold();
   }
 
-  /** Restarts the servers. With early cooling, a database would also close between two sparse commits. */
-  async useDefaults(): Promise<void> {
+  async migrate(names: readonly string[]): Promise<void> {
+    await forEach(names, parallelCalls, async name => {
+      await this.#primary.call('tenant-sql', { name, sql: migration, migration: 'add-note' });
+    });
+  }
+
+  async useWarmSet(): Promise<void> {
     await this.untilCold();
+    await this.#restart(String(this.#coolAfterMs));
+  }
+
+  /** Otherwise a database would close between two sparse commits. */
+  useDefaults(): Promise<void> {
+    return this.#restart(null);
+  }
+
+  async #restart(closeAfterMs: string | null): Promise<void> {
     for (const site of [this.#standby, this.#primary]) {
       await site.stop();
-      for (const server of site.servers) server.setEnvironment(coolAfterVariable, null);
+      for (const server of site.servers) {
+        server.setEnvironment(coolAfterVariable, null);
+        server.setEnvironment('OBSTANDBY_TENANT_CLOSE_AFTER_MS', closeAfterMs);
+      }
       await site.start();
     }
     await this.#primary.leaderOf('sys');

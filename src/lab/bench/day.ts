@@ -11,16 +11,18 @@ import { type Customer, DayLoad, type DaySystem } from './day-load.ts';
 import { startDayPeer } from './day-peer.ts';
 import { DaySites } from './day-sites.ts';
 
+/** `pauseMs` outlasts a proxy's probes after a session, and the minute in which a commit is archived. */
 const sizes = {
-  small: { tenants: 5, coolAfterMs: 1_000, phaseMs: 1_000 },
-  usual: { tenants: 200, coolAfterMs: 10_000, phaseMs: 20_000 },
-  long: { tenants: 200, coolAfterMs: 10_000, phaseMs: 120_000 },
+  small: { tenants: 5, coolAfterMs: 1_000, phaseMs: 1_000, pauseMs: 2_000 },
+  usual: { tenants: 200, coolAfterMs: 10_000, phaseMs: 20_000, pauseMs: 90_000 },
+  long: { tenants: 200, coolAfterMs: 10_000, phaseMs: 120_000, pauseMs: 600_000 },
 };
 
 interface Plan {
   readonly names: readonly string[];
   readonly coolAfterMs: number;
   readonly phaseMs: number;
+  readonly pauseMs: number;
   readonly note: (text: string) => void;
 }
 
@@ -51,9 +53,8 @@ class Day {
     const load = this.#load;
     await this.cost('signUp', names.length, () => this.#system.signUp(names));
     await this.cost('restSecond', phaseMs / 1_000, () => sleep(phaseMs));
-    const alone = Math.ceil(names.length / 5);
-    await this.#timed('wake', () => inTurn(names.slice(0, alone), name => load.visit(name)));
-    await this.#timed('crowd', () => Promise.all(names.slice(alone).map(name => load.visit(name))));
+    await this.#visits('wake', 'crowd');
+    await this.#warmSet();
 
     await this.#system.useDefaults?.();
     const half = Math.ceil(names.length / 2);
@@ -73,6 +74,30 @@ class Day {
     const before = this.#system.cpuMs();
     await work();
     this.#record({ [`${name}CpuMs`]: (this.#system.cpuMs() - before) / operations });
+  }
+
+  /** A fifth of the customers come one after another, and then the others together. */
+  async #visits(single: string, crowd: string): Promise<void> {
+    const { names } = this.#plan;
+    const visit = (name: string): Promise<number> => this.#load.visit(name);
+    const alone = Math.ceil(names.length / 5);
+    await this.#timed(single, () => inTurn(names.slice(0, alone), visit));
+    await this.#timed(crowd, () => Promise.all(names.slice(alone).map(visit)));
+  }
+
+  /** Each step finds tenants that were used today, and whose databases have closed since. */
+  async #warmSet(): Promise<void> {
+    const [system, { names, pauseMs }] = [this.#system, this.#plan];
+    await system.useWarmSet?.();
+    await inTurn(names, name => this.#load.visit(name));
+    await sleep(pauseMs);
+    await this.#visits('return', 'returnCrowd');
+    await sleep(pauseMs);
+    await this.cost('migration', names.length, () => system.migrate(names));
+    if (system.switchOver === undefined) return;
+    await sleep(pauseMs);
+    await this.cost('idleSwitchover', names.length, async () => system.switchOver?.());
+    await system.switchOver();
   }
 
   /** Warms the system up first. It usually measures a minute, in which each tenant archives once. */
@@ -119,7 +144,7 @@ async function measurePeer(directory: string, plan: Plan): Promise<Figures> {
   const figures = await new Day(peer, plan).run();
   // These latencies are mostly the start of psql.
   return Object.fromEntries(
-    Object.entries(figures).filter(([name]) => !/^(wake|crowd)(Ms|P99Ms)$/.test(name)),
+    Object.entries(figures).filter(([name]) => !/^(wake|crowd|return|returnCrowd)(Ms|P99Ms)$/.test(name)),
   );
 }
 

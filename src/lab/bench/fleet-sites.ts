@@ -10,6 +10,7 @@ import { type WatchResponse, watchPath } from '../../api/proxy/route-protocol.ts
 import type { TenantRoute } from '../../api/proxy/route-types.ts';
 import { must } from '../../base/assert.ts';
 import { unlessFailed } from '../../base/errors.ts';
+import { warmMaxOfInit } from '../../server/config/level-settings.ts';
 import { type ClusterLayout, LocalCluster } from '../local-cluster.ts';
 import { LocalObserver } from '../local-observer.ts';
 import { program } from '../local-process.ts';
@@ -49,12 +50,16 @@ interface FleetOptions {
   readonly tenants: number;
   /** Of the site that begins as the primary. The other has one. */
   readonly servers: number;
-  readonly coolAfterMs: number;
+  /** A tenant outside the warm set cools when its database has closed. */
+  readonly closeAfterMs: number;
   /** The directory of the sites and their archive, and that of the proxy and the observer. */
   readonly data: string;
   readonly directory: string;
   readonly layouts: readonly ClusterLayout[] | undefined;
 }
+
+/** A small fleet has a smaller warm set than `init` gives it, so that most of its tenants are cold too. */
+const warmOf = (tenants: number): number => Math.min(warmMaxOfInit, Math.ceil(tenants / 3));
 
 export class Fleet {
   readonly names: readonly string[];
@@ -88,8 +93,8 @@ export class Fleet {
   }
 
   static async make(options: FleetOptions): Promise<Fleet> {
-    const { coolAfterMs, data, layouts, servers } = options;
-    const settings = { tenant: { coolAfterMs, closeAfterMs: coolAfterMs / 2 } };
+    const { closeAfterMs, tenants, data, layouts, servers } = options;
+    const settings = { tenant: { closeAfterMs, warmMax: warmOf(tenants) } };
     const cluster = await LocalCluster.make('fleet', data, { settings, layout: layouts?.[0], servers });
     const standby = await LocalCluster.make('fleet-standby', data, {
       settings,
@@ -128,17 +133,21 @@ export class Fleet {
     });
   }
 
-  async untilCold(): Promise<void> {
+  /** Waits until all tenants outside the warm set are cold, and returns their names. */
+  async untilCold(): Promise<string[]> {
+    let names: string[] = [];
     for (const site of this.sites.toReversed())
       await this.#untilNone(`of ${site.name} are not protected, archived and cold`, async () => {
         const ready = (await site.call('tenant-list', {})).filter(
-          ({ cold, protection, role, logMode }) =>
-            cold === true &&
+          ({ protection, role, logMode }) =>
             protection?.level === mode &&
             (role === 'STANDBY' || this.#archive === null || logMode === 'ARCHIVELOG'),
         );
-        return this.names.length - ready.length;
+        const { length } = this.names;
+        names = ready.flatMap(({ name, cold }) => (cold === true ? name : []));
+        return Math.max(length - ready.length, length - warmOf(length) - names.length);
       });
+    return names;
   }
 
   /** Waits until `obstandby status` exits with 0 at the cluster. */

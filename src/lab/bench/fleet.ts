@@ -1,7 +1,7 @@
 /**
  * The cost of idle tenants, and their recovery. Each tenant has a standby on another server, and either three
- * replicas and an archive, or one replica. It is in maximum availability, and becomes cold within seconds. A
- * figure that belongs to one server is that of the worst.
+ * replicas and an archive, or one replica. It is in maximum availability, and becomes cold within seconds
+ * unless it is in the warm set. A figure that belongs to one server is that of the worst.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,9 +16,9 @@ import { cpuTicks, residentMiB } from './machine.ts';
 
 /** `settleMs`: until the servers have freed the memory of the tenants that became cold. */
 const sizes = {
-  small: { tenants: 6, coolAfterMs: 1_000, settleMs: 0, restMs: 1_000, timeScale: 0.05 },
-  usual: { tenants: 50, coolAfterMs: 10_000, settleMs: 70_000, restMs: 60_000, timeScale: 1 },
-  long: { tenants: 5_000, coolAfterMs: 30_000, settleMs: 90_000, restMs: 120_000, timeScale: 1 },
+  small: { tenants: 6, closeAfterMs: 1_000, settleMs: 0, restMs: 1_000, timeScale: 0.05 },
+  usual: { tenants: 50, closeAfterMs: 10_000, settleMs: 70_000, restMs: 60_000, timeScale: 1 },
+  long: { tenants: 5_000, closeAfterMs: 30_000, settleMs: 90_000, restMs: 120_000, timeScale: 1 },
 };
 const coldQueriesMax = 200;
 
@@ -131,10 +131,11 @@ async function archiveRequests({ servers }: Fleet): Promise<number> {
 
 /** The login is timed too, because it is the login that wakes the tenant. */
 async function measureColdQueries(fleet: Fleet): Promise<Record<string, number>> {
+  const cold = await fleet.untilCold();
   await fleet.readRoutes();
   const times: number[] = [];
   const retriesBefore = fleet.retries;
-  for (const name of spread(fleet.names, coldQueriesMax)) {
+  for (const name of spread(cold, coldQueriesMax)) {
     const started = performance.now();
     await fleet.query(name, ['SELECT COUNT(*) AS count FROM beat']);
     times.push(performance.now() - started);

@@ -75,7 +75,7 @@ export class Deployment {
     const settings = settingsOfInit('cold');
     await rome.configure(directory, layout.servers[0], {
       ...settings,
-      archive: { ...settings.archive, ...(layout.hasArchive && { location }) },
+      archive: layout.hasArchive ? { location } : {},
     });
     await oslo.configure(directory, layout.servers[1], settings);
     for (const site of sites) await this.move(site);

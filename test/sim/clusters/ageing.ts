@@ -28,25 +28,7 @@ export class AgeingSites extends ColdSites {
     super([1, 1], new SimRandom(1), process.env['OBSTANDBY_SIM_TRACE'] ? console.log : undefined);
     this.#script = script;
     this.#tenants = tenants;
-    for (const { config } of this.servers) {
-      Object.assign(config.jobs, { retentionMs: keepDays * dayMs, restoreTests: true });
-      Object.assign(config.tenant, { closeAfterMs: 500 });
-    }
-  }
-
-  /** Gives the archive and the log the settings of `init` and `join`. */
-  withBatching(): this {
-    for (const { config, site } of this.servers) {
-      Object.assign(config.log, { quiesceAfterMs: 1 });
-      const scope = site === this.a ? 'new' : 'inherit';
-      Object.assign(config.archive, {
-        standbyLagTargetMs: 60_000,
-        inlineLog: scope,
-        pruneManifests: scope,
-        batchInDirectories: true,
-      });
-    }
-    return this;
+    for (const { config } of this.servers) Object.assign(config.tenant, { closeAfterMs: 500 });
   }
 
   protected override async play(): Promise<Record<string, number>> {

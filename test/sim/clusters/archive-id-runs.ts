@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import type { StoreAccess } from '../../../src/archive/store/location.ts';
 import { must } from '../../../src/base/assert.ts';
-import { newestDefaults } from '../../../src/base/defaults-level.ts';
 import { ArchiveProbes } from '../../../src/replica/sites/archive-probes.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { SimRandom } from '../../support/sim/random.ts';
@@ -36,8 +35,7 @@ class IdentitySites extends ColdSites {
     super([1, 1], new SimRandom(seed), trace);
     [this.#script, this.#fault, this.#isBucket] = [script, fault, isBucket];
     this.hasPromise = seed <= promisedSeeds;
-    if (!this.hasPromise) return;
-    for (const { config } of this.servers) Object.assign(config, { defaults: newestDefaults });
+    if (!this.hasPromise) for (const server of this.servers) server.useLevel(null);
   }
 
   protected override async play(): Promise<Record<string, number>> {

@@ -38,7 +38,7 @@ export abstract class ColdSites extends SimSites {
 
   constructor(sizes: readonly [number, number], random: SimRandom, trace?: (line: string) => void) {
     super(sizes, random, trace, true);
-    for (const { config } of this.servers) Object.assign(config.tenant, { coolAfterMs });
+    for (const server of this.servers) server.coolAfter(coolAfterMs);
   }
 
   async pair(): Promise<void> {

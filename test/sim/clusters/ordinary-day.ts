@@ -10,7 +10,6 @@ import { NodeLinks } from '../../../src/rpc/node-links.ts';
 import { PeerChannel } from '../../../src/standby/network/peer-channel.ts';
 import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import { SimRandom } from '../../support/sim/random.ts';
-import { settingsOfInit } from '../../support/temperature.ts';
 import { applyPatches, type Patch, wrap } from '../patch.ts';
 import { ColdSites } from './cold-sites.ts';
 
@@ -44,7 +43,7 @@ export type Work = Record<WorkKind, number>;
  */
 export type DayLoad = 'rest' | 'idle' | 'commitEvery1s' | 'commitEvery10s';
 
-/** The setting that `init` writes. */
+/** Long enough to keep the tenants warm between their commits. */
 const coolAfterMs = 300_000;
 /** A multiple of the periods of the background work. */
 const windowMs = 30_000;
@@ -64,10 +63,6 @@ export class OrdinaryDay extends ColdSites {
   constructor(tenants: number) {
     super([3, 1], new SimRandom(1));
     this.#tenants = tenants;
-    for (const { config } of this.servers) {
-      Object.assign(config.archive, { ...settingsOfInit('warm').archive, standbyLagTargetMs: 60_000 });
-      Object.assign(config.log, settingsOfInit('warm').log);
-    }
   }
 
   override async run(): Promise<Record<string, number>> {
@@ -92,7 +87,7 @@ export class OrdinaryDay extends ColdSites {
       this.#report(load, new Map(extra.filter(([, count]) => count > 0)), units * this.#tenants);
     };
 
-    for (const { config } of this.servers) Object.assign(config.tenant, { coolAfterMs });
+    for (const server of this.servers) server.coolAfter(coolAfterMs);
     await this.restart(b);
     await this.#commitEvery(1_000, 1_000);
     // The restart check of each warm primary logs in at its standby, which then has a record of that site.

@@ -1,11 +1,12 @@
 /**
- * A site and its servers, composed as `src/server/compose.ts` does it, with the default configuration. The
+ * A site and its servers, composed as `src/server/compose.ts` does it, with the settings of `init`. The
  * MySQL and HTTP listeners are left out: clients and commands call what is behind them.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import manifest from '../../../package.json' with { type: 'json' };
 import { must } from '../../../src/base/assert.ts';
+import { type DefaultsLevel, newestDefaults } from '../../../src/base/defaults-level.ts';
 import { isObError } from '../../../src/base/errors.ts';
 import type { ConfigServer } from '../../../src/ops/config-server/config-server.ts';
 import { nodeDisk } from '../../../src/platform/disk.ts';
@@ -20,7 +21,7 @@ import { createConfigServer, withRegistration } from '../../../src/server/wiring
 import { nodesOf, TenantComponents } from '../../../src/server/wiring/tenants.ts';
 import { configSchema, type ServerConfig } from '../../../src/server/config/schema.ts';
 import { openDataDirectory } from '../../../src/server/directory/data-directory.ts';
-import { levelSettings } from '../../../src/server/config/level-settings.ts';
+import { levelKeys, withConfiguredLevel } from '../../../src/server/config/level-settings.ts';
 import { tenantSettings } from '../../../src/server/config/live-settings.ts';
 import { peerDirectory, sqlDirectory } from '../../../src/server/tenant-access.ts';
 import type { TenantDirectory } from '../../../src/sql/directory.ts';
@@ -148,9 +149,20 @@ export class Server {
       cluster: { host, secretFile },
       log: { blockBytes: 262_144 },
     });
+    this.useLevel(newestDefaults);
     this.peerAddress = `${host}:${this.config.peer.port}`;
     this.clusterAddress = `${host}:${this.config.cluster.port}`;
     mkdirSync(this.config.dataDirectory);
+  }
+
+  /** Call before the first start. It resets every key that a level decides. */
+  useLevel(defaults: DefaultsLevel | null): void {
+    Object.assign(this.config, withConfiguredLevel({ ...this.config, defaults }, new Set()));
+  }
+
+  /** As an explicit `tenant.coolAfterMs` in a file, which also turns the warm set off. */
+  coolAfter(coolAfterMs: number): void {
+    Object.assign(this.config.tenant, { coolAfterMs, warmMax: 0 });
   }
 
   get isRunning(): boolean {
@@ -217,9 +229,8 @@ export class Server {
     const directory = await openDataDirectory(config.dataDirectory, disk, random, 0);
     process.closeAtExit({ close: () => directory.release() });
     this.site.id = directory.siteId;
-    // Scripts set the level and its keys in a parsed configuration. The site has that level too.
+    // Scripts may have changed the level's keys, so all count as explicit. The site has that level too.
     if (config.defaults !== null) {
-      const levelKeys = levelSettings.map(({ path }) => path);
       Object.assign(config, { written: { defaults: config.defaults, levelKeys } });
       await directory.recordDefaults(config.defaults);
     }

@@ -22,10 +22,6 @@ export async function succeed(site: Site, line: string): Promise<string> {
   return output;
 }
 
-export function inheritAt(site: Site): void {
-  for (const { config } of site.servers) Object.assign(config.role, { inheritSettings: true });
-}
-
 export const show = (world: SiteRoles, site: Site, name: string) =>
   world.call<TenantInfo>(site, 'tenant-show', { name });
 export const findings = async (world: SiteRoles, site: Site) =>

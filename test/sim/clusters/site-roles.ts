@@ -5,6 +5,7 @@ import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/si
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../../src/base/assert.ts';
+import type { DefaultsLevel } from '../../../src/base/defaults-level.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { roleEpoch } from '../../../src/base/scalars.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
@@ -24,6 +25,10 @@ export interface SiteRolesOptions {
   readonly tenants: number;
   readonly sizes?: readonly [number, number];
   readonly cools?: boolean;
+  /** In place of `cools`: the sites keep a warm set of this size, and databases close within seconds. */
+  readonly warmMax?: number;
+  /** The level of defaults, if it is not the newest. */
+  readonly level?: DefaultsLevel | null;
   readonly hasArchive?: boolean;
   /** Site B runs, but is not paired with site A. */
   readonly isLone?: boolean;
@@ -53,8 +58,12 @@ export class SiteRoles extends SimSites {
     this.#script = script;
     this.#hasArchive = options.hasArchive ?? true;
     this.#isLone = options.isLone ?? false;
-    for (const { config } of this.servers)
-      Object.assign(config.tenant, { coolAfterMs: options.cools ? 3_000 : 0 });
+    const { level, warmMax, cools } = options;
+    for (const server of this.servers) {
+      if (level !== undefined) server.useLevel(level);
+      if (warmMax === undefined) server.coolAfter(cools ? 3_000 : 0);
+      else Object.assign(server.config.tenant, { warmMax, closeAfterMs: 3_000 });
+    }
   }
 
   protected override async play(): Promise<Record<string, number>> {

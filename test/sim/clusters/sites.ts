@@ -7,12 +7,12 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { WorkerPool } from '../../../src/tenant/main/worker-pool.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import { Violation } from './history.ts';
 import { Network } from './network.ts';
 import { Scheduler } from './scheduler.ts';
 import { type Server, Site, type Surroundings } from './server.ts';
+import { borrowWorkers } from './workers.ts';
 
 const waitMsMax = 60_000;
 
@@ -20,23 +20,6 @@ const waitMsMax = 60_000;
 crypto.pbkdf2 = (password, salt, iterations, bytes, digest, done) =>
   queueMicrotask(() => done(null, crypto.pbkdf2Sync(password, salt, iterations, bytes, digest)));
 syncBuiltinESMExports();
-
-let sharedWorkers: WorkerPool | null = null;
-
-/** Later worlds use one SQLite thread, whose start costs as much as a short run. Returns how to end it. */
-export function shareWorkers(): () => Promise<void> {
-  const workers = new WorkerPool({
-    workers: 1,
-    onFatal: error => {
-      throw error;
-    },
-  });
-  sharedWorkers = workers;
-  return () => {
-    sharedWorkers = null;
-    return workers.close();
-  };
-}
 
 export abstract class SimSites {
   readonly scheduler = new Scheduler();
@@ -48,8 +31,7 @@ export abstract class SimSites {
   );
   protected readonly network = new Network(this.scheduler);
   protected readonly story: string[] = [];
-  readonly #workers =
-    sharedWorkers ?? new WorkerPool({ workers: 1, onFatal: error => this.scheduler.fail(error) });
+  readonly #workers = borrowWorkers(error => this.scheduler.fail(error));
   readonly #trace: ((line: string) => void) | undefined;
   readonly #surroundings: Surroundings;
   readonly #added: Site[] = [];
@@ -65,7 +47,7 @@ export abstract class SimSites {
       directory: this.directory,
       scheduler: this.scheduler,
       network: this.network,
-      workers: this.#workers,
+      workers: this.#workers.pool,
       random,
       hasRoutes,
       log: (line: string) => trace?.(`${this.#time()}     ${line}`),
@@ -117,7 +99,7 @@ export abstract class SimSites {
       Object.assign(console, { log, error });
       for (const server of this.servers) server.kill();
       await this.scheduler.settle();
-      if (this.#workers !== sharedWorkers) await this.#workers.close();
+      await this.#workers.release();
       rmSync(this.directory, { recursive: true, force: true });
     }
   }

@@ -6,7 +6,6 @@ import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
-import { newestDefaults } from '../../../src/base/defaults-level.ts';
 import { stampMs } from '../../../src/ops/site/limits.ts';
 import { optionalArchiveMs } from '../../../src/replica/cold/limits.ts';
 import { SimRandom } from '../../support/sim/random.ts';
@@ -340,7 +339,5 @@ export function runTwoOfThree(seed: number, trace?: (line: string) => void): Pro
     await script(run);
     world.count(isCold ? 'cold tenants' : 'warm tenants');
   });
-  for (const { config } of sites.sites.flatMap(({ servers }) => servers))
-    Object.assign(config, { defaults: newestDefaults });
   return sites.run();
 }

@@ -66,7 +66,14 @@ export abstract class DataSites extends ColdSites {
         ports: portsFrom('2881'),
       });
       const { defaults, archive, jobs, log, role, tenant } = parseConfig(text, this.directory);
-      Object.assign(config, { defaults, archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } });
+      Object.assign(config, {
+        defaults,
+        archive,
+        jobs,
+        log,
+        role,
+        tenant: { ...tenant, coolAfterMs, warmMax: 0 },
+      });
     }
     await this.start(site);
   }

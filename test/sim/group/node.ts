@@ -227,7 +227,7 @@ export class GroupNode {
     };
     const open = async () => {
       const late = { closedSince: clock.now(), messages: new Map(), onListening: () => {} };
-      const { opensLate = false, recordsEnds = false } = this.#options;
+      const { opensLate = false, recordsEnds = true } = this.#options;
       const durableEnds = recordsEnds
         ? new DurableEnds({ disk, clock, logger: silentLogger, dataDirectory: '.' })
         : undefined;

@@ -40,7 +40,7 @@ export interface SwarmOptions {
   readonly hasServerRenewals?: boolean;
   /** A process opens its log some time after startup, as for a dormant replica. Never chosen at random. */
   readonly opensLate?: boolean;
-  /** Each process keeps a record of durable ends, as a server does. Never chosen at random. */
+  /** Each process keeps a record of durable ends, as a server does, unless this is false. */
   readonly recordsEnds?: boolean;
   /** Replaces the random faults, operators and clients (`director.ts`). Never chosen at random. */
   readonly script?: (world: GroupWorld) => void;

@@ -1,12 +1,11 @@
 /** A site uses no location that is empty or holds another archive. */
 import { expect, test } from 'vitest';
 import { archiveIdSeeds } from '../clusters/archive-id-runs.ts';
-import { runSeedRange } from '../command.ts';
+import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
 test('an archive has an identity, as a directory and as a bucket', { tags: 'shard2' }, async () => {
   const seeds = Array.from({ length: archiveIdSeeds }, (_, index) => index + 1);
-  const counts = await runSeedRange('archive-ids', seeds);
-  expect(counts).toMatchObject({ seeds: seeds.length, violations: 0 });
-  expect(unreached('archive-ids', counts)).toEqual([]);
+  const runs = await runSeeds('archive-ids', seeds);
+  expect(unreached('archive-ids', ...runs)).toEqual([]);
 });

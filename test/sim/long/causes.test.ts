@@ -5,12 +5,11 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { certificateWarnings } from '../../../src/api/status/limit-warnings.ts';
 import { ArchiveProbes } from '../../../src/replica/sites/archive-probes.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { ProxyList } from '../../../src/ops/config-server/proxy-list.ts';
-import { parseConfig } from '../../../src/server/config/server-config.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import { proxiesAt, runCommand } from '../clusters/cli.ts';
 import { createTable } from '../clusters/clients.ts';
@@ -19,10 +18,7 @@ import { SimObserver } from '../clusters/observer.ts';
 import { fullDisks } from '../clusters/process.ts';
 import { enable } from '../clusters/protected-runs.ts';
 import type { Site } from '../clusters/server.ts';
-import { shareWorkers } from '../clusters/sites.ts';
 import { halfFailures } from '../clusters/store-views.ts';
-
-afterAll(shareWorkers());
 
 interface Fault {
   readonly name: string;
@@ -250,13 +246,7 @@ class World extends ColdSites {
     this.scheduler.waitsForFiles = true;
     this.#isCold = isCold;
     this.#faults = faults;
-    const { defaults, archive, jobs, log, role, tenant } = parseConfig(
-      "defaults: '0.6'\nclusterName: a\ndataDirectory: unused",
-      this.directory,
-    );
-    const coolAfterMs = isCold ? 3_000 : 0;
-    for (const { config } of this.servers)
-      Object.assign(config, { defaults, archive, jobs, log, role, tenant: { ...tenant, coolAfterMs } });
+    if (!isCold) for (const server of this.servers) server.coolAfter(0);
   }
 
   hearProxy(): void {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { GroupResult } from '../group/tally.ts';
 import { GroupWorld } from '../group/world.ts';
-import { groupSeedsMax, longSeeds, seedCounts } from '../seeds.ts';
+import { longSeeds, seedCounts } from '../seeds.ts';
 import { runSeeds } from '../simulators.ts';
 import { totalOf, unreached } from '../situations.ts';
 
@@ -11,22 +11,13 @@ const run = (seed: number): Promise<GroupResult> =>
     throw new Error(`replay: npm run sim -- --swarm group --seed ${seed}`, { cause: error });
   });
 
-/**
- * Wall-clock milliseconds after which no further seed is begun; never below the number of seeds that is
- * promised.
- */
-const capMs = 60_000;
 /** The limit is out of more than a thousand keys. */
 const keysGivenUpMax = 3;
 
-test(`${seedCounts.group.long} seeds and more keep every invariant, and the replicas become equal when the faults stop`, {
+test(`${seedCounts.group.long} seeds keep every invariant, and the replicas become equal when the faults stop`, {
   tags: 'shard3',
 }, async () => {
-  const endsAt = performance.now() + capMs;
-  const seeds = longSeeds('group', groupSeedsMax)
-    .values()
-    .filter((_, done) => done < seedCounts.group.long || performance.now() < endsAt);
-  const runs = await runSeeds('group', seeds);
+  const runs = await runSeeds('group', longSeeds('group'));
   expect(totalOf('keysGivenUp', runs), 'keys of which K1 says nothing').toBeLessThanOrEqual(keysGivenUpMax);
   expect(unreached('group', ...runs)).toEqual([]);
   for (const ofArbiters of ['degrades', 'degradedCommits', 'upgrades', 'arbiterCrashes', 'stranded'])

@@ -1,7 +1,6 @@
 /** Half-failures against events, on two whole sites. See docs/internals/testing.md. */
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
-import { shareWorkers } from '../clusters/sites.ts';
 import { expectedFailures, nameOf, selectSeries } from '../half-failures/pairs.ts';
 import { HalfWorld } from '../half-failures/world.ts';
 import { unreached } from '../situations.ts';
@@ -9,8 +8,6 @@ import { unreached } from '../situations.ts';
 /** A running command holds the console. */
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const trace = process.env['OBS_HALF_TRACE'] === '1' ? print : undefined;
-
-afterAll(shareWorkers());
 
 for (const series of inShards('half-failures', selectSeries(process.env['OBS_HALF_PAIRS']))) {
   const name = nameOf(series);

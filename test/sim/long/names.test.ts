@@ -11,15 +11,7 @@ import {
   signUp,
   signUpsDuringSwitchover,
 } from '../clusters/name-runs.ts';
-import {
-  findings,
-  inheritAt,
-  run,
-  show,
-  succeed,
-  takeStep,
-  untilFollowed,
-} from '../clusters/site-commands.ts';
+import { findings, run, show, succeed, takeStep, untilFollowed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
 const play = (options, script) =>
@@ -162,7 +154,6 @@ test.for([
 test('a sign-up token moves with its template, ahead of the other tokens, and can still be revoked', () =>
   play({ tenants: 2 }, async world => {
     const { a, b } = world;
-    inheritAt(b);
     const tokensAtB = async () => {
       await world.scheduler.sleep(3_000);
       return (await world.call(b, 'token-list')).map(({ name }) => name);

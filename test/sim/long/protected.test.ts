@@ -1,11 +1,10 @@
 /** Cold tenants under a protection policy. */
 import { expect, test } from 'vitest';
-import { runSeedRange } from '../command.ts';
+import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
 test('cold tenants fail over without loss, again and again', { tags: 'shard3' }, async () => {
-  const counts = await runSeedRange('protected', [1, 2, 3, 4]);
-  expect(counts).toMatchObject({ seeds: 4, violations: 0 });
+  const runs = await runSeeds('protected', [1, 2, 3, 4]);
   // Those seeds have only single servers, and never kill the site that was cut off.
-  expect(unreached('protected', counts, await runSeedRange('protected', [25]))).toEqual([]);
+  expect(unreached('protected', ...runs, ...(await runSeeds('protected', [25])))).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** `token revoke` exits with 0 only if no paired site, archive or dropped tenant can bring the token back. */
 import { expect, test } from 'vitest';
 import type { Site } from '../clusters/server.ts';
-import { inheritAt, play, run, succeed } from '../clusters/site-commands.ts';
+import { play, run, succeed } from '../clusters/site-commands.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
 
 async function tokensAt(world: SiteRoles, site: Site, tenant?: string): Promise<string[]> {
@@ -17,7 +17,6 @@ test(
   () =>
     play(async world => {
       const { a, b } = world;
-      inheritAt(b);
       for (const { serving } of world.servers) await serving?.parts.tokens.start();
       for (const name of ['first', 'second']) await succeed(a, `token create ${name}`);
       await world.scheduler.sleep(2_000);

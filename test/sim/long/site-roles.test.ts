@@ -9,16 +9,15 @@ import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
 import { totals } from '../clusters/costs.ts';
 import { SiteRoles } from '../clusters/site-roles.ts';
-import { runSeedRange } from '../command.ts';
 import { applyPatches, wrap } from '../patch.ts';
-import { longSeeds, seedCounts } from '../seeds.ts';
+import { longSeeds } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
 import { unreached } from '../situations.ts';
 
 test('every script keeps its invariants', async () => {
-  const counts = await runSeedRange('site-roles', longSeeds('site-roles'));
-  expect(counts).toMatchObject({ seeds: seedCounts['site-roles'].long, violations: 0 });
+  const runs = await runSeeds('site-roles', longSeeds('site-roles'));
   // Those seeds run each script on the fewest servers. This one interrupts the failover of a cluster.
-  expect(unreached('site-roles', counts, await runSeedRange('site-roles', [318]))).toEqual([]);
+  expect(unreached('site-roles', ...runs, ...(await runSeeds('site-roles', [318])))).toEqual([]);
 });
 
 test.for([3, 20])(

@@ -75,15 +75,18 @@ test('every operation on a site treats a cold tenant as a warm one', async () =>
   });
 });
 
-test('the guards of a synchronous standby hold while it is cold', async () => {
-  const mode = 'maximum-availability';
-  const prepare = async (world: SiteRoles): Promise<void> => {
-    await world.call(world.a, 'protection-policy', { mode });
-    await world.untilAll(world.b, 'are protected', ({ protection }) => protection?.level === mode);
-  };
-  const guarded = ['standby-recover', 'tenant-drop', 'standby-source'] as const;
-  expect((await compare({ operations: guarded, tenants: 3, prepare })).differences).toEqual([]);
-});
+test.for([true, false])(
+  'the guards of a synchronous standby hold while it is cold (twin open: %s)',
+  async staysOpen => {
+    const mode = 'maximum-availability';
+    const prepare = async (world: SiteRoles): Promise<void> => {
+      await world.call(world.a, 'protection-policy', { mode });
+      await world.untilAll(world.b, 'are protected', ({ protection }) => protection?.level === mode);
+    };
+    const guarded = ['standby-recover', 'tenant-drop', 'standby-source'] as const;
+    expect((await compare({ operations: guarded, tenants: 3, staysOpen, prepare })).differences).toEqual([]);
+  },
+);
 
 test('mutant: a row that does not wait for the standby to reconnect is caught', async () => {
   const { route } = operations['standby-forget'];

@@ -205,6 +205,4 @@ test(`day ${lastDay} costs what day ${firstDay} did, and ends with a failover an
     await sites.start(primary);
     await succeed(primary, `restore --all --from ${archive.location} --take-over`);
     for (const name of names) await year.mustHave(primary, name);
-  })
-    .withBatching()
-    .run());
+  }).run());

@@ -1,8 +1,7 @@
 /** What two whole sites can still do while their archive is full, read-only or behind. */
 // @module-tag shard3
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { HalfFailure } from '../clusters/store-views.ts';
-import { shareWorkers } from '../clusters/sites.ts';
 import { ClientSites } from '../half-failures/sites.ts';
 
 class World extends ClientSites {
@@ -50,8 +49,6 @@ class World extends ClientSites {
     return this.eventually(async () => (await this.insert(this.a, name))?.message ?? null);
   }
 }
-
-afterAll(shareWorkers());
 
 test.for([
   ['directory', 'full'],

@@ -215,7 +215,7 @@ export class Story extends ColdSites {
         jobs,
         log,
         role,
-        tenant: { ...tenant, coolAfterMs },
+        tenant: { ...tenant, coolAfterMs, warmMax: 0 },
       });
     }
   }

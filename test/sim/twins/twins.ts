@@ -1,5 +1,6 @@
 /**
- * Runs the same operations in two worlds of paired sites. Tenants cool in one of them, and never in the other.
+ * Runs the same operations in two worlds of paired sites. Tenants cool in one of them. In the other they stay
+ * warm, with databases that close between the operations unless the case is about open ones.
  * Reports where the results differ, or the states that the operations leave at both sites.
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -20,6 +21,8 @@ export interface Twins {
   readonly operations: readonly OperationName[];
   readonly tenants: number;
   readonly sizes?: readonly [number, number];
+  /** The warm world's databases stay open. */
+  readonly staysOpen?: boolean;
   /** What happens to the sites before the operations. */
   readonly prepare?: (world: SiteRoles) => Promise<unknown>;
 }
@@ -82,12 +85,13 @@ export async function compare(twins: Twins): Promise<Comparison> {
 }
 
 async function observe(
-  { tenants, sizes = [1, 1], prepare }: Twins,
+  { tenants, sizes = [1, 1], staysOpen, prepare }: Twins,
   cools: boolean,
   script: (world: SiteRoles, run: (round: readonly Case[]) => Promise<void>) => Promise<void>,
 ): Promise<Set<string>> {
   const lines: string[] = [];
-  const sites = new SiteRoles({ tenants, cools, sizes }, async world => {
+  const warmMax = cools || staysOpen ? undefined : 1_000;
+  const sites = new SiteRoles({ tenants, cools, warmMax, sizes }, async world => {
     const { a, b, scheduler, archive } = world;
     const settle = async (): Promise<void> => {
       await scheduler.sleep(aftermathMs);

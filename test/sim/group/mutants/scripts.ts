@@ -229,7 +229,7 @@ function writeAndRot(run: Director, leader: GroupNode, follower: GroupNode): voi
 const untilEndsAreSaved = (run: Director): void => run.world.runFor(1.1 * durableEndsSaveMs);
 
 /** The last write turns to zeros at the only follower that has it, and the leader dies. */
-export const zeroedLastWrite = scripted({ recordsEnds: true }, (run, a, b, c) => {
+export const zeroedLastWrite = scripted({}, (run, a, b, c) => {
   const { counts, options } = run.world;
   const { lsn } = b.platter.end();
   run.lose({ kinds: ['push'], to: c });
@@ -248,7 +248,7 @@ export const zeroedLastWrite = scripted({ recordsEnds: true }, (run, a, b, c) =>
 });
 
 /** A follower restarts after a flashback has removed log whose end its server had recorded. */
-export const restartBelowRecordedEnd = scripted({ recordsEnds: true }, (run, a, b) => {
+export const restartBelowRecordedEnd = scripted({}, (run, a, b) => {
   const { scn } = logOf(a).state().end;
   run.write(a, 3);
   untilEndsAreSaved(run);

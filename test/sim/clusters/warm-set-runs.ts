@@ -1,0 +1,137 @@
+/** Scripts about the warm set (Z14, Z15). The seed chooses the script, and the later seeds have a cluster. */
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
+import { UserTenant } from '../../../src/replica/user-tenant.ts';
+import { SimRandom } from '../../support/sim/random.ts';
+import type { Mutant } from '../mutation.ts';
+import { misreport, wrap } from '../patch.ts';
+import { totals } from './costs.ts';
+import { Violation } from './history.ts';
+import type { Site } from './server.ts';
+import { SiteRoles, unlessRefused } from './site-roles.ts';
+
+type Script = (world: SiteRoles, random: SimRandom) => Promise<void>;
+
+const settleMs = 20_000;
+
+async function mustBeWarm(world: SiteRoles, names: readonly string[], invariant: string): Promise<void> {
+  await world.scheduler.sleep(settleMs);
+  for (const site of world.sites) {
+    const tenants = await world.call<TenantInfo[]>(site, 'tenant-list');
+    const warm = tenants.flatMap(({ name, cold }) => (cold === true ? [] : name)).sort();
+    if (warm.join() !== names.join())
+      throw new Violation(`${invariant}: [${warm.join()}] are warm at ${site.name}, not [${names.join()}]`);
+  }
+}
+
+async function mustServe(world: SiteRoles, site: Site, other: Site): Promise<void> {
+  for (const name of world.names) {
+    await world.mustWrite(site, name);
+    if (await world.write(other, name)) throw new Violation(`Z2: ${name} takes writes at both sites`);
+    if ((await world.missing(site, name)).length > 0) throw new Violation(`${name} has lost a commit`);
+  }
+}
+
+const guests: Script = async world => {
+  for (const name of ['t2', 't1', 't0', 't3']) {
+    await world.call(world.a, 'backup', { name });
+    await world.scheduler.sleep(1_500);
+  }
+  await mustBeWarm(world, ['t1', 't2'], 'Z14');
+  await world.mustWrite(world.a, 't0');
+  await mustBeWarm(world, ['t0', 't2'], 'Z14');
+  world.count('visits of guests');
+};
+
+const switchover: Script = async world => {
+  const { a, b, scheduler } = world;
+  await world.changeRoles(b, { kind: 'switchover', planOnly: true });
+  await mustBeWarm(world, ['t1', 't2'], 'a plan');
+  const { open } = totals(await scheduler.costs.during(() => world.changeRoles(b, { kind: 'switchover' })));
+  if (open > 0) throw new Violation(`Z15: the switchover has opened ${open} databases`);
+  await mustServe(world, b, a);
+  world.count('calm switchovers');
+};
+
+/** While the switchover cools the warm set, a customer returns, and a site may restart. */
+const disturbedSwitchover =
+  (restarts: boolean): Script =>
+  async (world, random) => {
+    const { a, b, scheduler } = world;
+    const change = () => unlessRefused(world.changeRoles(b, { kind: 'switchover' }));
+    const first = change();
+    await scheduler.sleep(random.between(0, 200));
+    await world.write(a, 't1');
+    if (restarts) {
+      const site = random.chance(1, 2) ? a : b;
+      world.kill(site);
+      await world.start(site);
+      await first;
+      await world.eventually('the switchover has been finished', async () => {
+        await world.changeRoles(b, { kind: 'resume' });
+        return (await change())?.every(({ detail }) => detail.includes('primary here')) === true;
+      });
+    } else if ((await first)?.every(({ state }) => state === 'done') !== true)
+      throw new Violation('a client has made the switchover fail');
+    await mustServe(world, b, a);
+    world.count(restarts ? 'restarts in a switchover' : 'returns in a switchover');
+  };
+
+const failover: Script = async world => {
+  world.kill(world.a);
+  await world.changeRoles(world.b, { kind: 'failover' });
+  await world.start(world.a);
+  await mustServe(world, world.b, world.a);
+  world.count('failovers');
+};
+
+const scripts = [guests, switchover, disturbedSwitchover(false), disturbedSwitchover(true), failover];
+
+export function runWarmSet(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
+  const isCluster = Math.floor((seed - 1) / scripts.length) % 2 === 1;
+  return new SiteRoles(
+    { tenants: 4, warmMax: 2, sizes: [isCluster ? 3 : 1, 1], seed, trace },
+    async world => {
+      const { a, names, scheduler } = world;
+      await world.untilAll(a, 'are backed up', info => typeof info.archive?.lastBackupTime === 'number');
+      for (const [index, name] of isCluster ? names.entries() : [])
+        await world.call(a, 'tenant-alter', { name, primaryZone: `zone${(index % 3) + 1}` });
+      await scheduler.sleep(settleMs);
+      for (const name of ['t0', 't3', 't1', 't2']) {
+        await world.mustWrite(a, name);
+        await scheduler.sleep(2_000);
+      }
+      await mustBeWarm(world, ['t1', 't2'], 'the first visits');
+      await scripts[(seed - 1) % scripts.length](world, new SimRandom(seed));
+    },
+  ).run();
+}
+
+export const warmSetMutants: readonly Mutant[] = [
+  {
+    mistake: 'a job counts as a use of the tenant',
+    patches: [
+      misreport(
+        UserTenant.prototype,
+        it => it.unvisitedMs,
+        (_ms, tenant) => tenant.idleMs,
+      ),
+    ],
+    caughtBy: /Z14/,
+    seed: 1,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a switchover does not wait for the records of the tenants that it has cooled',
+    patches: [
+      wrap(
+        ColdRoles.prototype,
+        it => it.confirmRecords,
+        async () => {},
+      ),
+    ],
+    caughtBy: /Z15/,
+    seed: 2,
+    seedsMax: 1,
+  },
+];

@@ -1,0 +1,43 @@
+/** Sites that were created before the newest level of defaults keep their behaviour, and stay protected. */
+// @module-tag shard4
+import { expect, test } from 'vitest';
+import { defaultsLevels, newestDefaults } from '../../../src/base/defaults-level.ts';
+import { succeed } from '../clusters/site-commands.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
+import { ClusterWorld } from '../clusters/world.ts';
+
+const levels = [null, ...defaultsLevels.filter(level => level !== newestDefaults)];
+
+test.for(levels)('at the level %s, a restart needs the standby, and role changes lose nothing', level =>
+  new SiteRoles({ tenants: 2, cools: level !== null, level }, async world => {
+    const { a, b, names, scheduler } = world;
+    await scheduler.sleep(20_000);
+    for (const site of [b, a]) world.kill(site);
+    await world.start(a);
+    await scheduler.sleep(20_000);
+    expect(await world.write(a, 't0')).toBe(false);
+    await world.start(b);
+    await world.mustWrite(a, 't0');
+    await scheduler.sleep(20_000);
+
+    await succeed(b, 'switchover --all');
+    await world.mustWrite(b, 't1');
+    await scheduler.sleep(5_000);
+    world.kill(b);
+    await succeed(a, 'failover --all');
+    await world.start(b);
+    for (const name of names) {
+      await world.mustWrite(a, name);
+      expect([await world.missing(a, name), await world.write(b, name)]).toEqual([[], false]);
+    }
+  }).run(),
+);
+
+test.for([1, 2, 3, 4, 5, 6])(
+  'seed %i of two whole sites keeps every guarantee without a level',
+  async seed => {
+    const world = new ClusterWorld(seed);
+    for (const server of world.sites.flatMap(({ servers }) => servers)) server.useLevel(null);
+    await expect(world.run()).resolves.toHaveProperty('virtualSeconds');
+  },
+);
