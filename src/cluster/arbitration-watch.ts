@@ -17,7 +17,6 @@ import type { MonoMs, NodeId, TenantId } from '../base/scalars.ts';
 import type { Verdict } from '../palf/inputs.ts';
 import { Periodic } from '../platform/periodic.ts';
 import type { ServicePorts } from '../platform/service-ports.ts';
-import { onTick } from '../platform/tick.ts';
 import type { LocalReplica, LocalReplicas } from '../replica/lifecycle/local-replicas.ts';
 import { nodeShape, parseBody, tenantShape } from '../rpc/node-body.ts';
 import type { NodeCalls } from '../rpc/node-calls.ts';
@@ -72,7 +71,7 @@ export class ArbitrationWatch {
 
   constructor(options: ArbitrationWatchOptions) {
     this.#options = options;
-    this.#probes = new Periodic(onTick(options.clock), arbitrationProbeMs, () => this.#look());
+    this.#probes = new Periodic(options.clock, arbitrationProbeMs, () => this.#look());
     this.#lookedAt = options.clock.now();
     this.#takeChanged = options.replicas.changes();
     const { calls } = options;

@@ -70,6 +70,7 @@ export function sqlDirectory(parts: Parts): TenantDirectory {
       if (name !== 'sys' && !isOpenSession && !isQueued) await host.load.admit('logins');
       await registry.whenAwake(name);
     },
+    noteVisit: name => registry.find(name)?.noteVisit(),
     waking(name) {
       const replica = registry.replica(name);
       // A wake ends before the restart check, and a leader that another member has woken has none.

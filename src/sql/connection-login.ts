@@ -71,6 +71,7 @@ export async function authenticate(
           name.user === rootUser &&
           redeemOperatorLogin(tenant.engine, proof, options.clock));
   if (!allowed || tenant === undefined || user === undefined) throw accessDenied(attempt, host);
+  options.directory.noteVisit?.(name.tenant);
   return { tenant, user: user.name, host, privileges: user.privileges, passwordHash: user.sha2Hash };
 }
 
@@ -94,6 +95,7 @@ export async function authenticateProxied(
   // The proxy's process may be root or own the data directory. Its client is neither.
   if (isOpenSys(tenant, user)) throw new ObError('OBS_PROXY_SYS_NO_PASSWORD');
   if (!loginAllowed(user, attempt) || user === undefined) throw accessDenied(attempt, claim.address);
+  options.directory.noteVisit?.(name.tenant);
   return {
     tenant,
     user: user.name,

@@ -63,6 +63,8 @@ export interface TenantDirectory {
    * OBS_SERVER_OVERLOADED for a new session of a tenant that is already open.
    */
   wake?(tenantName: string, isOpenSession?: boolean): Promise<void>;
+  /** Call after a login has succeeded. The tenants that were visited last stay warm. */
+  noteVisit?(tenantName: string): void;
   /** Returns the tenant during its wake here, and the restart check that follows. It begins no wake. */
   waking?(tenantName: string): WakingTenant | undefined;
 }

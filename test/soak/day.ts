@@ -8,7 +8,7 @@
  *
  * It prints one line of JSON a minute. The last line is the verdict.
  */
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -31,6 +31,8 @@ const usageOf = (sites: DaySites): Record<string, number> =>
   Object.fromEntries(
     sites.processes.flatMap(({ name, pid }) => [
       [`${name} MiB`, Math.round(sumOverTree(pid, each => residentMiB({ pid: each }) || 0))],
+      [`${name} processes`, sumOverTree(pid, () => 1)],
+      [`${name} heap MiB`, Number(readFileSync(join(directory, `heap-${pid}`), 'utf8'))],
       [`${name} descriptors`, sumOverTree(pid, each => readdirSync(`/proc/${each}/fd`).length)],
     ]),
   );
@@ -45,7 +47,7 @@ function customerOf(sites: DaySites, name: string) {
   };
 }
 
-async function soak(directory: string) {
+async function soak() {
   await using sites = await DaySites.make(directory, { coolAfterMs: 60_000 });
   await sites.start();
   await sites.signUp([...regulars, ...visitors]);
@@ -86,7 +88,9 @@ async function soak(directory: string) {
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-soak-day-'));
 console.error(`The logs are in ${directory}, which stays if the run fails.`);
-const verdict = await soak(directory);
+const reporter = new URL(`live-heap.ts?directory=${encodeURIComponent(directory)}`, import.meta.url);
+process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --import ${reporter.href}`;
+const verdict = await soak();
 console.log(JSON.stringify(verdict));
 if (verdict.ok) rmSync(directory, { recursive: true });
 else process.exitCode = 1;

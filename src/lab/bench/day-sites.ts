@@ -118,12 +118,12 @@ export class DaySites implements DaySystem, AsyncDisposable {
     return this.#restart(null);
   }
 
-  async #restart(closeAfterMs: string | null): Promise<void> {
+  async #restart(coolOthersAfterMs: string | null): Promise<void> {
     for (const site of [this.#standby, this.#primary]) {
       await site.stop();
       for (const server of site.servers) {
         server.setEnvironment(coolAfterVariable, null);
-        server.setEnvironment('OBSTANDBY_TENANT_CLOSE_AFTER_MS', closeAfterMs);
+        server.setEnvironment('OBSTANDBY_TENANT_COOL_OTHERS_AFTER_MS', coolOthersAfterMs);
       }
       await site.start();
     }

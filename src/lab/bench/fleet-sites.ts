@@ -50,8 +50,7 @@ interface FleetOptions {
   readonly tenants: number;
   /** Of the site that begins as the primary. The other has one. */
   readonly servers: number;
-  /** A tenant outside the warm set cools when its database has closed. */
-  readonly closeAfterMs: number;
+  readonly coolOthersAfterMs: number;
   /** The directory of the sites and their archive, and that of the proxy and the observer. */
   readonly data: string;
   readonly directory: string;
@@ -93,8 +92,8 @@ export class Fleet {
   }
 
   static async make(options: FleetOptions): Promise<Fleet> {
-    const { closeAfterMs, tenants, data, layouts, servers } = options;
-    const settings = { tenant: { closeAfterMs, warmMax: warmOf(tenants) } };
+    const { coolOthersAfterMs, tenants, data, layouts, servers } = options;
+    const settings = { tenant: { coolOthersAfterMs, warmMax: warmOf(tenants) } };
     const cluster = await LocalCluster.make('fleet', data, { settings, layout: layouts?.[0], servers });
     const standby = await LocalCluster.make('fleet-standby', data, {
       settings,

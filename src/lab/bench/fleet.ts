@@ -16,9 +16,9 @@ import { cpuTicks, residentMiB } from './machine.ts';
 
 /** `settleMs`: until the servers have freed the memory of the tenants that became cold. */
 const sizes = {
-  small: { tenants: 6, closeAfterMs: 1_000, settleMs: 0, restMs: 1_000, timeScale: 0.05 },
-  usual: { tenants: 50, closeAfterMs: 10_000, settleMs: 70_000, restMs: 60_000, timeScale: 1 },
-  long: { tenants: 5_000, closeAfterMs: 30_000, settleMs: 90_000, restMs: 120_000, timeScale: 1 },
+  small: { tenants: 6, coolOthersAfterMs: 1_000, settleMs: 0, restMs: 1_000, timeScale: 0.05 },
+  usual: { tenants: 50, coolOthersAfterMs: 10_000, settleMs: 70_000, restMs: 60_000, timeScale: 1 },
+  long: { tenants: 5_000, coolOthersAfterMs: 30_000, settleMs: 90_000, restMs: 120_000, timeScale: 1 },
 };
 const coldQueriesMax = 200;
 

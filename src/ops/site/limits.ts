@@ -71,3 +71,5 @@ export const promiseReviewMs = 10_000;
 export const archiveSetUpRetryMs = 30_000;
 /** How often a site stamps the archive that it shares. A copy of this age lacks the latest stamp. */
 export const stampMs = 60_000;
+/** A switchover stops asking idle primaries to cool after this many failures in a row. */
+export const failedCoolingsMax = 3;

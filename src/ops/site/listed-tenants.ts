@@ -34,6 +34,12 @@ export const listed = (tenants: readonly TenantInfo[], unfinished: readonly numb
         !unfinished.includes(info.tenantId) &&
         knowsRole(info) &&
         (role === 'PRIMARY' || role === 'STANDBY');
-      return { name, incarnation, role: isKnown ? role : null, ...(obstacle && { obstacle }) };
+      return {
+        name,
+        incarnation,
+        role: isKnown ? role : null,
+        epoch: info.roleEpoch,
+        ...(obstacle && { obstacle }),
+      };
     });
 };

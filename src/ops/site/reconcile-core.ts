@@ -18,6 +18,8 @@ export interface RemoteTenant {
   readonly incarnation: string;
   /** Null if unknown: the tenant is in an archive, has no leader, or is being created or dropped. */
   readonly role: 'PRIMARY' | 'STANDBY' | null;
+  /** Its role epoch. A site before release 0.6.0 does not list it. */
+  readonly epoch?: number | undefined;
   /** Its archive has other tenants of the same name. */
   readonly isNameReused?: boolean;
   /** It was once primary at this site, so it gets a standby whichever site issued the credential. */
@@ -102,9 +104,16 @@ function pairingPlan(
     listed.some(({ role, incarnation }) => role === 'PRIMARY' && shared.has(incarnation));
   const tasks: Task[] = [];
   const findings: SiteFinding[] = [];
-  for (const { name, incarnation, role, obstacle, isNameReused, wasHere, isSuccessor } of listed.filter(
-    each => matchesGlob(pairing.pattern, each.name),
-  )) {
+  for (const {
+    name,
+    incarnation,
+    role,
+    epoch = 0,
+    obstacle,
+    isNameReused,
+    wasHere,
+    isSuccessor,
+  } of listed.filter(each => matchesGlob(pairing.pattern, each.name))) {
     const own = here.get(name);
     if (role === 'STANDBY' && own?.incarnation === incarnation && followsOnly(own, pairing))
       findings.push(withoutPrimary(own, pairing));
@@ -120,8 +129,7 @@ function pairingPlan(
         });
     } else if (own.status !== 'NORMAL' || isSuccessor) continue;
     else if (!shared.has(own.incarnation)) findings.push(conflict(name, pairing));
-    // A primary that takes no writes may be the older one, which waits for this site in its restart check.
-    else if (role === 'PRIMARY' && !obstacle && own.incarnation === incarnation && isDamagedPrimary(own))
+    else if (!obstacle && own.incarnation === incarnation && isDamagedPrimary(own) && isOlder(own, epoch))
       findings.push(replacedPrimary(own, pairing));
     else if (hasRevokedCredential(own, pairing))
       tasks.push({ kind: 'set-source', name, source: sourceOf(pairing, name) });
@@ -131,6 +139,9 @@ function pairingPlan(
       findings.push(dropped(info.name, pairing));
   return { tasks, findings };
 }
+
+/** The other primary may be the one that this site has replaced. An unknown epoch is 0. */
+const isOlder = ({ roleEpoch }: TenantInfo, epoch: number): boolean => roleEpoch > 0 && roleEpoch < epoch;
 
 /** By incarnation, whether the sites that responded still have the primaries of the standbys here. */
 export function listedSources({ state, local, remote }: Observation): Map<string, boolean> {

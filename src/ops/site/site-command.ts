@@ -19,7 +19,7 @@ import { type GroupChange, memberOperations, type RoleOperations } from '../grou
 import { ColdBatch, type Order } from './cold-batch.ts';
 import type { ColdRoles } from './cold-roles.ts';
 import type { ColdStandby } from './cold-standby.ts';
-import { overridesValidMs, probeValidMs } from './limits.ts';
+import { failedCoolingsMax, overridesValidMs, probeValidMs } from './limits.ts';
 import type { Authority, Result, Turns } from './site-change.ts';
 import type { Page } from './site-plan.ts';
 import type { BatchJournal } from './site-store.ts';
@@ -59,9 +59,10 @@ export class SiteCommand implements Authority {
   readonly #ordered: ReadonlySet<TenantInfo>;
   /** The standbys that share a second handover if they have cooled by their turn in a switchover. */
   readonly #mayCool: Set<string>;
-  /** The primary sites at which this command has had tenants cooled, and those that failed to respond. */
+  /** The primary sites at which this command has had tenants cooled. */
   readonly #cooledAt = new Set<string>();
-  readonly #failedToCool = new Set<string>();
+  /** The requests to cool that have failed in a row. */
+  #failedCoolings = 0;
   /** The probes, keyed by the source's addresses. */
   readonly #probes = new Map<
     string,
@@ -131,11 +132,13 @@ export class SiteCommand implements Authority {
     const cold = this.#options.coldRoles?.();
     if (cold?.isCold(info.tenantId) === true) return true;
     const peer = info.standby?.sourceSite;
-    if (!cold || peer === undefined || this.#request.planOnly || this.#failedToCool.has(peer)) return false;
+    if (!cold || peer === undefined || this.#request.planOnly) return false;
+    if (this.#failedCoolings >= failedCoolingsMax) return false;
     const hasCooled = await this.#failures.attempt('cool an idle tenant', cold.cool(peer, info));
-    if (hasCooled === undefined) this.#failedToCool.add(peer);
-    if (hasCooled === true) this.#cooledAt.add(peer);
-    return hasCooled === true;
+    this.#failedCoolings = hasCooled === undefined ? this.#failedCoolings + 1 : 0;
+    // After a timeout it may still be cooling, so it too waits for the second plan, which looks again.
+    if (hasCooled !== false) this.#cooledAt.add(peer);
+    return hasCooled !== false;
   }
 
   #newColdBatch(cold: ColdRoles): ColdBatch | null {

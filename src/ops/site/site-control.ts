@@ -128,6 +128,7 @@ const listing = z.object({
       name: tenantName,
       incarnation: z.string(),
       role: z.enum(['PRIMARY', 'STANDBY']).nullable(),
+      epoch: z.int().optional(),
       obstacle: listedObstacle,
     }),
   ),

@@ -61,12 +61,15 @@ export class CoolingSweep {
 
   async #due(): Promise<UserTenant[]> {
     const { host, registry, policy, warmTenants, visitsElsewhere } = this.#options;
-    const mayBeFull = hasWarmSet(policy) && warmTenants() > policy.warmMax;
-    const elsewhere = mayBeFull ? await visitsElsewhere() : [];
     const { budget } = host.pool;
     // A closed database has no descriptors, so only memory counts.
     const hasRoom = budget === undefined || !isTight({ ...budget.resources, descriptors: null });
-    return dueToCool(policy, registry.userTenants.filter(serves), { elsewhere, hasRoom });
+    const mayBeFull = hasWarmSet(policy) && warmTenants() > policy.warmMax;
+    const elsewhere = hasRoom && mayBeFull ? await visitsElsewhere() : [];
+    const primaries = registry.userTenants.filter(serves);
+    const due = new Set(dueToCool(policy, primaries, { elsewhere, hasRoom }));
+    for (const tenant of primaries) if (!due.has(tenant)) tenant.staysWarm = idleClientOf(tenant);
+    return [...due];
   }
 }
 

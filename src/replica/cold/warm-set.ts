@@ -6,12 +6,12 @@
  * number. Operations and jobs are *guests*. They keep a tenant warm while they run, but do not count as use,
  * so a migration of all tenants leaves the set as it was.
  */
-import { stillMsMax } from './limits.ts';
+import { coolingsAtOnceMax, stillMsMax } from './limits.ts';
 
 /** These are the keys under `tenant` in the configuration. */
 export interface CoolingPolicy {
   readonly coolAfterMs: number;
-  readonly closeAfterMs: number;
+  readonly coolOthersAfterMs: number;
   readonly warmMax: number;
 }
 
@@ -22,12 +22,12 @@ export interface TenantUse {
   readonly unvisitedMs: number;
 }
 
-export const hasWarmSet = ({ coolAfterMs, closeAfterMs, warmMax }: CoolingPolicy): boolean =>
-  warmMax > 0 && coolAfterMs > 0 && closeAfterMs > 0;
+export const hasWarmSet = ({ coolAfterMs, warmMax }: CoolingPolicy): boolean =>
+  warmMax > 0 && coolAfterMs > 0;
 
 /** The idle time after which a tenant cools, unless it is in the warm set. */
 export const dueAfterMs = (policy: CoolingPolicy): number =>
-  hasWarmSet(policy) ? Math.min(policy.closeAfterMs, policy.coolAfterMs) : policy.coolAfterMs;
+  hasWarmSet(policy) ? Math.min(policy.coolOthersAfterMs, policy.coolAfterMs) : policy.coolAfterMs;
 
 /**
  * The idle time after which a replica agrees to close. With a warm set it is short, so that a command that
@@ -49,7 +49,9 @@ export function dueToCool<Tenant extends TenantUse>(
     ...tenants.map(tenant => ({ tenant, ms: Math.min(tenant.unvisitedMs, policy.coolAfterMs) })),
     ...elsewhere.map(ms => ({ tenant: null, ms })),
   ].sort((one, other) => one.ms - other.ms);
-  const places = hasWarmSet(policy) && hasRoom ? policy.warmMax : 0;
+  // A shortage of memory may be brief, so each ranking gives up only a few places.
+  const affordable = hasRoom ? ranked.length : ranked.length - coolingsAtOnceMax;
+  const places = hasWarmSet(policy) ? Math.min(policy.warmMax, affordable) : 0;
   return ranked.flatMap(({ tenant, ms }, rank) => {
     const isKept = rank < places && ms < policy.coolAfterMs;
     return tenant === null || isKept || tenant.idleMs < dueAfterMs(policy) ? [] : [tenant];

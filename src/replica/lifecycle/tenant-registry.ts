@@ -150,7 +150,6 @@ export class TenantRegistry {
     if (replica === undefined) return;
     await this.#dormant.want(replica, 'client');
     await replica.userTenant?.whenAwake();
-    replica.userTenant?.noteVisit();
   }
 
   /** `DormantReplicas.read` */

@@ -2,6 +2,7 @@
  * Maps the configuration to the settings of each server component, and applies reloaded values to a running
  * server. Must agree with the keys that the schema marks reloadable.
  */
+import { dueAfterMs } from '../../replica/cold/warm-set.ts';
 import type { TenantSettings } from '../../replica/host.ts';
 import { type FrontEndLimits, frontEndLimits } from '../../sql/front-end-limits.ts';
 import { statementMsMax } from '../../tenant/isolation/limits.ts';
@@ -40,7 +41,7 @@ export const tenantSettings = (config: ServerConfig): TenantSettings => ({
     keepAliveMs: config.log.keepAliveMs,
     quiesceAfterMs: config.log.quiesceAfterMs,
     // Only a closed database cools.
-    closeAfterMs: Math.min(config.tenant.closeAfterMs, config.tenant.coolAfterMs || Number.POSITIVE_INFINITY),
+    closeAfterMs: Math.min(config.tenant.closeAfterMs, dueAfterMs(config.tenant) || Number.POSITIVE_INFINITY),
     sizeBytesMax: config.tenant.sizeBytesMax,
     // Only a checkpoint lets a small log be recycled before it is full.
     checkpointWalBytes: Math.min(config.tenant.checkpointWalBytes, config.log.diskBytesMax / 4),

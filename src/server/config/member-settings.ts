@@ -19,8 +19,11 @@ export function memberSettings(config: ServerConfig): object {
       tenant: {
         collation: tenant.collation,
         coolAfterMs: tenant.coolAfterMs,
-        // A release before 0.6.0 rejects this key, so it is sent only where it has an effect.
-        ...((tenant.warmMax > 0 || hasDefaults(defaults, '0.6')) && { warmMax: tenant.warmMax }),
+        // A release before 0.6.0 rejects these keys, so they are sent only where they have an effect.
+        ...((tenant.warmMax > 0 || hasDefaults(defaults, '0.6')) && {
+          warmMax: tenant.warmMax,
+          coolOthersAfterMs: tenant.coolOthersAfterMs,
+        }),
       },
     }),
   };

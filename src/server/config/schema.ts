@@ -247,7 +247,7 @@ export const configSchema = z.strictObject({
         300_000,
         'Maximum time between checkpoints, if anything was written.',
       ),
-      // Only a closed database cools, so the default is below the `coolAfterMs` of every level.
+      // Only a closed database cools, so the default is below the five minutes after which tenants may cool.
       closeAfterMs: whole(
         0,
         86_400_000,
@@ -264,8 +264,13 @@ export const configSchema = z.strictObject({
         0,
         20_000,
         0,
-        'How many of its most recently used tenants a site keeps warm. The others cool when their databases close. ' +
-          'Ignored if you set coolAfterMs. 0: tenants cool by time alone.',
+        'How many of its most recently used tenants a site keeps warm. Ignored if you set coolAfterMs. 0: tenants cool by time alone.',
+      ),
+      coolOthersAfterMs: whole(
+        1_000,
+        86_400_000,
+        300_000,
+        'With warmMax: the time without connections after which any other tenant becomes cold.',
       ),
       sizeBytesMax: whole(
         0,

@@ -98,6 +98,7 @@ const sharedSettings = ({
   'tenant.stuckMs': tenant.stuckMs,
   'tenant.coolAfterMs': tenant.coolAfterMs,
   'tenant.warmMax': tenant.warmMax,
+  'tenant.coolOthersAfterMs': tenant.coolOthersAfterMs,
   'tenant.sizeBytesMax': tenant.sizeBytesMax,
   'tenant.pageBytes': tenant.pageBytes,
   'tenant.collation': tenant.collation ?? presence(null),

@@ -128,7 +128,9 @@ class SqliteEngine implements TenantEngine, SessionHost, Movable {
       },
       onReopened: () => {
         if (this.#mode !== 'closed') options.budget?.opened(this.#ticker);
-        this.#ticker.busy();
+        // A scrub is no use, or it would keep many idle databases open.
+        if (this.#scrub.isRunning) this.#ticker.wake();
+        else this.#ticker.busy();
         this.#scrub.resume();
       },
     });

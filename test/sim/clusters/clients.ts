@@ -23,6 +23,7 @@ export function executeAt(
   const run = async (): Promise<StatementResult> => {
     const access = directory.find(tenant);
     if (access === undefined) throw new ObError('OBS_SERVER_TENANT_CLOSED', { tenant });
+    directory.noteVisit?.(tenant);
     const session = access.engine.openSession();
     try {
       await access.admit();

@@ -1,10 +1,11 @@
 /** Measures what two simulated sites occupy: on their disks, in their archive and in this process. */
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { must } from '../../../src/base/assert.ts';
+import { decodeBackup } from '../../../src/codec/backup.ts';
 import { SysSession } from '../../../src/sys/sys-session.ts';
 import { type ColdSites, servingAt } from './cold-sites.ts';
 
@@ -16,18 +17,28 @@ export const filesIn = (directory: string): string[] =>
 const bytesOf = (paths: readonly string[]): number =>
   paths.reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.size ?? 0), 0);
 
+/** These histories keep a fixed number of rows, which a small site takes years to reach. */
+const cappedTables = /__obs_(schedule_run|event|server_event|history|role_journal|job)/;
+
+/** Every wake adds an era to the tenant's later backup records, up to `proposalErasMax`. */
+function eraBytesOf(path: string): number {
+  const decoded = path.endsWith('/record') ? decodeBackup(readFileSync(path)) : null;
+  return decoded?.kind === 'backup' ? JSON.stringify(decoded.record.proposalHistory).length : 0;
+}
+
 export async function storedBy({ sites, archive }: ColdSites): Promise<Record<string, number>> {
   const objects = filesIn(fileURLToPath(archive.location));
   const files = sites.flatMap(({ servers }) =>
     servers.flatMap(({ config }) => filesIn(config.dataDirectory)),
   );
-  let sysBytes = 0;
+  let [sysBytes, sysRowBytes] = [0, 0];
   for (const { parts } of sites.flatMap(servingAt)) {
     const session = new SysSession(must(parts.replicas.sys, 'sys').replica.engine);
-    const [row] = await session.query(
-      'SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size',
-    );
-    sysBytes += Number(row?.['bytes']);
+    const sql = 'SELECT name, pgsize, payload FROM dbstat WHERE aggregate = TRUE';
+    for (const { name, pgsize, payload } of await session.query(sql)) {
+      sysBytes += Number(pgsize);
+      if (!cappedTables.test(String(name))) sysRowBytes += Number(payload);
+    }
     await session.close();
   }
   const count = (pattern: RegExp): number => objects.filter(path => pattern.test(path)).length;
@@ -43,7 +54,9 @@ export async function storedBy({ sites, archive }: ColdSites): Promise<Record<st
     manifests,
     catalogueObjects,
     archiveBytes: bytesOf(objects),
+    archiveBytesWithoutEras: bytesOf(objects) - objects.reduce((sum, path) => sum + eraBytesOf(path), 0),
     sysBytes,
+    sysRowBytes,
   };
 }
 

@@ -62,7 +62,7 @@ export class SiteRoles extends SimSites {
     for (const server of this.servers) {
       if (level !== undefined) server.useLevel(level);
       if (warmMax === undefined) server.coolAfter(cools ? 3_000 : 0);
-      else Object.assign(server.config.tenant, { warmMax, closeAfterMs: 3_000 });
+      else Object.assign(server.config.tenant, { warmMax, coolOthersAfterMs: 3_000 });
     }
   }
 

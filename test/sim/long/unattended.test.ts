@@ -17,13 +17,24 @@ import { servingAt } from '../clusters/cold-sites.ts';
 import { filesIn, heldByProcess, partsStoredBy, storedBy } from '../clusters/footprint.ts';
 import type { Site } from '../clusters/server.ts';
 
-const daily = { tenants: 3, stride: 1, firstDay: 60, outageDay: 203, lastDay: 400, switchoverDays: 91 };
-const weekly = { ...daily, stride: 7, firstDay: 63, lastDay: 399 };
-/** Both of its days follow a switchover, which adds objects for a while. */
-const short = { ...weekly, outageDay: 70, lastDay: 147, switchoverDays: 42 };
+/** Switchovers, sign-ups and drops end on `calmDay`. The figures of `levelDay` and `lastDay` are compared. */
+const daily = {
+  tenants: 3,
+  stride: 1,
+  switchoverDays: 91,
+  outageDay: 203,
+  calmDay: 280,
+  levelDay: 344,
+  lastDay: 400,
+};
+const weekly = { ...daily, stride: 7, levelDay: 343, lastDay: 399 };
+const short = { ...weekly, switchoverDays: 28, outageDay: 35, calmDay: 56, levelDay: 140, lastDay: 196 };
 const forms: Record<string, typeof daily> = { short, weekly, daily, full: { ...daily, tenants: 6 } };
 const form = process.env['OBSTANDBY_AGEING'] ?? 'short';
-const { tenants, stride, firstDay, outageDay, lastDay, switchoverDays } = must(forms[form], 'a known form');
+const { tenants, stride, outageDay, calmDay, levelDay, lastDay, switchoverDays } = must(
+  forms[form],
+  'a known form',
+);
 const isDaily = stride === 1;
 /** Sign-ups and monthly use repeat after this, so a day's figure is the mean of such a period. */
 const monthDays = 28;
@@ -87,7 +98,7 @@ class Year {
         requests: keys.length,
         putsAndLists: billed.length,
       });
-      if (isDaily && this.#day % 20 === 0)
+      if (this.#day % monthDays === 0)
         console.log(this.#day, JSON.stringify([this.#figures(), this.dailyRequests]));
     }
     return this.#figures();
@@ -106,7 +117,7 @@ class Year {
       await sites.start(this.standby);
       await sites.scheduler.sleep(20_000);
     }
-    if (day % switchoverDays !== 0) return;
+    if (day % switchoverDays !== 0 || day > calmDay) return;
     await succeed(this.standby, 'switchover --all');
     [this.primary, this.standby] = [this.standby, this.primary];
   }
@@ -118,6 +129,7 @@ class Year {
       const end = await sites.write(this.primary, name, 10_000, `INSERT INTO list (id) VALUES (${day})`);
       this.#commits.push({ name, day, scn: must(end, 'a commit').scn });
     }
+    if (day > calmDay) return;
     const name = `trial${Math.floor(day / monthDays)}`;
     if (day % monthDays === 14) await succeed(this.primary, `tenant create ${name}`);
     if (day % monthDays !== 21) return;
@@ -156,14 +168,14 @@ class Year {
   }
 }
 
-test(`day ${lastDay} costs what day ${firstDay} did, and ends with a failover and a rebuild`, () =>
+test(`day ${lastDay} costs what day ${levelDay} did, and ends with a failover and a rebuild`, () =>
   new AgeingSites(tenants, async sites => {
     const { scheduler, names, archive } = sites;
     for (const site of form === 'full' ? [] : sites.sites)
       for (const tenant of ['t0', 't1'])
         await sites.call(site, 'job-pause', { tenant, kind: 'restore-test' });
     const year = new Year(sites, await sites.list(sites.a));
-    const [first, firstParts] = [await year.liveUntil(firstDay), await partsStoredBy(sites)];
+    const [first, firstParts] = [await year.liveUntil(levelDay), await partsStoredBy(sites)];
     const [last, lastParts] = [await year.liveUntil(lastDay), await partsStoredBy(sites)];
     const { primary, standby, dailyRequests } = year;
     const grown = Object.entries(lastParts).flatMap(([part, size]) =>

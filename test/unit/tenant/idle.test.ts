@@ -230,6 +230,17 @@ test('the scrub finds damage in a suspended database that nobody uses', async ()
   await until(() => expect(damage).toEqual(['OBS_TENANT_PAGE_DAMAGED']));
 });
 
+test('a database that only the scrub has reopened closes at the next tick', async () => {
+  await suspended(leader);
+  const ask = vi.spyOn(leader.engine.channel, 'ask');
+  clock.advance(suspendedScrubMs);
+  await ask.mock.results[0].value;
+  await new Promise(setImmediate);
+  expect(leader.engine.state().isSuspended).toBe(false);
+  clock.advance(limits.keepAliveMs);
+  await until(() => expect(leader.engine.state().isSuspended).toBe(true));
+});
+
 test('the scrub reaches every open database in turn', async () => {
   const patient = { clock, limits: { ...limits, closeAfterMs: 0 } };
   const others = [];

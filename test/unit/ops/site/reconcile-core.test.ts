@@ -139,3 +139,15 @@ test('20,000 tenants are compared soon after a change, and rarely at rest', () =
   }
   expect(seconds).toEqual([0, 50, 150, 350, 750, 1_150, 1_200, 1_250]);
 });
+
+test.each([
+  [1, 2, 1],
+  [2, 1, 0],
+  [2, undefined, 0],
+  [0, 1, 0],
+])('a damaged primary of epoch %i beside one of epoch %s is told to go %i times', (own, epoch, count) => {
+  const damaged = primary('t', { roleEpoch: own, failure: { kind: 'corrupt' } });
+  expect(plan([damaged], [{ ...there('t'), epoch }])).toEqual(
+    Array(count).fill(expect.stringContaining('taken it over')),
+  );
+});

@@ -32,15 +32,16 @@ test('a guest neither wins a place nor extends one', () => {
   expect(due(pair, { yesterday: [35 * 60, 5], before: [36 * 60, 5] })).toEqual(['before']);
 });
 
-test('a server that is short of memory keeps no idle tenant', () => {
+test('a server that is short of memory gives up idle tenants', () => {
   expect(due(pair, { busy: [0], idle: [5] }, { hasRoom: false })).toEqual(['idle']);
 });
 
 test.for([
   ["defaults: '0.5'", ['b', 'c']],
   ["defaults: '0.6'", []],
+  ["defaults: '0.6'\ntenant: {closeAfterMs: 30s, warmMax: 1}", ['b', 'c']],
   ["defaults: '0.6'\ntenant: {coolAfterMs: 5m}", ['b', 'c']],
   ["defaults: '0.6'\ntenant: {coolAfterMs: 1h, warmMax: 1}", ['c']],
 ])('a released level and an explicit time keep their meaning: %j', ([yaml, names]) => {
-  expect(due(policyOf(yaml), { a: [4.5], b: [5], c: [60] })).toEqual(names);
+  expect(due(policyOf(yaml), { busy: [0], a: [4.5], b: [5], c: [60] })).toEqual(names);
 });
