@@ -143,8 +143,12 @@ tenant:
   checkpointIntervalMs: 300000
   # Idle time after which a database is closed until it is needed again. 0: never. (0 … 86400000)
   closeAfterMs: 240000
-  # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 86400000; delete it to let defaults set it)
+  # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 604800000; delete it to let defaults set it)
   coolAfterMs: 0
+  # How many of its most recently used tenants a site keeps warm. Ignored if you set coolAfterMs. 0: tenants cool by time alone. (0 … 20000; delete it to let defaults set it)
+  warmMax: 0
+  # With warmMax: the time without connections after which any other tenant becomes cold. (1000 … 86400000)
+  coolOthersAfterMs: 300000
   # Size beyond which a database refuses to grow, unless obstandby tenant limit gave it its own. 0: no limit. (0 … 17592186044416)
   sizeBytesMax: 0
   # SQLite page size of new tenants: a power of two from 512 to 65536. (512 | 1024 | 2048 | 4096 | 8192 | 16384 | 32768 | 65536)

@@ -7,6 +7,7 @@ import { probeKeptMs } from '../../src/archive/limits.ts';
 import { isBeacon } from '../../src/archive/watermark/beacon.ts';
 import { QuietMarkers } from '../../src/archive/watermark/quiet-markers.ts';
 import { must } from '../../src/base/assert.ts';
+import { newestDefaults } from '../../src/base/defaults-level.ts';
 import { openHostStore } from '../../src/replica/sites/host-store.ts';
 import { runCommand } from './clusters/cli.ts';
 import { type CostKind, totals } from './clusters/costs.ts';
@@ -27,12 +28,16 @@ const budgets = {
   return: { archive: 34, login: 5, flush: 13, sysCommit: 9 },
 };
 
-test('each operation stays within its budget', async () => {
+/** At the newest level a chain is prunable, and its writers and readers also look for guards. */
+const prunableBudgets = { switchover: { archive: 98 }, restart: { archive: 75 } };
+
+test.for([null, newestDefaults])('each operation stays within its budget, at the level %s', async level => {
   await new MeasuredSites(async sites => {
     const { a, b } = sites;
     const check = async (operation: keyof typeof budgets, work: () => Promise<unknown>) => {
       const spent = totals(await sites.measure(work));
-      for (const [kind, budget] of Object.entries(budgets[operation]) as [CostKind, number][]) {
+      const own = { ...budgets[operation], ...(level && prunableBudgets[operation]) };
+      for (const [kind, budget] of Object.entries(own) as [CostKind, number][]) {
         expect.soft(spent[kind], `${kind} of ${operation}`).toBeLessThanOrEqual(budget);
         // A counter that is no longer connected would pass every budget.
         expect.soft(spent[kind] > 0, `${kind} of ${operation} is counted`).toBe(budget > 0);
@@ -57,28 +62,31 @@ test('each operation stays within its budget', async () => {
     await check('failover', () => sites.call(a, 'failover', { name }));
     await check('return', async () => b.start());
     expect([await sites.write(a, name), await sites.write(b, name)]).toEqual([true, false]);
-  }).run();
+  })
+    .atLevel(level)
+    .run();
 });
 
 /**
  * The work of all servers, with a little room for where a window cuts the background work. An idle tenant's
- * remainder is of that kind.
+ * remainder is of that kind. The window at rest has each site's stamp of the archive, which takes two requests
+ * and a commit of `sys` once a minute.
  */
 const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
-  entry: { rest: 0.25, idle: 0, commitEvery1s: 1.1, commitEvery10s: 1.1 },
-  paxos: { rest: 1, idle: 0, commitEvery1s: 6.5, commitEvery10s: 6.5 },
+  entry: { rest: 0.32, idle: 0, commitEvery1s: 1.1, commitEvery10s: 1.1 },
+  paxos: { rest: 1.3, idle: 0, commitEvery1s: 6.5, commitEvery10s: 6.5 },
   heartbeat: { rest: 15, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
   siteMessage: { rest: 10.5, idle: 0, commitEvery1s: 3.5, commitEvery10s: 3.5 },
   workerRequest: { rest: 4.5, idle: 0.1, commitEvery1s: 5, commitEvery10s: 5 },
   scrub: { rest: 0.5, idle: 0.3, commitEvery1s: 0.3, commitEvery10s: 3 },
   // Four are the commit's. Each server also saves its durable ends, which only the commits of one second share.
-  flush: { rest: 0.5, idle: 0, commitEvery1s: 5, commitEvery10s: 8 },
-  sysCommit: { rest: 0.25, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.05 },
+  flush: { rest: 0.7, idle: 0, commitEvery1s: 5, commitEvery10s: 8 },
+  sysCommit: { rest: 0.32, idle: 0, commitEvery1s: 0.01, commitEvery10s: 0.05 },
   login: { rest: 0, idle: 0, commitEvery1s: 0, commitEvery10s: 0 },
-  archive: { rest: 0, idle: 0, commitEvery1s: 0.2, commitEvery10s: 1.5 },
+  archive: { rest: 0.14, idle: 0, commitEvery1s: 0.2, commitEvery10s: 1.5 },
   watermark: { rest: 0.4, idle: 0.05, commitEvery1s: 0.21, commitEvery10s: 2.1 },
   call: { rest: 23, idle: 0.1, commitEvery1s: 0.35, commitEvery10s: 2.2 },
-  timer: { rest: 90, idle: 1.5, commitEvery1s: 9.5, commitEvery10s: 33 },
+  timer: { rest: 50, idle: 1.5, commitEvery1s: 9.5, commitEvery10s: 33 },
 };
 
 test('an ordinary day stays within its budgets', async () => {
@@ -94,32 +102,37 @@ test('an ordinary day stays within its budgets', async () => {
   }
 });
 
-test('role changes stop writes for few round trips', async () => {
-  await new MeasuredSites(async sites => {
-    const { a, b, archive, network, scheduler } = sites;
-    const tripMs = 500;
-    const within = (trips: number, ms: number) => {
-      expect.soft(Math.floor(ms / tripMs)).toBeLessThanOrEqual(trips);
-    };
-    await sites.adopt(name);
-    await sites.createStandby(name);
-    archive.latencyMs = tripMs;
-    await sites.startArchive(b, name);
-    within(12, await sites.switchoverPauseMs(name, a, b));
+test.for([null, newestDefaults])(
+  'role changes stop writes for few round trips, at the level %s',
+  async level => {
+    await new MeasuredSites(async sites => {
+      const { a, b, archive, network, scheduler } = sites;
+      const tripMs = 500;
+      const within = (trips: number, ms: number) => {
+        expect.soft(Math.floor(ms / tripMs)).toBeLessThanOrEqual(trips);
+      };
+      await sites.adopt(name);
+      await sites.createStandby(name);
+      archive.latencyMs = tripMs;
+      await sites.startArchive(b, name);
+      within(12, await sites.switchoverPauseMs(name, a, b));
 
-    archive.latencyMs = 0;
-    await sites.measure(() => sites.call(b, 'tenant-protection', { name, mode: 'maximum-protection' }));
-    network.siteLatencyMs = tripMs / 2;
-    within(7, await sites.switchoverPauseMs(name, b, a));
+      archive.latencyMs = 0;
+      await sites.measure(() => sites.call(b, 'tenant-protection', { name, mode: 'maximum-protection' }));
+      network.siteLatencyMs = tripMs / 2;
+      within(7, await sites.switchoverPauseMs(name, b, a));
 
-    await sites.measure(() => sites.write(a, name));
-    await sites.measure(async () => a.kill());
-    archive.latencyMs = tripMs;
-    const requests = await scheduler.costs.during(() => sites.call(b, 'failover', { name }));
-    const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
-    within(17, Math.max(...starts) - Math.min(...starts));
-  }).run();
-});
+      await sites.measure(() => sites.write(a, name));
+      await sites.measure(async () => a.kill());
+      archive.latencyMs = tripMs;
+      const requests = await scheduler.costs.during(() => sites.call(b, 'failover', { name }));
+      const starts = requests.filter(({ kind }) => kind === 'archive').map(({ at }) => at);
+      within(level === null ? 17 : 18, Math.max(...starts) - Math.min(...starts));
+    })
+      .atLevel(level)
+      .run();
+  },
+);
 
 test('status names a tenant whose mode is pending after a failover', async () => {
   await new MeasuredSites(async sites => {
@@ -154,8 +167,6 @@ async function whileHoldingBack(script: (sites: MeasuredSites) => Promise<void>)
     expect((await tenantAt(sites, a)).archive).toMatchObject({ lagTargetMs: 60_000, holdsLogBack: true });
     await script(sites);
   });
-  for (const { config } of [world.a, world.b])
-    Object.assign(config.archive, { standbyLagTargetMs: 60_000, inlineLog: 'new', batchInDirectories: true });
   await world.run();
 }
 

@@ -10,8 +10,8 @@ import { answersEarly, logInAndWrite, withSites } from './clusters/wakes.ts';
  * included. A wait that misses its event takes longer after the election.
  */
 const untilAnswered = { timers: 125, virtualMsAfterElection: 40 };
-/** At both sites, until the tenant is cold again. */
-const untilCold = { archive: 78, flush: 85, login: 5, open: 4, sysCommit: 11 };
+/** At both sites, until the tenant is cold again, with the settings of `init`. */
+const untilCold = { archive: 79, flush: 85, login: 5, open: 4, sysCommit: 11 };
 
 test('a wake stays within its budget', () =>
   withSites(async sites => {

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ArchivePromiseInfo } from '../../api/site/site-types.ts';
 import { hasStamp, writeStamp } from '../../archive/identity/stamps.ts';
 import { unlessCold } from '../../archive/store/cold-storage.ts';
-import { publicLocation } from '../../archive/store/location.ts';
+import { publicLocation, type StoreAccess } from '../../archive/store/location.ts';
 import type { ObjectStore } from '../../platform/object-store.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import type { Random } from '../../platform/random.ts';
@@ -34,7 +34,7 @@ export interface PromiseKeeperOptions extends ServicePorts {
   /** Throws what an open throws. */
   readonly withStore: <Result>(
     location: string,
-    access: 'read' | 'write',
+    access: StoreAccess,
     use: (store: ObjectStore) => Promise<Result>,
   ) => Promise<Result>;
 }
@@ -149,7 +149,10 @@ export class PromiseKeeper {
     this.#stampedAt.set(peer, clock.now());
     // The clock keeps stamps growing after the sys tenant has returned to an older state.
     const stamp = Math.max(archive.stamp + 1, clock.wall());
-    const written = withStore(location, 'write', store => writeStamp(store, { writer: siteId, peer }, stamp));
+    // The stamp is its own test. Opening for `write` would add a probe of nine requests, every minute.
+    const written = withStore(location, 'existing', store =>
+      writeStamp(store, { writer: siteId, peer }, stamp),
+    );
     return (
       (await this.#failures.attempt(
         'stamp the archive',

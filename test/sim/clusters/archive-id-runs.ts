@@ -35,7 +35,7 @@ class IdentitySites extends ColdSites {
     super([1, 1], new SimRandom(seed), trace);
     [this.#script, this.#fault, this.#isBucket] = [script, fault, isBucket];
     this.hasPromise = seed <= promisedSeeds;
-    if (!this.hasPromise) for (const server of this.servers) server.useLevel(null);
+    if (!this.hasPromise) this.atLevel(null);
   }
 
   protected override async play(): Promise<Record<string, number>> {

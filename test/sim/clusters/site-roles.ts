@@ -5,7 +5,6 @@ import type { RoleChangeOutcome, SiteRoleChange } from '../../../src/api/site/si
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
 import { must } from '../../../src/base/assert.ts';
-import type { DefaultsLevel } from '../../../src/base/defaults-level.ts';
 import { isObError, ObError } from '../../../src/base/errors.ts';
 import { roleEpoch } from '../../../src/base/scalars.ts';
 import { openHostStore } from '../../../src/replica/sites/host-store.ts';
@@ -27,8 +26,6 @@ export interface SiteRolesOptions {
   readonly cools?: boolean;
   /** In place of `cools`: the sites keep a warm set of this size, and databases close within seconds. */
   readonly warmMax?: number;
-  /** The level of defaults, if it is not the newest. */
-  readonly level?: DefaultsLevel | null;
   readonly hasArchive?: boolean;
   /** Site B runs, but is not paired with site A. */
   readonly isLone?: boolean;
@@ -58,9 +55,8 @@ export class SiteRoles extends SimSites {
     this.#script = script;
     this.#hasArchive = options.hasArchive ?? true;
     this.#isLone = options.isLone ?? false;
-    const { level, warmMax, cools } = options;
+    const { warmMax, cools } = options;
     for (const server of this.servers) {
-      if (level !== undefined) server.useLevel(level);
       if (warmMax === undefined) server.coolAfter(cools ? 3_000 : 0);
       else Object.assign(server.config.tenant, { warmMax, coolOthersAfterMs: 3_000 });
     }

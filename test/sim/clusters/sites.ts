@@ -7,6 +7,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { DefaultsLevel } from '../../../src/base/defaults-level.ts';
 import type { SimRandom } from '../../support/sim/random.ts';
 import { Violation } from './history.ts';
 import { Network } from './network.ts';
@@ -57,6 +58,16 @@ export abstract class SimSites {
     this.#surroundings = surroundings;
   }
 
+  /** Call before `run`. An explicit time for cooling stays, as it would in a configuration file. */
+  atLevel(level: DefaultsLevel | null): this {
+    for (const server of this.servers) {
+      const { coolAfterMs, warmMax } = server.config.tenant;
+      server.useLevel(level);
+      if (warmMax === 0) server.coolAfter(coolAfterMs);
+    }
+    return this;
+  }
+
   /** Notes that a situation has occurred. `../situations.ts` lists those that must. */
   count(what: string): void {
     this.counts[what] = (this.counts[what] ?? 0) + 1;
@@ -91,7 +102,10 @@ export abstract class SimSites {
       };
     } catch (cause) {
       const what = cause instanceof Violation ? cause.message : ((cause as Error).stack ?? String(cause));
+      // Vitest shows the difference of a failed assertion.
+      const { actual, expected } = cause;
       throw Object.assign(new Violation(`${what} (at ${this.#time().trim()} s)`), {
+        ...(actual !== expected && { actual, expected }),
         story: this.story.join('\n'),
       });
     } finally {

@@ -91,7 +91,6 @@ test('status shows a lost primary, a lost archive and an unanswered restart chec
     expect(await problem(b)).toMatch(/^CHECK NETWORK/);
     expect((await sites.list(b))[0].standby?.lag.flush.seconds).toBeGreaterThanOrEqual(90);
     expect(await problem(a)).toMatch(/^archive INTERRUPTED/);
-    sites.archive.state = 'available';
     await sites.restart(a);
     expect(await problem(a)).toMatch(/restart check/);
     expect(await sites.write(a, 't0')).toBeNull();

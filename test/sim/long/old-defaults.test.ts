@@ -9,7 +9,7 @@ import { ClusterWorld } from '../clusters/world.ts';
 const levels = [null, ...defaultsLevels.filter(level => level !== newestDefaults)];
 
 test.for(levels)('at the level %s, a restart needs the standby, and role changes lose nothing', level =>
-  new SiteRoles({ tenants: 2, cools: level !== null, level }, async world => {
+  new SiteRoles({ tenants: 2, cools: level !== null }, async world => {
     const { a, b, names, scheduler } = world;
     await scheduler.sleep(20_000);
     for (const site of [b, a]) world.kill(site);
@@ -30,14 +30,14 @@ test.for(levels)('at the level %s, a restart needs the standby, and role changes
       await world.mustWrite(a, name);
       expect([await world.missing(a, name), await world.write(b, name)]).toEqual([[], false]);
     }
-  }).run(),
+  })
+    .atLevel(level)
+    .run(),
 );
 
 test.for([1, 2, 3, 4, 5, 6])(
   'seed %i of two whole sites keeps every guarantee without a level',
   async seed => {
-    const world = new ClusterWorld(seed);
-    for (const server of world.sites.flatMap(({ servers }) => servers)) server.useLevel(null);
-    await expect(world.run()).resolves.toHaveProperty('virtualSeconds');
+    await expect(new ClusterWorld(seed).atLevel(null).run()).resolves.toHaveProperty('virtualSeconds');
   },
 );

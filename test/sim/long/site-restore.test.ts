@@ -274,6 +274,8 @@ test(
   () =>
     play(async world => {
       await run(world.a, 'group create pair t0 t1');
+      // The members have a common time only if what remains of t0 ends after the first backup of t1.
+      await world.mustWrite(world.a, 't0');
       const [t0, t1, t2] = await loseAfterWrites(world);
       rmSync(t0.manifest);
       await restore(world, '', 4);
