@@ -9,8 +9,6 @@ import { afterEvents, type Clock } from './clock.ts';
 import { Periodic } from './periodic.ts';
 
 const sampleMs = 100;
-/** A server at rest samples at this interval, until it gets work or is late. */
-const restingSampleMs = 500;
 /** The weight of one sample in the average delay. */
 const smoothing = 0.2;
 /** The server is saturated while the average delay exceeds this share of a lease. */
@@ -47,8 +45,6 @@ export class LoadShedder {
   readonly #statements: (() => void)[] = [];
   #onSample: ((lateMs: number) => void) | null = null;
   #sampledAt: MonoMs;
-  #pauseMs = sampleMs;
-  #hasWork = false;
   #delayMs = 0;
   #recoveredAt = 0;
 
@@ -56,11 +52,7 @@ export class LoadShedder {
     this.#clock = clock;
     this.#leaseMs = leaseMs;
     this.#sampledAt = clock.now();
-    this.#samples = new Periodic(
-      clock,
-      () => this.#pauseMs,
-      () => this.#sample(),
-    ).start();
+    this.#samples = new Periodic(clock, sampleMs, () => this.#sample()).start();
   }
 
   get isBusy(): boolean {
@@ -83,7 +75,6 @@ export class LoadShedder {
 
   /** Resolves when the work may begin. Rejects with OBS_SERVER_OVERLOADED. */
   admit(kind: WorkKind): Promise<void> {
-    this.#noteWork();
     if (!this.isSaturated && !this.#queues.has(kind)) return Promise.resolve();
     const queue = this.#queues.get(kind) ?? { credit: 0, waiting: [] };
     this.#queues.set(kind, queue);
@@ -95,7 +86,6 @@ export class LoadShedder {
 
   /** Returns undefined if a statement may start at once. Otherwise it is queued, and never refused. */
   pace(): Promise<void> | undefined {
-    this.#noteWork();
     if (!this.wasSaturated) return undefined;
     if (this.#statements.length === 0) afterEvents(this.#clock, this.#beginStatements);
     return new Promise(resolve => this.#statements.push(resolve));
@@ -114,18 +104,13 @@ export class LoadShedder {
     this.#queues.clear();
   }
 
-  #noteWork(): void {
-    this.#hasWork = true;
-    if (this.#pauseMs === restingSampleMs) this.#samples.wake();
-  }
-
   #sample(): void {
     const now = this.#clock.now();
-    const lateMs = Math.max(0, now - this.#sampledAt - this.#pauseMs);
-    this.#onSample?.(lateMs);
-    this.#sampledAt = now;
+    this.#onSample?.(Math.max(0, now - this.#sampledAt - sampleMs));
     // A single stall, however long, is forgotten within a second.
-    this.#delayMs += (Math.min(lateMs, this.#leaseMs) - this.#delayMs) * smoothing;
+    const lateMs = Math.min(now - this.#sampledAt - sampleMs, this.#leaseMs);
+    this.#sampledAt = now;
+    this.#delayMs += (lateMs - this.#delayMs) * smoothing;
     if (this.isSaturated) this.#recoveredAt = now + recoveryMs;
     for (const [kind, queue] of this.#queues) {
       queue.credit += this.isSaturated ? kinds[kind].perSample : drainPerSample;
@@ -135,9 +120,6 @@ export class LoadShedder {
         queue.waiting.shift()?.reject(this.#overloaded(kind));
       if (queue.waiting.length === 0) this.#queues.delete(kind);
     }
-    const isAtWork = this.#hasWork || this.#queues.size > 0 || Math.max(lateMs, this.#delayMs) > busyMs / 2;
-    this.#pauseMs = isAtWork ? sampleMs : restingSampleMs;
-    this.#hasWork = false;
   }
 
   #overloaded(what: WorkKind): ObError {

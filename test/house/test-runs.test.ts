@@ -2,7 +2,7 @@
 import { matchesGlob } from 'node:path';
 import { expect, test } from 'vitest';
 import { projects } from '../../vitest.config.ts';
-import { groupSeedsMax, keptSeedsOf, longSeeds, quickSeeds, seedCounts, type Swarm } from '../sim/seeds.ts';
+import { keptSeedsOf, longSeeds, quickSeeds, seedCounts, type Swarm } from '../sim/seeds.ts';
 import { filesBelow, readSource } from './source-tree.ts';
 
 const lists = (patterns: string[], path: string): boolean =>
@@ -25,7 +25,6 @@ test('each project is run by either npm test or npm run test:long', () => {
 });
 
 test.for(Object.keys(seedCounts) as Swarm[])('the kept, quick and long seeds of %s are disjoint', swarm => {
-  const long = swarm === 'group' ? longSeeds(swarm, groupSeedsMax) : longSeeds(swarm);
-  const seeds = [...keptSeedsOf(swarm), ...quickSeeds(swarm), ...long];
+  const seeds = [...keptSeedsOf(swarm), ...quickSeeds(swarm), ...longSeeds(swarm)];
   expect(new Set(seeds).size).toBe(seeds.length);
 });

@@ -53,7 +53,8 @@ async function json(
 }
 
 beforeAll(async () => {
-  sites = await startTwoSites();
+  // Some tests need a segment that is an object of its own.
+  sites = await startTwoSites({ settings: { archive: { batchInDirectories: false } } });
   archive = join(sites.directory, 'archive');
 });
 

@@ -86,7 +86,7 @@ const dayBudgets: Record<keyof Work, Record<DayLoad, number>> = {
   archive: { rest: 0.14, idle: 0, commitEvery1s: 0.2, commitEvery10s: 1.5 },
   watermark: { rest: 0.4, idle: 0.05, commitEvery1s: 0.21, commitEvery10s: 2.1 },
   call: { rest: 23, idle: 0.1, commitEvery1s: 0.35, commitEvery10s: 2.2 },
-  timer: { rest: 50, idle: 1.5, commitEvery1s: 9.5, commitEvery10s: 33 },
+  timer: { rest: 80, idle: 1.5, commitEvery1s: 9.5, commitEvery10s: 33 },
 };
 
 test('an ordinary day stays within its budgets', async () => {

@@ -1,4 +1,4 @@
-/** Reuses worker threads within a test file, because starting one costs more than most tests do. */
+/** Reuses worker threads within a test process, because starting one costs more than most tests do. */
 import { type Clock, nodeClock } from '../../src/platform/clock.ts';
 import type { WorkerPool } from '../../src/tenant/main/worker-pool.ts';
 
@@ -16,14 +16,9 @@ export interface BorrowedPool {
 /** Null outside a test file, where a spare thread would keep the process alive. */
 let spares: Spare[] | null = null;
 
-/** Keeps released pools until the returned function closes them. */
-export function keepSparePools(): () => Promise<void> {
-  const kept: Spare[] = [];
-  spares = kept;
-  return async () => {
-    spares = null;
-    await Promise.all(kept.map(({ pool }) => pool.close()));
-  };
+/** Keeps released pools until vitest ends the process. */
+export function keepSparePools(): void {
+  spares ??= [];
 }
 
 /**

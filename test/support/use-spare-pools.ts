@@ -1,5 +1,4 @@
-/** Setup file: the tests of a file reuse each other's worker threads. */
-import { beforeAll } from 'vitest';
+/** Setup file: the tests of a process reuse each other's worker threads. */
 import { keepSparePools } from './spare-pools.ts';
 
-beforeAll(keepSparePools);
+keepSparePools();

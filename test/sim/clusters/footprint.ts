@@ -20,10 +20,14 @@ const bytesOf = (paths: readonly string[]): number =>
 /** These histories keep a fixed number of rows, which a small site takes years to reach. */
 const cappedTables = /__obs_(schedule_run|event|server_event|history|role_journal|job)/;
 
-/** Every wake adds an era to the tenant's later backup records, up to `proposalErasMax`. */
-function eraBytesOf(path: string): number {
-  const decoded = path.endsWith('/record') ? decodeBackup(readFileSync(path)) : null;
-  return decoded?.kind === 'backup' ? JSON.stringify(decoded.record.proposalHistory).length : 0;
+/**
+ * An object's bytes, without those that are meant to grow: the pages of a backup, and the eras in its record.
+ * Every wake adds an era, up to `proposalErasMax`.
+ */
+function overheadOf(path: string): number {
+  if (!path.includes('/backup/')) return bytesOf([path]);
+  const decoded = decodeBackup(readFileSync(path));
+  return decoded.kind === 'backup' ? JSON.stringify({ ...decoded.record, proposalHistory: [] }).length : 0;
 }
 
 export async function storedBy({ sites, archive }: ColdSites): Promise<Record<string, number>> {
@@ -54,7 +58,7 @@ export async function storedBy({ sites, archive }: ColdSites): Promise<Record<st
     manifests,
     catalogueObjects,
     archiveBytes: bytesOf(objects),
-    archiveBytesWithoutEras: bytesOf(objects) - objects.reduce((sum, path) => sum + eraBytesOf(path), 0),
+    archiveOverheadBytes: objects.reduce((sum, path) => sum + overheadOf(path), 0),
     sysBytes,
     sysRowBytes,
   };

@@ -231,7 +231,9 @@ export class Server {
     this.site.id = directory.siteId;
     // Scripts may have changed the level's keys, so all count as explicit. The site has that level too.
     if (config.defaults !== null) {
-      Object.assign(config, { written: { defaults: config.defaults, levelKeys } });
+      // An explicit time would turn the warm set off.
+      const explicit = levelKeys.filter(key => key !== 'tenant.coolAfterMs' || config.tenant.warmMax === 0);
+      Object.assign(config, { written: { defaults: config.defaults, levelKeys: explicit } });
       await directory.recordDefaults(config.defaults);
     }
     const platform = { net, clock, random, logger, onFatal };

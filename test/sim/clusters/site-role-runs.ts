@@ -488,6 +488,12 @@ const ownAddress: Script = async world => {
 
 const lateSignUps: Script = async world => void (await signUpsDuringSwitchover(world));
 
+/**
+ * These run at the level 0.5. Where two of three decide, the standby's word opens the tenant, which is the
+ * second case of two primaries in the guarantees.
+ */
+const archiveOutages = [archiveOutage(false), archiveOutage(true)];
+
 const scripts = [
   untouched,
   handovers,
@@ -498,8 +504,7 @@ const scripts = [
   longQueue,
   staleOrder,
   cutOffTaker,
-  archiveOutage(false),
-  archiveOutage(true),
+  ...archiveOutages,
   lostNotice(false),
   lostNotice(true),
   archiveLostLater,
@@ -539,6 +544,7 @@ export function runSiteRoles(seed: number, trace?: (line: string) => void): Prom
     trace,
   };
   const sites = new SiteRoles(options, world => script(world, random));
+  if (archiveOutages.includes(script)) sites.atLevel('0.5');
   if (script === interruptedOrder && !hasArchive) sites.count('interrupted orders without an archive');
   return sites.run().finally(paceScratchWork(sites));
 }

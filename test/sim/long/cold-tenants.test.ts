@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { ClusterInfo } from '../../../src/api/cluster/cluster-types.ts';
 import { attention } from '../../../src/api/status/tenant-attention.ts';
 import { must } from '../../../src/base/assert.ts';
+import { newestDefaults } from '../../../src/base/defaults-level.ts';
 import { unlessFailed } from '../../../src/base/errors.ts';
 import { ServerWatch } from '../../../src/cluster/root/server-watch.ts';
 import { replicasBehind } from '../../../src/ops/caught-up.ts';
@@ -27,6 +28,7 @@ async function withCold(
   size: number,
   tenants: number,
   script: (sites: ColdSites) => Promise<void>,
+  level = newestDefaults,
 ): Promise<void> {
   class Scripted extends ColdSites {
     protected override async play(): Promise<Record<string, number>> {
@@ -39,7 +41,7 @@ async function withCold(
     [size, 1],
     new SimRandom(1),
     process.env['OBSTANDBY_SIM_TRACE'] ? console.log : undefined,
-  ).run();
+  ).atLevel(level).run();
 }
 
 const first = (site: Site) => must(servingAt(site)[0], 'a server');
@@ -173,10 +175,10 @@ test(
     }),
 );
 
-test(
-  'W1: a primary that keeps a probe waiting runs the whole restart check when it wakes',
+test.for(['0.5', newestDefaults])(
+  'W1: a primary that keeps a probe waiting runs the whole restart check when it wakes, at the level %s',
   { tags: 'shard1' },
-  () =>
+  level =>
     withCold(1, 1, async sites => {
       const { a, b, scheduler } = sites;
       const slow = wrap(
@@ -191,9 +193,11 @@ test(
       const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
       await scheduler.sleep(14_000);
       sites.network.partition(a.hosts, b.hosts);
-      expect(await sites.write(a, 't0', 20_000)).toBeNull();
+      // From the level 0.6 on, the archive may answer the check, because a failover must claim it.
+      const isOpen = (await sites.write(a, 't0', 20_000)) !== null;
       await failover;
-    }),
+      expect(isOpen).toBe(level !== '0.5' && (await sites.write(b, 't0')) === null);
+    }, level),
 );
 
 test(

@@ -28,7 +28,7 @@ const daily = {
   lastDay: 400,
 };
 const weekly = { ...daily, stride: 7, levelDay: 343, lastDay: 399 };
-const short = { ...weekly, switchoverDays: 28, outageDay: 35, calmDay: 56, levelDay: 140, lastDay: 196 };
+const short = { ...weekly, switchoverDays: 28, outageDay: 35, calmDay: 56, levelDay: 112, lastDay: 168 };
 const forms: Record<string, typeof daily> = { short, weekly, daily, full: { ...daily, tenants: 6 } };
 const form = process.env['OBSTANDBY_AGEING'] ?? 'short';
 const { tenants, stride, outageDay, calmDay, levelDay, lastDay, switchoverDays } = must(
@@ -40,6 +40,21 @@ const isDaily = stride === 1;
 const monthDays = 28;
 /** The manual publishes what an unused tenant costs a day. Most of that is its check every four weeks. */
 const unusedRequestsMax = 11;
+
+/**
+ * How far each figure may rise in eight calm weeks. This allows for noise, such as a guard manifest or a job
+ * that falls into one month and not the other. Sizes on disk have none.
+ */
+const noise = {
+  allowedBytes: 0.01,
+  sysRowBytes: 0.01,
+  descriptors: 0,
+  archiveOverheadBytes: 0.05,
+  objects: 0.05,
+  requests: 0.05,
+  putsAndLists: 0.05,
+  heapBytes: 0.05,
+};
 
 type Figures = Record<string, number>;
 
@@ -168,6 +183,8 @@ class Year {
   }
 }
 
+let rowsOfDroppedTenants = 0;
+
 test(`day ${lastDay} costs what day ${levelDay} did, and ends with a failover and a rebuild`, () =>
   new AgeingSites(tenants, async sites => {
     const { scheduler, names, archive } = sites;
@@ -182,17 +199,13 @@ test(`day ${lastDay} costs what day ${levelDay} did, and ends with a failover an
       size > (firstParts[part] ?? 0) ? `${part}: ${firstParts[part] ?? 0} to ${size}` : [],
     );
     console.log({ first, last, dailyRequests, grown });
-    const level = ['allowedBytes', 'dataObjects', 'putsAndLists', 'sysBytes', 'heapBytes', 'descriptors'];
-    // The short form's means have four samples, which one checkpoint or one wake moves too far.
-    for (const key of form === 'short' ? level : [...level, 'diskBytes', 'objects', 'requests'])
-      expect
-        .soft(Math.abs(last[key] / first[key] - 1), `${key}: ${first[key]}, ${last[key]}`)
-        .toBeLessThanOrEqual(0.2);
+    for (const [key, share] of Object.entries(noise))
+      expect.soft(last[key], `${key}, from ${first[key]}`).toBeLessThanOrEqual(first[key] * (1 + share));
+    // Each site has a row for itself and for each living tenant.
+    rowsOfDroppedTenants = lastParts['rows of __obs_cold'] - 2 * (1 + tenants);
     for (const name of names.filter((_, index) => index % 3 === 2))
       expect.soft(dailyRequests[name], name).toBeLessThanOrEqual(unusedRequestsMax);
     expect.soft(last['catalogueObjects']).toBeLessThanOrEqual(2 * smallCatalogueObjectsMax);
-    // Guards come and go, and a role change adds manifests until the tenant's next backup.
-    expect.soft(last['manifests'] - first['manifests'], 'more manifests').toBeLessThanOrEqual(8 * tenants);
     expect.soft(year.overdueObjects).toEqual([]);
     expect(await succeed(primary, 'status')).toMatch(/^Oldest check: t\d, /m);
     const { checks } = await sites.call<JobList>(primary, 'jobs', { problemsOnly: true });
@@ -218,3 +231,10 @@ test(`day ${lastDay} costs what day ${levelDay} did, and ends with a failover an
     await succeed(primary, `restore --all --from ${archive.location} --take-over`);
     for (const name of names) await year.mustHave(primary, name);
   }).run());
+
+// A site or an archive may return from any time, so the catalogue keeps a record of each drop. The cold table
+// keeps a row too, from which its readers learn that the tenant has gone.
+test.fails('an expected failure: a dropped tenant leaves a row in two tables of sys, for ever', () => {
+  console.log({ rowsOfDroppedTenants });
+  expect(rowsOfDroppedTenants).toBe(0);
+});

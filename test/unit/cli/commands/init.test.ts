@@ -39,7 +39,7 @@ test('the configuration has production settings, and the password is private and
     archive: { location: `file://${parent}/night%20#1` },
     jobs: { retentionMs: 14 * 86_400_000, restoreTests: true },
     role: { inheritSettings: true },
-    tenant: { collation: 'utf8mb4_0900_ai_ci', coolAfterMs: 300_000 },
+    tenant: { collation: 'utf8mb4_0900_ai_ci', warmMax: 200 },
   });
   expect(existsSync(archive)).toBe(true);
   expect(readdirSync(site).map(name => statSync(join(site, name)).mode & 0o777)).toEqual([0o600, 0o600]);

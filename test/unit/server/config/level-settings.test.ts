@@ -29,12 +29,18 @@ const ofChart = {
   OBSTANDBY_LOG_QUIESCE_AFTER_MS: '1',
 };
 
+function valuesAt(level) {
+  const values = valuesOf(parsed('', ofChart));
+  if (level === '0.6') Object.assign(values.tenant, { coolAfterMs: 36 * 3_600_000, warmMax: 200 });
+  return values;
+}
+
 test.each([
   ["defaults: '0.6'", {}],
   ['defaults: 0.6', {}],
   ['', { OBSTANDBY_DEFAULTS: '0.6' }],
-])('the level stands for the ten keys: %s %o', (text, variables) => {
-  expect(parsed(text, variables)).toMatchObject({ defaults: '0.6', ...valuesOf(parsed('', ofChart)) });
+])('the level stands for the ten keys and the warm set: %s %o', (text, variables) => {
+  expect(parsed(text, variables)).toMatchObject({ defaults: '0.6', ...valuesAt('0.6') });
 });
 
 test.each(['0.7', "'0.60'", '6', 'true', 'latest', '[0.6]'])('%s is refused with the known levels', level => {
@@ -65,7 +71,7 @@ test('the sample file marks every key that would override a level', () => {
   const text = sampleConfig()
     .replace(/^defaults: null/m, 'defaults: 0.6')
     .replaceAll(/let defaults set it\)\n.*/g, '');
-  expect(valuesOf(parseConfig(text, '/etc/o'))).toEqual(valuesOf(parsed('', ofChart)));
+  expect(valuesOf(parseConfig(text, '/etc/o'))).toEqual(valuesAt('0.6'));
 });
 
 test.each([
@@ -92,7 +98,7 @@ test.each([
     ports,
   };
   const configOf = keep => parseConfig(firstConfigText({ ...fixed, ...own, keep }), '/etc/o');
-  const expected = valuesOf(parsed('', ofChart));
+  const expected = valuesAt(defaults);
   Object.assign(expected.archive, { inlineLog: conversion, pruneManifests: conversion });
   expect(configOf('14d')).toMatchObject({ defaults, ...expected });
   expect(configOf('14d').written.levelKeys).toHaveLength(conversion === 'new' ? 0 : 2);
@@ -111,8 +117,10 @@ test('a raise lists the keys that change, and the level is in effect only after 
   const text = 'fallbackDefaults: 0.4\nlog: { quiesceAfterMs: 2s }\ndefaults:';
   const settings = new ServerSettings(effectiveConfig(parsed(`${text} 0.5`), null), directory);
   expect(settings.changesAt('0.6')).toEqual([
+    { key: 'tenant.coolAfterMs', from: 300_000, to: 36 * 3_600_000 },
     { key: 'archive.batchInDirectories', from: false, to: true },
     { key: 'archive.pruneManifests', from: 'inherit', to: 'new' },
+    { key: 'tenant.warmMax', from: 0, to: 200 },
   ]);
   expect(settings.reread(parsed(`${text} 0.6`)).defaults).toBe('0.4');
   await settings.raise('0.6');

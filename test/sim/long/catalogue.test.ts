@@ -1,20 +1,21 @@
 /** The site's catalogue, drop, undrop and erase, on two whole sites under virtual time. */
+// @module-tag shard4
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { JobList } from '../../src/api/cluster/job-types.ts';
-import type { TenantInfo } from '../../src/api/tenant-types.ts';
-import { writeRecords } from '../../src/archive/catalogue/objects.ts';
-import { EpochFence } from '../../src/archive/chain/epoch-fence.ts';
-import { ObjectDirectory } from '../../src/archive/file/object-directory.ts';
-import { must } from '../../src/base/assert.ts';
-import { SiteExchange } from '../../src/ops/catalogue/site-exchange.ts';
-import { openHostStore } from '../../src/replica/sites/host-store.ts';
-import { executeAt } from './clusters/clients.ts';
-import { SimObserver } from './clusters/observer.ts';
-import type { Site } from './clusters/server.ts';
-import { archivePath, findings, namesAt, play, run, show, succeed } from './clusters/site-commands.ts';
-import { SiteRoles } from './clusters/site-roles.ts';
+import type { JobList } from '../../../src/api/cluster/job-types.ts';
+import type { TenantInfo } from '../../../src/api/tenant-types.ts';
+import { writeRecords } from '../../../src/archive/catalogue/objects.ts';
+import { EpochFence } from '../../../src/archive/chain/epoch-fence.ts';
+import { ObjectDirectory } from '../../../src/archive/file/object-directory.ts';
+import { must } from '../../../src/base/assert.ts';
+import { SiteExchange } from '../../../src/ops/catalogue/site-exchange.ts';
+import { openHostStore } from '../../../src/replica/sites/host-store.ts';
+import { executeAt } from '../clusters/clients.ts';
+import { SimObserver } from '../clusters/observer.ts';
+import type { Site } from '../clusters/server.ts';
+import { archivePath, findings, namesAt, play, run, show, succeed } from '../clusters/site-commands.ts';
+import { SiteRoles } from '../clusters/site-roles.ts';
 
 /**
  * The paths at both sites and in the archive that belong to the tenant or name it, other than the sys
