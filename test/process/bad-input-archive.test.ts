@@ -66,7 +66,9 @@ async function archived(site: LocalSite): Promise<void> {
 /** A is a primary that archived and ended; B its standby, which has read the early notes alone. */
 beforeAll(async () => {
   directory = temporaryDirectory();
-  a = newSite({ name: 'site-a', settings: { role: { restartFencing: 'off' } } }, directory);
+  // The tests damage segments and manifests separately, so the log must not be inline.
+  const settings = { role: { restartFencing: 'off' }, archive: { batchInDirectories: false } };
+  a = newSite({ name: 'site-a', settings }, directory);
   b = newSite({ name: 'site-b' }, directory);
   await Promise.all([a.start(), b.start()]);
   await createTenant(a, 'orders');

@@ -12,7 +12,8 @@ import { LocalSite } from '../../src/lab/local-site.ts';
 import { runProgram } from '../support/command.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'obstandby-test-'));
-const site = new LocalSite('site', directory, process.env);
+// Without a level of defaults, it has more to warn of.
+const site = new LocalSite('site', directory, process.env, { defaults: undefined });
 const archive = `file://${directory}/archive`;
 afterAll(async () => {
   await site.kill();

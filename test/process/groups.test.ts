@@ -221,9 +221,9 @@ test('a member that a forced failover left behind stays closed at the old site u
   const follow = () => rome.call('standby-create', { name: payments, source, ifNotExists: true });
   await expect(follow()).rejects.toMatchObject({ hint: expect.stringContaining('group drop shop') });
   await until(
-    'the restart check',
+    'the refusal of the group',
     () => oslo.call('tenant-show', { name: payments }),
-    ({ writesRefused }) => /there is no tenant/.test(writesRefused),
+    ({ writesRefused }) => /has failed over to another site without it/.test(writesRefused),
   );
   await rome.call('group-drop', { name: 'shop' });
   await until('a standby', follow);

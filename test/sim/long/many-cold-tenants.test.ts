@@ -110,5 +110,9 @@ test(`Z8: no disaster wakes a cold tenant, and a first write costs the same with
       new SimObserver(world.scheduler);
       firstWrites.push(await disasters(world, count));
     }).run();
-  for (const each of firstWrites) expect(each).toEqual(firstWrites[0]);
+  for (const [event, { archive, ...others }] of firstWrites.flatMap(Object.entries)) {
+    expect(firstWrites[0][event], event).toMatchObject(others);
+    // The first marker reads the chain's head again, unless it follows the last manifest at once.
+    expect(Math.abs(firstWrites[0][event].archive - archive), event).toBeLessThanOrEqual(2);
+  }
 });

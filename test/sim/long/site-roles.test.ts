@@ -113,7 +113,9 @@ test('Z9: tenants that a failover has only ordered refuse strong reads, and its 
     world.kill(b);
     const interrupt = () => Promise.reject(new ObError('OBS_LOG_LEASE_LOST', { stream: 1 }));
     onTestFinished(applyPatches([wrap(ColdRoles.prototype, it => it.review, interrupt)]));
-    const failOver = async () => (await world.changeRoles(a, { kind: 'failover' })).map(({ state }) => state);
+    // During the probes, the standbys could see in the archive that their primaries have woken, and wake too.
+    const request = { kind: 'failover', overrides: ['primary'] };
+    const failOver = async () => (await world.changeRoles(a, request)).map(({ state }) => state);
     expect(await failOver()).toEqual(['failed', 'failed', 'done']);
     scheduler.block(archive.become('unmounted'));
     // A stale read would show the first row.
