@@ -166,7 +166,7 @@ export class UserTenant {
     return now - this.#usedAt;
   }
 
-  /** As `idleMs`, but operations and jobs do not count. */
+  /** As `idleMs`, but operations and jobs do not count. Infinite if no client has come since it woke. */
   get unvisitedMs(): number {
     return this.#host.clock.now() - (this.#visitedAt ?? this.#usedAt);
   }

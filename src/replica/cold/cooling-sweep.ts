@@ -5,7 +5,7 @@ import type { TenantHost } from '../host.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { coolingsAtOnceMax, rankingMs } from './limits.ts';
-import { type CoolingPolicy, dueAfterMs, dueToCool, hasWarmSet } from './warm-set.ts';
+import { type CoolingPolicy, dueAfterMs, dueToCool, hasWarmSet, type Visit, warmSetOf } from './warm-set.ts';
 
 export interface CoolingSweepOptions {
   readonly host: TenantHost;
@@ -14,7 +14,7 @@ export interface CoolingSweepOptions {
   /** How many tenants of the site are not cold. */
   readonly warmTenants: () => number;
   /** The `visits` of those other servers that respond. */
-  readonly visitsElsewhere: () => Promise<readonly number[]>;
+  readonly visitsElsewhere: () => Promise<readonly Visit[]>;
   readonly cool: (tenant: UserTenant) => Promise<unknown>;
 }
 
@@ -28,27 +28,28 @@ export class CoolingSweep {
     this.#options = options;
   }
 
-  /** The `unvisitedMs` of the primaries that this server leads, and that may be in the warm set. */
-  visits(): number[] {
+  /** A follower's visits count too, because a tenant often moves to its primary zone just after a wake. */
+  visits(): Visit[] {
     const { registry, policy } = this.#options;
-    return registry.userTenants
-      .filter(tenant => serves(tenant) && tenant.unvisitedMs < policy.coolAfterMs)
-      .map(({ unvisitedMs }) => Math.round(unvisitedMs));
+    const visits = registry.userTenants
+      .filter(({ log }) => log.state().accessMode === 'APPEND')
+      .map(({ record, unvisitedMs }): Visit => [record.id, Math.round(unvisitedMs)]);
+    return warmSetOf(policy, visits);
   }
 
   async run(): Promise<void> {
     const { host, registry, policy } = this.#options;
     const { clock } = host;
-    let hasIdlePrimary = false;
+    const idle: UserTenant[] = [];
     for (const tenant of registry.userTenants) {
       if (tenant.idleMs < dueAfterMs(policy) || tenant.leadership === null)
         tenant.staysWarm = idleClientOf(tenant);
-      else hasIdlePrimary ||= serves(tenant);
+      else if (tenant.leadership.serves) idle.push(tenant);
     }
-    if (!hasIdlePrimary || clock.now() < this.#rankAt) return;
-    if (hasWarmSet(policy)) this.#rankAt = clock.now() + Math.min(rankingMs, dueAfterMs(policy));
-    const due = (await this.#due()).filter(tenant => clock.now() >= (this.#retryAt.get(tenant) ?? 0));
-    await Promise.all(due.reverse().map(tenant => this.#turns.run(() => this.#cool(tenant))));
+    if (idle.length === 0 || clock.now() < this.#rankAt) return;
+    const due = hasWarmSet(policy) ? await this.#outsideWarmSet(idle) : idle;
+    const ready = due.filter(tenant => clock.now() >= (this.#retryAt.get(tenant) ?? 0));
+    await Promise.all(ready.reverse().map(tenant => this.#turns.run(() => this.#cool(tenant))));
   }
 
   async #cool(tenant: UserTenant): Promise<void> {
@@ -59,21 +60,21 @@ export class CoolingSweep {
     this.#retryAt.set(tenant, host.clock.now() + dueAfterMs(policy) / 4);
   }
 
-  async #due(): Promise<UserTenant[]> {
-    const { host, registry, policy, warmTenants, visitsElsewhere } = this.#options;
+  async #outsideWarmSet(idle: readonly UserTenant[]): Promise<UserTenant[]> {
+    const { host, policy, warmTenants, visitsElsewhere } = this.#options;
+    this.#rankAt = host.clock.now() + Math.min(rankingMs, dueAfterMs(policy));
+    const areAllMembers =
+      warmTenants() <= policy.warmMax && idle.every(({ unvisitedMs }) => unvisitedMs < policy.coolAfterMs);
+    const elsewhere = areAllMembers ? [] : await visitsElsewhere();
     const { budget } = host.pool;
     // A closed database has no descriptors, so only memory counts.
     const hasRoom = budget === undefined || !isTight({ ...budget.resources, descriptors: null });
-    const mayBeFull = hasWarmSet(policy) && warmTenants() > policy.warmMax;
-    const elsewhere = hasRoom && mayBeFull ? await visitsElsewhere() : [];
-    const primaries = registry.userTenants.filter(serves);
-    const due = new Set(dueToCool(policy, primaries, { elsewhere, hasRoom }));
-    for (const tenant of primaries) if (!due.has(tenant)) tenant.staysWarm = idleClientOf(tenant);
-    return [...due];
+    const warmSet = warmSetOf(policy, [...this.visits(), ...elsewhere]);
+    const due = dueToCool(new Set(idle.map(({ record }) => record.id)), warmSet, hasRoom);
+    for (const tenant of idle) if (!due.has(tenant.record.id)) tenant.staysWarm = null;
+    return idle.filter(({ record }) => due.has(record.id));
   }
 }
-
-const serves = ({ leadership }: UserTenant): boolean => leadership?.serves === true;
 
 /** A client that uses the tenant needs no explanation, but one that only stays connected does. */
 function idleClientOf({ replica, leadership }: UserTenant): string | null {

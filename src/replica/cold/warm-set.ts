@@ -6,6 +6,7 @@
  * number. Operations and jobs are *guests*. They keep a tenant warm while they run, but do not count as use,
  * so a migration of all tenants leaves the set as it was.
  */
+import type { TenantId } from '../../base/scalars.ts';
 import { coolingsAtOnceMax, stillMsMax } from './limits.ts';
 
 /** These are the keys under `tenant` in the configuration. */
@@ -15,12 +16,8 @@ export interface CoolingPolicy {
   readonly warmMax: number;
 }
 
-export interface TenantUse {
-  /** The time since anything last used the tenant. */
-  readonly idleMs: number;
-  /** The time since a client did. It is infinite if only guests have come since the tenant woke. */
-  readonly unvisitedMs: number;
-}
+/** A tenant, and the time since a client last used one of its replicas. */
+export type Visit = readonly [id: TenantId, agoMs: number];
 
 export const hasWarmSet = ({ coolAfterMs, warmMax }: CoolingPolicy): boolean =>
   warmMax > 0 && coolAfterMs > 0;
@@ -36,24 +33,22 @@ export const dueAfterMs = (policy: CoolingPolicy): number =>
 export const stillAfterMs = (policy: CoolingPolicy): number =>
   hasWarmSet(policy) ? Math.min(stillMsMax, dueAfterMs(policy)) : policy.coolAfterMs;
 
-/**
- * Returns those of a server's primaries that are due, the most recently used first. `elsewhere` has the
- * `unvisitedMs` of the primaries that the site's other servers lead.
- */
-export function dueToCool<Tenant extends TenantUse>(
-  policy: CoolingPolicy,
-  tenants: readonly Tenant[],
-  { elsewhere, hasRoom }: { readonly elsewhere: readonly number[]; readonly hasRoom: boolean },
-): Tenant[] {
-  const ranked = [
-    ...tenants.map(tenant => ({ tenant, ms: Math.min(tenant.unvisitedMs, policy.coolAfterMs) })),
-    ...elsewhere.map(ms => ({ tenant: null, ms })),
-  ].sort((one, other) => one.ms - other.ms);
-  // A shortage of memory may be brief, so each ranking gives up only a few places.
-  const affordable = hasRoom ? ranked.length : ranked.length - coolingsAtOnceMax;
-  const places = hasWarmSet(policy) ? Math.min(policy.warmMax, affordable) : 0;
-  return ranked.flatMap(({ tenant, ms }, rank) => {
-    const isKept = rank < places && ms < policy.coolAfterMs;
-    return tenant === null || isKept || tenant.idleMs < dueAfterMs(policy) ? [] : [tenant];
-  });
+/** The latest visit of each tenant in the warm set, newest first. Several servers may list a tenant. */
+export function warmSetOf(policy: CoolingPolicy, visits: readonly Visit[]): Visit[] {
+  const latest = new Map<TenantId, number>();
+  for (const [id, agoMs] of visits.toSorted((one, other) => one[1] - other[1]))
+    if (agoMs < policy.coolAfterMs && !latest.has(id)) latest.set(id, agoMs);
+  return [...latest].slice(0, policy.warmMax);
+}
+
+/** Returns those of a server's idle primaries that are due. `hasRoom` is false if it is short of memory. */
+export function dueToCool(
+  idle: ReadonlySet<TenantId>,
+  warmSet: readonly Visit[],
+  hasRoom: boolean,
+): Set<TenantId> {
+  const members = warmSet.flatMap(([id]) => (idle.has(id) ? id : []));
+  // A shortage may be brief, so each ranking gives up only the oldest few.
+  const kept = new Set(hasRoom ? members : members.slice(0, -coolingsAtOnceMax));
+  return new Set([...idle].filter(id => !kept.has(id)));
 }

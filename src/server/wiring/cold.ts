@@ -22,7 +22,7 @@ import { CoolingSweep } from '../../replica/cold/cooling-sweep.ts';
 import { coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
 import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
-import { type CoolingPolicy, dueAfterMs, hasWarmSet } from '../../replica/cold/warm-set.ts';
+import { type CoolingPolicy, dueAfterMs, hasWarmSet, type Visit } from '../../replica/cold/warm-set.ts';
 import { lackOfRoom } from '../../replica/disk-room.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
@@ -281,7 +281,7 @@ export class ColdComponents implements Service {
     return this.#encrypted.ask(this.#leaderOf(id), 'cold.standby', [peer.site, request]);
   }
 
-  async #visitsElsewhere(): Promise<number[]> {
+  async #visitsElsewhere(): Promise<Visit[]> {
     const { host, node, calls } = this.#options;
     const asks = (node.topology?.servers ?? [])
       .filter(({ nodeId, status }) => nodeId !== host.self && status === 'ACTIVE')

@@ -10,6 +10,7 @@ import type { ColdPeriod } from '../../ops/cold/vouching.ts';
 import type { HandoverRequest } from '../../ops/site/cold-roles.ts';
 import { keyStateSchema, type KeyState } from '../../ops/site/site-keys.ts';
 import type { ReplicaRequest, StandbyRequest } from '../../replica/cold/cooler.ts';
+import type { Visit } from '../../replica/cold/warm-set.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { LeaderCallOptions } from '../../rpc/leader-calls.ts';
 import { parseBody } from '../../rpc/node-body.ts';
@@ -73,7 +74,7 @@ const table = {
   'cold.replica': cold<ReplicaRequest>(),
   'cold.standby': cold<[site: string, StandbyRequest]>(),
   'cold.primary': cold<[site: string, name: string]>(),
-  'cold.visits': cold<null, readonly number[]>(),
+  'cold.visits': cold<null, readonly Visit[]>(),
   'cold.vouch': cold<readonly ColdPeriod[], readonly TenantId[]>(),
   'cold.fence': cold<[TenantId, { epoch: RoleEpoch; site: string }]>(),
   'cold.poll': cold<null>(),

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { dueToCool } from '../../../../src/replica/cold/warm-set.ts';
+import { dueAfterMs, dueToCool, warmSetOf } from '../../../../src/replica/cold/warm-set.ts';
 import { parseConfig } from '../../../../src/server/config/server-config.ts';
 
 const policyOf = yaml => parseConfig(`dataDirectory: data\n${yaml}`, '/site').tenant;
@@ -7,16 +7,12 @@ const pair = policyOf("defaults: '0.6'\ntenant: {warmMax: 2}");
 const minute = 60_000;
 
 /** Each tenant has the minutes since its last client, and since its last guest if that came later. */
-const due = (policy, tenants, site = {}) =>
-  dueToCool(
-    policy,
-    Object.entries(tenants).map(([name, [client, guest = client]]) => ({
-      name,
-      unvisitedMs: client * minute,
-      idleMs: guest * minute,
-    })),
-    { elsewhere: [], hasRoom: true, ...site },
-  ).map(({ name }) => name);
+function due(policy, tenants, { elsewhere = [], hasRoom = true } = {}) {
+  const names = Object.keys(tenants);
+  const idle = names.filter(name => tenants[name].at(-1) * minute >= dueAfterMs(policy));
+  const visits = names.map(name => [name, tenants[name][0] * minute]);
+  return [...dueToCool(new Set(idle), warmSetOf(policy, [...visits, ...elsewhere]), hasRoom)];
+}
 
 test('the most recently used tenants stay, and those in use take a place too', () => {
   expect(due(pair, { old: [90], busy: [0], older: [600], recent: [10] })).toEqual(['old', 'older']);
@@ -24,7 +20,33 @@ test('the most recently used tenants stay, and those in use take a place too', (
 });
 
 test('the number is that of the whole site', () => {
-  expect(due(pair, { a: [10], b: [30] }, { elsewhere: [20 * minute, 40 * minute] })).toEqual(['b']);
+  expect(
+    due(
+      pair,
+      { a: [10], b: [30] },
+      {
+        elsewhere: [
+          ['c', 20 * minute],
+          ['d', 40 * minute],
+        ],
+      },
+    ),
+  ).toEqual(['b']);
+});
+
+test('a visit at another replica counts, and takes no second place', () => {
+  expect(
+    due(
+      pair,
+      { moved: [Infinity, 10], a: [5] },
+      {
+        elsewhere: [
+          ['moved', 10 * minute],
+          ['a', 6 * minute],
+        ],
+      },
+    ),
+  ).toEqual([]);
 });
 
 test('a guest neither wins a place nor extends one', () => {
