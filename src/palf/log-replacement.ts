@@ -36,7 +36,9 @@ export class LogReplacement {
     this.#beginning = token;
     cutter.cancelWaiting();
     log.dropUnsubmitted();
-    if (meta.wanted.impaired === null) meta.change({ replacedEnd: log.tail.lsn });
+    // A restart would finish a cut that is durably decided, so the vote depends on no log beyond it.
+    const end = meta.durable.truncateTo ?? log.tail;
+    if (meta.wanted.impaired === null) meta.change({ replacedEnd: end.lsn });
     if (meta.wanted.impaired !== 'rebuilding')
       meta.change({ impaired: 'rebuilding', mendings: meta.wanted.mendings + 1 });
   }

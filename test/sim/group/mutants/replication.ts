@@ -2,6 +2,8 @@
 import { lsn } from '../../../../src/base/scalars.ts';
 import { LogStream } from '../../../../src/logstream/log-stream.ts';
 import { StreamDriver } from '../../../../src/logstream/stream-driver.ts';
+import { LogReplacement } from '../../../../src/palf/log-replacement.ts';
+import { MetaWriter } from '../../../../src/palf/meta-writer.ts';
 import { PeerProgress } from '../../../../src/palf/peer-progress.ts';
 import { Receiver } from '../../../../src/palf/receiver.ts';
 import { RecordAcceptor } from '../../../../src/palf/record-acceptor.ts';
@@ -35,6 +37,11 @@ const anyAcknowledged = (term: Leadership): number[] =>
     const peer = term.peer(node);
     return peer?.isImpaired === false ? peer.flushed : flushedAt(term, node);
   });
+
+const tornWrites = combined(stormy, slowDisks, ({ process, load }) => ({
+  process: { ...process, hasPreciseCrashes: true },
+  load: { ...load, bodyBytesMax: 3_000 },
+}));
 
 export const replicationMutants = ofCore([
   {
@@ -192,13 +199,27 @@ export const replicationMutants = ofCore([
   {
     mistake: 'a follower keeps the committed end that the leader wrote into its groups',
     patches: [keepsCommittedEnds],
-    alter: combined(stormy, slowDisks, ({ process, load }) => ({
-      process: { ...process, hasPreciseCrashes: true },
-      load: { ...load, bodyBytesMax: 3_000 },
-    })),
+    alter: tornWrites,
     // Another replica repairs it, so nothing else shows that a torn write passes for rot.
     caughtBy: /^L10: \S+ (calls its log damaged|boots with a damaged log)/,
-    seed: 6,
+    seed: 37,
+  },
+  {
+    mistake: 'a rebuild that begins during a cut waits for a copy of the log that is cut off',
+    patches: [
+      during(
+        LogReplacement.prototype,
+        it => it.begin,
+        misreport(
+          MetaWriter.prototype,
+          it => it.durable,
+          image => ({ ...image, truncateTo: null }),
+        ),
+      ),
+    ],
+    alter: tornWrites,
+    caughtBy: /^G8: .* a leader of two members/,
+    seed: 37,
   },
   {
     mistake: 'clients are answered before the commit',
