@@ -2,12 +2,14 @@
  * This checkout opens what each release stored, and continues from it. `write-fixtures.ts` describes the
  * data.
  */
+// @module-tag sharded
 import { execFileSync } from 'node:child_process';
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ApiClient } from '../../src/client/api-client.ts';
+import { inShards } from '../support/shards.ts';
 import {
   allServers,
   bucketLocation,
@@ -77,7 +79,9 @@ async function expectSiteRecords(sites: Deployment, { token, records: { events, 
   });
 }
 
-describe.each(releases())('release %s', release => {
+const selected = inShards('releases', releases());
+
+describe.each(selected)('release %s', release => {
   test('a single server and a cluster keep their rows and roles, take writes, and switch over', async () => {
     const { sites, expected } = await open(release, 'sites', allServers);
     for (const [tenant, primary, replicas] of [
@@ -133,7 +137,7 @@ describe.each(releases())('release %s', release => {
   });
 });
 
-describe.each(releases().filter(hasOperations))('release %s', release => {
+describe.each(selected.filter(hasOperations))('release %s', release => {
   test('an encrypted archive is restored to an SCN that only its watermark covers', async () => {
     const { sites, expected } = await open(release, 'encrypted', ['single']);
     const from = `file://${join(sites.directory, 'archive')}`;
@@ -179,7 +183,7 @@ async function expectTextIndexes(sites: Deployment, server: string): Promise<voi
   expect(await ids("MATCH (body) AGAINST ('replication')")).toEqual([3]);
 }
 
-describe.each(releases().filter(hasObserver))('release %s', release => {
+describe.each(selected.filter(hasObserver))('release %s', release => {
   test("a group's automatic failover stays in force, and the old primary is reinstated", async () => {
     const { sites, expected } = await open(release, 'pair', ['observer']);
     // No site is running yet, so the observer knows this from its journal alone.
@@ -215,7 +219,7 @@ describe.each(releases().filter(hasObserver))('release %s', release => {
   });
 });
 
-describe.each(releases().filter(hasColdTenants))('release %s', release => {
+describe.each(selected.filter(hasColdTenants))('release %s', release => {
   test('cold tenants finish their stored role changes, and keep their migrations and limits', async () => {
     const { sites, expected } = await openWithBucket(release, 'cold');
     await sites.start('remote');
@@ -244,7 +248,7 @@ describe.each(releases().filter(hasColdTenants))('release %s', release => {
   });
 });
 
-describe.each(releases().filter(hasColdDebts))('release %s', release => {
+describe.each(selected.filter(hasColdDebts))('release %s', release => {
   test('a cold tenant pays its debts, and a pruned chain is continued and restored', async () => {
     const { sites, expected } = await openWithBucket(release, 'outage');
     await Promise.all([sites.start('remote'), sites.start('single')]);

@@ -34,7 +34,9 @@ const metricsOf = async (site: LocalSite): Promise<string> =>
 
 test('one server backs up on a schedule, tests its backups, reports damage and applies retention', async () => {
   const archive = temporaryDirectory();
-  const site = await startSite({ tenants: [tenant] });
+  // It begins without retention and restore tests, and turns them on itself.
+  const settings = { jobs: { retentionMs: 0, restoreTests: false } };
+  const site = await startSite({ tenants: [tenant], settings });
   const listing = () => site.api.call('archive-list', { name: tenant });
   await writeNotes(site, tenant, 20);
   await site.api.call('archive-dest', { name: tenant, dest: `LOCATION=file://${archive}` });
