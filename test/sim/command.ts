@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Counts, SwarmName } from './simulators.ts';
 
 /** Resolves with the summary. Rejects with the whole output if a seed fails or a mutant survives. */
-export function runSimCommand(...words: readonly string[]): Promise<Counts> {
+function runSimCommand(...words: readonly string[]): Promise<Counts> {
   const options = { maxBuffer: 64 * 1_048_576 };
   return new Promise((resolve, reject) => {
     execFile(process.execPath, [join(import.meta.dirname, 'run.ts'), ...words], options, (error, stdout) => {

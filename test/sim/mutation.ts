@@ -1,4 +1,5 @@
 /** Puts a known bug into the running code, and looks for a seed with which the simulator detects it. */
+import type { DefaultsLevel } from '../../src/base/defaults-level.ts';
 import type { Alteration } from './group/swarm.ts';
 import { applyPatches, type Patch } from './patch.ts';
 import { simulators, type SwarmName } from './simulators.ts';
@@ -17,6 +18,7 @@ export interface Mutant {
   readonly seedsMax?: number;
   /** The conditions that the mutant needs, in swarms of a single log stream. */
   readonly alter?: Alteration;
+  readonly level?: DefaultsLevel;
 }
 
 export interface Verdict {
@@ -55,10 +57,10 @@ async function search(swarm: SwarmName, mutant: Mutant): Promise<Verdict> {
 
 const failureOf = (
   swarm: SwarmName,
-  { alter }: Mutant,
+  { alter, level }: Mutant,
   seed: number,
 ): Promise<(Error & { story?: string }) | null> =>
-  simulators[swarm](seed, { alter }).then(
+  simulators[swarm](seed, { alter, level }).then(
     () => null,
     error => error,
   );

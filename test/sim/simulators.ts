@@ -1,4 +1,5 @@
 /** Runs one seed of any simulator. Each is loaded on demand, so that a variant can set its limits first. */
+import { type DefaultsLevel, newestDefaults } from '../../src/base/defaults-level.ts';
 import type { Alteration } from './group/swarm.ts';
 
 export type Counts = Readonly<Record<string, number>>;
@@ -7,6 +8,8 @@ interface RunOptions {
   readonly trace?: ((line: string) => void) | undefined;
   /** Overrides what the seed draws, in the swarms of one log stream. */
   readonly alter?: Alteration | undefined;
+  /** The level of defaults in the swarm `cold`, if it is not the newest. */
+  readonly level?: DefaultsLevel | undefined;
 }
 
 /** Resolves with counts of what happened. Rejects when an invariant breaks. */
@@ -77,7 +80,8 @@ export const simulators = {
     new (await import('./clusters/planned.ts')).PlannedWorld(seed, trace).run(),
   survivor: async (seed, { trace } = {}) =>
     new (await import('./clusters/survivor.ts')).SurvivorWorld(seed, trace).run(),
-  cold: async (seed, { trace } = {}) => new (await import('./clusters/cold.ts')).ColdWorld(seed, trace).run(),
+  cold: async (seed, { trace, level = newestDefaults } = {}) =>
+    new (await import('./clusters/cold.ts')).ColdWorld(seed, trace).atLevel(level).run(),
   protected: async (seed, { trace } = {}) =>
     (await import('./clusters/protected-runs.ts')).runProtected(seed, trace),
   'two-of-three': async (seed, { trace } = {}) =>

@@ -12,7 +12,13 @@ export default (project: TestProject): Promise<void> => fillCompileCache(project
 
 export async function fillCompileCache(environment: NodeJS.ProcessEnv, program?: string): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-warm-up-'));
-  const site = new LocalSite('warm-up', directory, { ...process.env, ...environment });
+  // An earlier release may not know the newest level.
+  const site = new LocalSite(
+    'warm-up',
+    directory,
+    { ...process.env, ...environment },
+    { defaults: undefined },
+  );
   site.program = program ?? site.program;
   try {
     await site.start();

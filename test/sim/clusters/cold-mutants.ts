@@ -53,16 +53,20 @@ export const coldMutants: readonly Mutant[] = [
       },
     ),
   ),
-  mutant(
-    'every leader of the sys tenant begins a new run',
-    /^Z7/,
-    wrap(
-      ColdTable.prototype,
-      it => it.load,
-      real => real(false),
+  // Where two of three decide, the archive answers the needless restart check.
+  {
+    level: '0.5',
+    ...mutant(
+      'every leader of the sys tenant begins a new run',
+      /^Z7/,
+      wrap(
+        ColdTable.prototype,
+        it => it.load,
+        real => real(false),
+      ),
+      4,
     ),
-    4,
-  ),
+  },
   mutant(
     'a restarted site continues its run',
     /^W1/,

@@ -41,7 +41,9 @@ async function withCold(
     [size, 1],
     new SimRandom(1),
     process.env['OBSTANDBY_SIM_TRACE'] ? console.log : undefined,
-  ).atLevel(level).run();
+  )
+    .atLevel(level)
+    .run();
 }
 
 const first = (site: Site) => must(servingAt(site)[0], 'a server');
@@ -179,25 +181,30 @@ test.for(['0.5', newestDefaults])(
   'W1: a primary that keeps a probe waiting runs the whole restart check when it wakes, at the level %s',
   { tags: 'shard1' },
   level =>
-    withCold(1, 1, async sites => {
-      const { a, b, scheduler } = sites;
-      const slow = wrap(
-        UserTenant,
-        it => it.open,
-        async (real, host, ...rest) => {
-          if (host.siteId === a.id) await scheduler.sleep(20_000);
-          return real(host, ...rest);
-        },
-      );
-      onTestFinished(applyPatches([slow]));
-      const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
-      await scheduler.sleep(14_000);
-      sites.network.partition(a.hosts, b.hosts);
-      // From the level 0.6 on, the archive may answer the check, because a failover must claim it.
-      const isOpen = (await sites.write(a, 't0', 20_000)) !== null;
-      await failover;
-      expect(isOpen).toBe(level !== '0.5' && (await sites.write(b, 't0')) === null);
-    }, level),
+    withCold(
+      1,
+      1,
+      async sites => {
+        const { a, b, scheduler } = sites;
+        const slow = wrap(
+          UserTenant,
+          it => it.open,
+          async (real, host, ...rest) => {
+            if (host.siteId === a.id) await scheduler.sleep(20_000);
+            return real(host, ...rest);
+          },
+        );
+        onTestFinished(applyPatches([slow]));
+        const failover = unlessFailed(sites.call(b, 'failover', { name: 't0' }));
+        await scheduler.sleep(14_000);
+        sites.network.partition(a.hosts, b.hosts);
+        // From the level 0.6 on, the archive may answer the check, because a failover must claim it.
+        const isOpen = (await sites.write(a, 't0', 20_000)) !== null;
+        await failover;
+        expect(isOpen).toBe(level !== '0.5' && (await sites.write(b, 't0')) === null);
+      },
+      level,
+    ),
 );
 
 test(
