@@ -13,6 +13,12 @@ export type ConversionScope = 'inherit' | 'new' | 'all';
 /** `scope` is null where the setting does not apply. Throws what the store throws. */
 type Conversion = (store: ObjectStore, scope: ConversionScope | null) => Promise<boolean>;
 
+/** The content of the objects that record a conversion. Only their presence counts. */
+export const flagTexts = {
+  inlineLog: 'Manifests here may contain log, and need obstandby 0.4.0 or later.\n',
+  pruneManifests: 'Purges here may delete manifests. New tenants need obstandby 0.5.0 or later.\n',
+} as const;
+
 function conversion(key: string, text: string): Conversion {
   const decisions = new WeakMap<ObjectStore, Promise<boolean>>();
   const decide: Conversion = async (store, scope) => {
@@ -33,13 +39,7 @@ function conversion(key: string, text: string): Conversion {
 }
 
 /** Whether small segments are stored inside their manifests, which halves the writes. */
-export const inlinesLog: Conversion = conversion(
-  inlineLogKey,
-  'Manifests here may contain log, and need obstandby 0.4.0 or later.\n',
-);
+export const inlinesLog: Conversion = conversion(inlineLogKey, flagTexts.inlineLog);
 
 /** Whether new chains are prunable (`chain/pruning-core.ts`). */
-export const prunesManifests: Conversion = conversion(
-  pruneManifestsKey,
-  'Purges here may delete manifests. New tenants need obstandby 0.5.0 or later.\n',
-);
+export const prunesManifests: Conversion = conversion(pruneManifestsKey, flagTexts.pruneManifests);

@@ -10,6 +10,7 @@ import { decodeEntries } from '../codec/clog-entry.ts';
 import { decodeManifest } from '../codec/manifest.ts';
 import { decodeSegment, type SegmentHeader } from '../codec/segment.ts';
 import { decodeFormat } from './archive-format.ts';
+import { flagTexts } from './conversions.ts';
 import { type ArchiveKey, keyIdOf } from './encryption.ts';
 import { decodeStamp } from './identity/stamps.ts';
 import { sha256 } from './segment-file.ts';
@@ -56,7 +57,7 @@ function dumpEncrypted(bytes: Uint8Array, key: ArchiveKey | undefined): Dumped |
 const headPattern = /^[1-9]\d{0,15}\n$/;
 const idPattern = /^[\da-f-]{36}\n$/;
 
-/** `format` or a tenant's pointer, which say the same; `head`; a marker, a watermark, a stamp or the id. */
+/** `format` or a tenant's pointer, which agree; `head`; a marker, a watermark, a stamp, a flag or the id. */
 function dumpText(bytes: Uint8Array): Dumped | undefined {
   const catalogue = bytes[0] === 0x7b ? decodeCatalogueObject(bytes) : undefined;
   if (catalogue !== undefined) return { kind: 'catalogue', ...catalogue };
@@ -68,6 +69,7 @@ function dumpText(bytes: Uint8Array): Dumped | undefined {
   const stamp = decodeStamp(bytes);
   if (stamp !== undefined) return { kind: 'stamp', stamp };
   const text = new TextDecoder().decode(bytes);
+  if (Object.values<string>(flagTexts).includes(text)) return { kind: 'flag', text: text.trim() };
   if (idPattern.test(text)) return { kind: 'archive-id', id: text.trim() };
   return headPattern.test(text) ? { kind: 'head', manifest: Number(text) } : undefined;
 }

@@ -499,6 +499,7 @@ describe('dump', () => {
       catalogue: /\/catalogue\/.+$/,
       head: /\/head$/,
       format: /\/format$/,
+      flag: /\/prune-manifests$/,
       'archive-id': /\/archive-id[^/]*$/,
     };
     const all = filesBelow(archive);

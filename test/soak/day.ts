@@ -6,6 +6,7 @@
  * No request may fail, and no commit may be lost. For each server and the proxy, the median memory and
  * descriptors of the run's last third must be within 20 % of those of its second third.
  *
+ * The same holds for its live heap and its number of processes, which tell a leak from a new child process.
  * It prints one line of JSON a minute. The last line is the verdict.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
