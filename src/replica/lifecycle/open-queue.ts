@@ -1,5 +1,5 @@
 /**
- * Decides the order and the pace in which a server opens its dormant replicas. Three lanes run side by side,
+ * Decides the order and the pace in which a server opens its dormant replicas. Four lanes run side by side,
  * so that a client never waits behind other servers, nor those behind the background work.
  *
  * A client's wake holds a slot until it ends. If a crowd of tenants started together, each would miss its
