@@ -41,6 +41,11 @@ export class Quiescence {
   readonly #old = new Set<GroupNode>();
   readonly #patienceMs = new Map<GroupNode, () => number>();
   #down: GroupNode | undefined;
+  /**
+   * A leader notices that a server has returned to release 0.1.0 only by finding its connection closed at a
+   * heartbeat. So a node that restarts between two heartbeats does not take that step, which no release supports.
+   */
+  #restartsAtOnce: GroupNode | undefined;
 
   constructor(world: GroupWorld) {
     this.#world = world;
@@ -65,7 +70,8 @@ export class Quiescence {
     this.#old.delete(node);
     this.previous.delete(node);
     this.#patienceMs.delete(node);
-    if (quiescence === null || (quiescence.hasOldRelease && this.#random.chance(1, 3))) {
+    const drawsOld = quiescence?.hasOldRelease === true && this.#random.chance(1, 3);
+    if (quiescence === null || (drawsOld && node !== this.#restartsAtOnce)) {
       this.#old.add(node);
       return { timing };
     }
@@ -233,7 +239,10 @@ export class Quiescence {
     world.note(`${node.id} dies in a quiet group`);
     this.#down = node;
     node.crash('process');
-    if (!staysDown) this.#start(node);
+    if (!staysDown) {
+      this.#restartsAtOnce = node;
+      this.#start(node);
+    }
     q3(world, deadlineFromNow(world)(8), 'a leader', () => world.leader() !== undefined);
     if (staysDown) {
       const leader = world.leader();
