@@ -3,7 +3,7 @@
 
 # Level of defaults: the settings and the opt-in behaviour that a release recommends. Explicit keys win. An existing site keeps its level until obstandby cluster raise-defaults. (0.4 | 0.5 | 0.6)
 defaults: null
-# With defaults: the level of a site that was created without one. The Compose file, the manifests and the chart set it in place of the keys that they set before release 0.6.0. (0.4 | 0.5)
+# With defaults: the level of a site that was created without one. The Compose file, the manifests and the chart set it, so that such a site keeps its settings. (0.4 | 0.5)
 fallbackDefaults: null
 # Name of this cluster. Remote sites display it, and clients may append it to the user name after #.
 clusterName: "obstandby"
@@ -26,7 +26,7 @@ sql:
   tlsCertFile: null
   # PEM private key of the certificate.
   tlsKeyFile: null
-  # Refuse proxies that present no API token of this site: those of release 0.2.0, and those that were not given this site. The proxy key of a deleted proxy is then useless. (true | false)
+  # Refuse proxies that present no API token of this site, such as those that were not given this site. The proxy key of a deleted proxy is then useless. (true | false)
   proxyTokenRequired: false
   # Maximum number of client connections per tenant. (1 … 100000; reloadable)
   connectionsPerTenantMax: 1000
@@ -126,7 +126,7 @@ log:
   diskBytesMax: 8589934592
   # Interval between the keep-alive entries that follow a write. (10 … 60000)
   keepAliveMs: 500
-  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. Up to log.keepAliveMs, it writes none; set that only when all servers of all sites run 0.5.0 or later. (0 … 86400000; delete it to let defaults set it)
+  # Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. With a value from 1 to log.keepAliveMs, it writes none; read Upgrading first if releases are mixed. (0 … 86400000; delete it to let defaults set it)
   quiesceAfterMs: 1000
 
 # The SQLite engine.
@@ -173,11 +173,11 @@ archive:
   lagTargetMs: 1000
   # If not 0, the lag target of an S3 archive while standbys at other sites confirm the log. It saves requests. A destination with its own LAG_TARGET keeps that. (0 … 7200000; delete it to let defaults set it)
   standbyLagTargetMs: 0
-  # Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location. (inherit | new | all; delete it to let defaults set it)
+  # Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), empty ones (new) or all. Every server then follows. This changes the stored format; see Upgrading. (inherit | new | all; delete it to let defaults set it)
   inlineLog: "inherit"
   # Apply standbyLagTargetMs and inlineLog to directory archives too. It saves CPU time and flushes. (true | false; delete it to let defaults set it)
   batchInDirectories: false
-  # Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. It applies to tenants that begin to archive there afterwards. Releases before 0.5.0 cannot read their archives. (inherit | new | all; delete it to let defaults set it)
+  # Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. It applies to tenants that begin to archive there afterwards. This changes the stored format; see Upgrading. (inherit | new | all; delete it to let defaults set it)
   pruneManifests: "inherit"
 
 # Background jobs. A schedule from obstandby jobs schedule overrides these defaults.
@@ -193,7 +193,7 @@ jobs:
 
 # Role changes.
 role:
-  # strict: a restarted primary accepts writes only after all its standbys, and its archive if it has one, confirm that no standby was promoted. off: it skips this check. (strict | off)
+  # strict: a restarted primary accepts writes only after all its standbys, and its archive if it has one, confirm that no standby was promoted. Where two of three decide, either is enough. off: it skips this check. (strict | off)
   restartFencing: "strict"
   # How long a switchover or leader transfer lets running transactions finish. (10 … 600000; reloadable)
   drainMs: 5000

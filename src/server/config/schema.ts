@@ -47,7 +47,7 @@ export const configSchema = z.strictObject({
     .register(notes, {
       description:
         'With defaults: the level of a site that was created without one. The Compose file, the manifests and ' +
-        'the chart set it in place of the keys that they set before release 0.6.0.',
+        'the chart set it, so that such a site keeps its settings.',
     }),
   clusterName: z
     .string()
@@ -80,7 +80,7 @@ export const configSchema = z.strictObject({
         .default(false)
         .register(notes, {
           description:
-            'Refuse proxies that present no API token of this site: those of release 0.2.0, and those that were not given this site. ' +
+            'Refuse proxies that present no API token of this site, such as those that were not given this site. ' +
             'The proxy key of a deleted proxy is then useless.',
         }),
       connectionsPerTenantMax: whole(
@@ -218,7 +218,7 @@ export const configSchema = z.strictObject({
         86_400_000,
         1000,
         'Time after its last write at which a tenant stops writing keep-alive entries and becomes quiescent. 0: never. ' +
-          'Up to log.keepAliveMs, it writes none; set that only when all servers of all sites run 0.5.0 or later.',
+          'With a value from 1 to log.keepAliveMs, it writes none; read Upgrading first if releases are mixed.',
       ),
     },
     'The commit log.',
@@ -329,7 +329,7 @@ export const configSchema = z.strictObject({
         .register(notes, {
           description:
             'Which S3 locations this server converts, so that a small batch of log takes one request: none (inherit), ' +
-            'empty ones (new) or all. Every server then follows. Releases before 0.4.0 cannot read a converted location.',
+            'empty ones (new) or all. Every server then follows. This changes the stored format; see Upgrading.',
         }),
       batchInDirectories: z.boolean().default(false).register(notes, {
         description:
@@ -341,7 +341,7 @@ export const configSchema = z.strictObject({
         .register(notes, {
           description:
             'Which locations this server converts, so that a purge also deletes old manifests: none (inherit), empty ones (new) or all. ' +
-            'It applies to tenants that begin to archive there afterwards. Releases before 0.5.0 cannot read their archives.',
+            'It applies to tenants that begin to archive there afterwards. This changes the stored format; see Upgrading.',
         }),
     },
     'Log archiving.',
@@ -387,7 +387,7 @@ export const configSchema = z.strictObject({
         .register(notes, {
           description:
             'strict: a restarted primary accepts writes only after all its standbys, and its archive if it has ' +
-            'one, confirm that no standby was promoted. off: it skips this check.',
+            'one, confirm that no standby was promoted. Where two of three decide, either is enough. off: it skips this check.',
         }),
       drainMs: whole(
         10,
