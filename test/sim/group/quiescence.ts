@@ -43,7 +43,8 @@ export class Quiescence {
   #down: GroupNode | undefined;
   /**
    * A leader notices that a server has returned to release 0.1.0 only by finding its connection closed at a
-   * heartbeat. So a node that restarts between two heartbeats does not take that step, which no release supports.
+   * heartbeat. So a node that restarts between two heartbeats does not take that step. Downgrades are not
+   * promised.
    */
   #restartsAtOnce: GroupNode | undefined;
 

@@ -21,7 +21,7 @@ import { EventLoop } from '../../support/sim/event-loop.ts';
 import { SimMemberNet } from '../../support/sim/member-net.ts';
 import { ProcessTime } from '../../support/sim/process-time.ts';
 import { SimRandom } from '../../support/sim/random.ts';
-import { outsidePromises } from '../../support/sim/settle.ts';
+import { outsidePromises, settle } from '../../support/sim/settle.ts';
 import { hold } from '../group/invariants/invariant.ts';
 
 const { leaseMs } = palfSettingsDefault;
@@ -59,6 +59,7 @@ export class LeaseWorld {
   run(): Promise<Record<string, number>> {
     return outsidePromises(() => {
       for (const id of members) this.#start(id, new SimDisk(this.#loop, this.#random.fork()));
+      settle();
       for (let round = 0; round < rounds; round++) {
         this.#pass(8_000);
         this.#overload();

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
 import { GroupWorld } from '../group/world.ts';
 import { keptSeedsOf } from '../seeds.ts';
+import { runSeeds } from '../simulators.ts';
 
 test.for(['group', 'arbitration'] as const)('seeds of %s that failed once do not fail again', async swarm => {
   for (const seed of inShards(swarm, keptSeedsOf(swarm))) {
@@ -14,4 +15,15 @@ test.for(['group', 'arbitration'] as const)('seeds of %s that failed once do not
         `replay: npm run sim -- --swarm ${swarm} --seed ${seed} --awake${'muffling' in alter ? ' --unmuffled' : ''}`,
       ).resolves.toBeDefined();
   }
+});
+
+/** Seeds that `npm run hunt` has found. They run as drawn. */
+const hunted = [
+  ['group', 1544591879, 'a learner restarts between two heartbeats'],
+  ['leases', 708835062, 'no server can stretch its leases at first'],
+  ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
+] as const;
+
+test.for(inShards('hunted', hunted))('%s, seed %i: %s', async ([swarm, seed]) => {
+  expect(await runSeeds(swarm, [seed])).toHaveLength(1);
 });

@@ -1,7 +1,7 @@
 /** Many tenants on processors that take time: every outage ends, and its cost is linear. */
 import { expect, test } from 'vitest';
 import { inShards } from '../../support/shards.ts';
-import { OverloadWorld } from '../overload/world.ts';
+import { OverloadWorld, outages } from '../overload/world.ts';
 import { longSeeds } from '../seeds.ts';
 import { unreached } from '../situations.ts';
 
@@ -15,6 +15,10 @@ test.for(inShards('overload', longSeeds('overload')))(
     expect(unreached('overload', world.counts)).toEqual([]);
   },
 );
+
+test('the seeds of all shards together choose every outage', () => {
+  expect(longSeeds('overload').map(seed => new OverloadWorld(seed).outage)).toEqual(outages);
+});
 
 test('four times the tenants cost no more per tenant, and delay no client', { tags: 'shard1' }, async () => {
   const afterKill = (tenants: number) =>

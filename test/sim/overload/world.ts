@@ -37,7 +37,7 @@ function overloadOptions(size = process.env['OBSTANDBY_SIM_TENANTS']): OverloadO
     : { tenants: Number(size), active: 50, slowdown: 3, hasAllOutages: true };
 }
 
-const outages = [
+export const outages = [
   'kill',
   'stall 5 s',
   'stall 15 s',

@@ -2,6 +2,7 @@
  * One server of the `quiet` swarm: the real log server, links, pullers and apply loops around logs in memory.
  * Its logs survive a kill. Roles and leases are modelled by flags, which the world sets.
  */
+import { ObError } from '../../../src/base/errors.ts';
 import type { LogChunk, LogPosition } from '../../../src/base/log-access.ts';
 import { type Lsn, roleEpoch, scn, scnUnlimited } from '../../../src/base/scalars.ts';
 import { decodeChunk } from '../../../src/codec/clog.ts';
@@ -262,7 +263,11 @@ export class Site {
         archive: copy.archive,
       }),
       quiet: { revision: () => copy.revision, closedScn, staleMicros, isAsynchronous: () => true },
-      refusal: () => null,
+      // As a closed leader does, for a standby that logged in just before the drop.
+      refusal: () =>
+        copy.isDropped
+          ? new ObError('OBS_PEER_NOT_READY', { tenant: copy.name, why: 'it was dropped' })
+          : null,
       openSnapshot: () => Promise.reject(new Error('no snapshot in this swarm')),
       control: () => Promise.resolve(null),
       epochSeen: () => {},
