@@ -4,8 +4,8 @@ import { Machine, report, shared } from './machine.ts';
 import { blocksOf } from './manual.ts';
 
 // Emulation is slow, so the commands and the proxy wait longer.
-const [site, standby, application, switchover, failover] = blocksOf('README.md', 'Example').map(code =>
-  code.replaceAll(/--wait \w+/g, '--wait 15m'),
+const [site, _status, standby, application, switchover, failover] = blocksOf('README.md', 'Example').map(
+  code => code.replaceAll(/--wait \w+/g, '--wait 15m'),
 );
 // Polls under emulation would starve the servers.
 const native = '/usr/bin/node /opt/cache/package/bin/obstandby';

@@ -88,7 +88,7 @@ async function followExample(count: number, temperature: Temperature): Promise<v
   const names = ['acme', ...Array.from({ length: count - 1 }, (_, index) => `customer${index}`)];
   const ifCold = (line: string) => (temperature === 'cold' ? line : '');
   const directory = mkdtempSync(join(tmpdir(), 'obstandby-readme-'));
-  const [adopt, invite, application, switchover, disaster, ...others] = blocks;
+  const [adopt, _status, invite, application, switchover, disaster, ...others] = blocks;
   expect(others).toEqual([]);
   makeCustomers(join(directory, 'customers'), names);
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'));

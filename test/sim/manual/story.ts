@@ -43,6 +43,7 @@ export class Story extends ColdSites {
     await this.#backups();
     await this.#switchovers();
     await this.#disaster();
+    await this.#runbook();
     await this.#coldTenants();
     await this.#automaticFailover();
     await this.#customers();
@@ -111,10 +112,8 @@ export class Story extends ColdSites {
     for (const _ of [1, 2]) must(await this.write(rome, 'orders'), 'a commit');
     for (const server of rome.servers) server.kill();
     await this.scheduler.sleep(20_000);
-    await this.#show('site-down', oslo, 'status', 4);
-    await this.#show('failover-plan', oslo, 'failover --all --plan');
     await this.#show('failover', oslo, 'failover orders');
-    await this.#show('failover-all', oslo, 'failover --all');
+    await this.#run(oslo, 'failover --all');
     this.network.heal();
     await this.start(rome);
     await this.#serveClients(rome);
@@ -123,6 +122,21 @@ export class Story extends ColdSites {
     await this.#show('certificate', oslo, 'failover orders --certificate');
     await this.scheduler.sleep(10_000);
     await this.#show('switchover-all', rome, 'switchover --all');
+  }
+
+  /** The runbook promotes all tenants with one command. */
+  async #runbook(): Promise<void> {
+    const [rome, oslo] = [this.#rome, this.#oslo];
+    await this.#writeAll(rome);
+    this.network.partition(rome.hosts, oslo.hosts);
+    for (const server of rome.servers) server.kill();
+    await this.scheduler.sleep(20_000);
+    await this.#show('site-down', oslo, 'status', 4);
+    await this.#show('failover-plan', oslo, 'failover --all --plan');
+    await this.#show('failover-all', oslo, 'failover --all');
+    this.network.heal();
+    await this.#romeReturns();
+    await this.#run(rome, 'switchover --all');
   }
 
   async #coldTenants(): Promise<void> {
