@@ -28,7 +28,7 @@ export const seedCounts = {
   cold: { quick: 0, long: 2 },
   survivor: { quick: 0, long: 4 },
   'site-roles': { quick: 0, long: 26 },
-  'warm-set': { quick: 0, long: 7 },
+  'warm-set': { quick: 0, long: 8 },
   planned: { quick: 0, long: 3 },
 } as const;
 

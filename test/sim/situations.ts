@@ -184,6 +184,7 @@ const situations: Record<SwarmName, Counts> = {
     'calm switchovers',
     'returns in a switchover',
     'restarts in a switchover',
+    'restarts with a warm set',
     'failovers',
   ),
   'two-of-three': once('clusters', 'cold tenants', 'warm tenants'),

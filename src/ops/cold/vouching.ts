@@ -76,10 +76,11 @@ export class Vouching {
     const found = await fingerprintOf(host, id);
     if (replica.kind !== 'cold' || replica.cold !== mark) return false;
     if (found !== undefined && found === (mark?.fingerprint ?? found)) return true;
-    host.logger.warn(
-      { tenant: replica.file.tenant.name },
-      'the files of a cold replica have changed; opening it to check them',
-    );
+    const context = { tenant: replica.file.tenant.name };
+    // A wake leaves the mark on disk, so after a start this is usual for a tenant that was warm.
+    if (host.cold().standing(id) === null)
+      host.logger.info(context, 'a replica has changed since it was last cold; opening it');
+    else host.logger.warn(context, 'the files of a cold replica have changed; opening it to check them');
     registry.want(id, 'owed');
     return false;
   }

@@ -183,7 +183,7 @@ export class Cooler {
       );
       if (reply === false)
         tenant.staysWarm =
-          'its standby is in use or cannot cool; see obstandby status and tenant.coolAfterMs at that site';
+          'its standby is in use or cannot cool; if this lasts, see obstandby status at that site';
       if (typeof reply !== 'number') return reply === true;
       standbyTicket = archived && {
         writer: coldWriterOf(standby.site, archiveKeyOf(archived.location)),

@@ -15,6 +15,7 @@ import { type NodeId, type TenantId, tenantId } from '../../base/scalars.ts';
 import { blockIdOfFileName } from '../../codec/block-header.ts';
 import { decodePalfMessage } from '../../codec/palf-message-codec.ts';
 import { sleep } from '../../platform/clock.ts';
+import { fingerprintOf } from '../cold/files.ts';
 import type { TenantHost } from '../host.ts';
 import { type Dormancy, type HostedReplica, newDormancy } from './hosted-replica.ts';
 import { inUseBeforeStartMs, leadRetryMs, startFileReadsMax } from '../limits.ts';
@@ -40,6 +41,8 @@ export class DormantReplicas {
     TenantId,
     { readonly abort: AbortController; readonly ended: Promise<unknown> }
   >();
+  /** The replicas that had a cold mark at the start, and have not opened since. */
+  readonly #foundCold = new Set<TenantId>();
   #isClosed = false;
 
   constructor(options: DormantOptions) {
@@ -60,7 +63,10 @@ export class DormantReplicas {
       const { priority, cold } = replica.file;
       const dormancy = newDormancy(priority, host.clock.now());
       if (cold === undefined) replica.becomeDormant(dormancy);
-      else replica.becomeCold(dormancy, cold);
+      else {
+        replica.becomeCold(dormancy, cold);
+        this.#foundCold.add(replica.id);
+      }
       this.watch(replica, dormancy);
     }
     const ids = files.flatMap(({ tenant, cold }) => (cold === undefined ? tenant.id : []));
@@ -138,6 +144,8 @@ export class DormantReplicas {
 
   /** Resolves when the database has opened too, or has failed to. */
   async #open(id: TenantId): Promise<void> {
+    const wasWarm = this.#foundCold.delete(id) && (await this.#hasWokenSinceMark(id));
+    if (this.#isClosed) return;
     for (let read = this.#reads.get(id); read !== undefined; read = this.#reads.get(id)) {
       read.abort.abort();
       await read.ended;
@@ -151,6 +159,7 @@ export class DormantReplicas {
     try {
       await this.#options.open({ ...file, priority, late: { closedSince, messages, onListening: leaveNet } });
       const { userTenant, failure } = replica;
+      if (wasWarm) userTenant?.noteVisit();
       if (userTenant === undefined || this.#isClosed)
         dormant.wake?.end(failure ?? new ObError('OBS_SERVER_CLOSING'));
       else if (dormant.wake !== null) userTenant.continueWake(dormant.wake);
@@ -159,6 +168,13 @@ export class DormantReplicas {
       dormant.opened.resolve();
     }
     if (!this.#isClosed) await replica.userTenant?.replica.engineAttempted();
+  }
+
+  /** A wake leaves the mark on disk, so only the files show that a tenant was warm before the restart. */
+  async #hasWokenSinceMark(id: TenantId): Promise<boolean> {
+    const { host, replicas } = this.#options;
+    const marked = replicas.get(id)?.cold?.fingerprint;
+    return marked !== undefined && marked !== (await fingerprintOf(host, id));
   }
 
   /**

@@ -66,7 +66,7 @@ export function firstConfigText(settings: FirstSettings): string {
 # The recommended settings, which docs/operate/deployment.md lists. Explicit keys win. Among them:
 # - While a standby at another site has the log, the archive may lag by a minute (archive.standbyLagTargetMs).
 #   If both sites are destroyed together, the commits of that time are lost.
-# - Tenants that nobody has used lately close until their next use (tenant.warmMax, tenant.coolAfterMs).
+# - Tenants that nobody has used lately close until their next use (tenant.warmMax).
 defaults: '${inviterDefaults ?? defaultsBeforeLevels}'
 # The name of this site.
 clusterName: ${scalar(clusterName)}

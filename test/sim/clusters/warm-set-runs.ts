@@ -85,7 +85,25 @@ const failover: Script = async world => {
   world.count('failovers');
 };
 
-const scripts = [guests, switchover, disturbedSwitchover(false), disturbedSwitchover(true), failover];
+/** The disk still has the cold mark of a tenant that has woken since. */
+const restart: Script = async world => {
+  await world.mustWrite(world.a, 't0');
+  await mustBeWarm(world, ['t0', 't2'], 'Z14');
+  world.kill(world.a);
+  await world.start(world.a);
+  await world.scheduler.sleep(settleMs);
+  await mustBeWarm(world, ['t0', 't2'], 'a restart');
+  world.count('restarts with a warm set');
+};
+
+const scripts = [
+  guests,
+  switchover,
+  disturbedSwitchover(false),
+  disturbedSwitchover(true),
+  failover,
+  restart,
+];
 
 export function runWarmSet(seed: number, trace?: (line: string) => void): Promise<Record<string, number>> {
   const isCluster = Math.floor((seed - 1) / scripts.length) % 2 === 1;
