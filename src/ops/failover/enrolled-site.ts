@@ -232,11 +232,14 @@ export class EnrolledSite {
       this.#heard[to] = answer;
       if (to === 'observer') this.#deliveredVersion = renewal.assurance?.version;
       if (to === 'observer' && renewal.ends) core.assure(false);
+      const { failedOverAt } = core.state;
       core.answered(renewal, sent, answer);
       if (answer.other !== undefined)
         this.#ports.sightings?.heard(core.peer.id, 'observer', sent.at - answer.other.silentMs);
       if (to === 'observer' && answer.outcome === 'unknown') core.forgotten();
-      if (core.isRevoked) this.#owesReinstatement = core.state.enrolment.reinstates;
+      // If this leader began after the readmission, it sees no revocation, only the time of the failover.
+      if (core.isRevoked || core.state.failedOverAt !== failedOverAt)
+        this.#owesReinstatement = core.state.enrolment.reinstates;
       if (this.#mayReinstate && this.#undone === null) this.#work.wake();
       if (to === 'observer' && (await this.#consider(answer))) return 0;
     } catch (error) {

@@ -373,6 +373,18 @@ const rearmed = new WeakSet<object>();
 
 export const rearmingMutants: readonly Mutant[] = [
   {
+    mistake: 'only a leader of sys that has seen the revocation reinstates',
+    patches: [
+      wrap(
+        SiteCore.prototype,
+        it => it.answered,
+        (real, renewal, sent, answer) => real(renewal, sent, { ...answer, failedOverAt: null }),
+      ),
+    ],
+    caughtBy: /^X6/,
+    seed: 527241505,
+  },
+  {
     mistake: 'a raised mode keeps the epoch from before the failover',
     patches: [
       wrap(
