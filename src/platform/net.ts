@@ -92,9 +92,16 @@ export interface ListenOptions {
   readonly services?: Readonly<Record<PeerService, (socket: TLSSocket) => void>>;
 }
 
+interface ConnectOptions {
+  readonly timeoutMs: number;
+  readonly tls?: ClientTls;
+  /** The connection is kept only for reuse, so a process that has stopped does not wait for it to close. */
+  readonly isPooled?: boolean;
+}
+
 export interface Net {
   /** Rejects with the system's error, one with code ETIMEDOUT, or a `TlsRefusal`. */
-  connect(address: NetAddress, options: { timeoutMs: number; tls?: ClientTls }): Promise<Connection>;
+  connect(address: NetAddress, options: ConnectOptions): Promise<Connection>;
   listen(
     address: NetAddress,
     options: ListenOptions,
@@ -190,7 +197,7 @@ function sharedContext(options: SecureContextOptions): SecureContext {
   return context;
 }
 
-function connect(address: NetAddress, options: { timeoutMs: number; tls?: ClientTls }): Promise<Connection> {
+function connect(address: NetAddress, options: ConnectOptions): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const { tls } = options;
     const pins = tls?.pins?.map(currentPin);
@@ -223,6 +230,7 @@ function connect(address: NetAddress, options: { timeoutMs: number; tls?: Client
     socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
       if (pins !== undefined && !hasPin(socket as TLSSocket, pins)) return failed(new Error(wrongKeyText));
       clearTimeout(timer);
+      if (options.isPooled === true) socket.unref();
       const connection = new SocketConnection(socket);
       socket.removeListener('error', failed);
       resolve(connection);

@@ -51,7 +51,11 @@ export class Tunnel {
 
   /** Resolves with null if the server cannot be reached, or is of a release without tunnels. */
   static async open({ net, clock, address, tls }: SourceLinkOptions): Promise<Tunnel | null> {
-    const options = { timeoutMs: peerHandshakeTimeoutMs, ...(tls === undefined ? {} : { tls }) };
+    const options = {
+      timeoutMs: peerHandshakeTimeoutMs,
+      isPooled: true,
+      ...(tls === undefined ? {} : { tls }),
+    };
     const connection = await net.connect(address, options).catch(() => null);
     if (connection === null) return null;
     const opened = Promise.withResolvers<Tunnel | null>();
