@@ -13,6 +13,15 @@ export class TransitMeter {
   #offsetMs = Number.POSITIVE_INFINITY;
   #askedAt = Number.NEGATIVE_INFINITY;
   #sourceMicros = 0;
+  #subscribedAt: number | null = null;
+
+  /**
+   * The first message has no quicker one to be compared with. If it comes long after the request, it may have
+   * been on its way all that time.
+   */
+  subscribing(now: number): void {
+    this.#subscribedAt = now;
+  }
 
   /** A response has arrived, so every later message was sent after its request. */
   answered(askedAt: number): void {
@@ -25,6 +34,9 @@ export class TransitMeter {
     if (!hasLog && sourceMicros === this.#sourceMicros) return 0;
     this.#sourceMicros = sourceMicros;
     const sourceMs = sourceMicros / 1_000;
+    if (this.#subscribedAt !== null && now - this.#subscribedAt > transitIgnoredMs)
+      this.#offsetMs = this.#subscribedAt - sourceMs;
+    this.#subscribedAt = null;
     const sentAt = Math.min(now, Math.max(sourceMs + this.#offsetMs, this.#askedAt));
     this.#offsetMs = sentAt - sourceMs;
     return now - sentAt > transitIgnoredMs ? Math.round((now - sentAt) * 1_000) : 0;

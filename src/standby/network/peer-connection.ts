@@ -122,6 +122,7 @@ export class PeerConnection {
     const id = this.#waiting.nextId();
     const stream = new PullStream(id, from, events, this.channel, this.#clock);
     this.#stream = stream;
+    stream.transit.subscribing(this.#clock.now());
     try {
       const answer = await this.#ask(
         {

@@ -8,6 +8,7 @@ import { PullStream } from '../../../src/standby/network/pull-stream.ts';
 import { type HeardBeat, SourceLink } from '../../../src/standby/network/source-link.ts';
 import { Subscription } from '../../../src/standby/network/subscription.ts';
 import { BeatBuilder } from '../../../src/standby/quiet-rule.ts';
+import { TransitMeter } from '../../../src/standby/transit-meter.ts';
 import type { Mutant } from '../mutation.ts';
 import { during, misreport, wrap } from '../patch.ts';
 import { Copy } from './site.ts';
@@ -169,6 +170,18 @@ const mutants: readonly Mutant[] = [
     ],
     caughtBy: /G9.*cost/,
     seed: 1,
+  },
+  {
+    mistake: 'the response to a subscription is dated by its arrival',
+    patches: [
+      wrap(
+        TransitMeter.prototype,
+        it => it.subscribing,
+        () => {},
+      ),
+    ],
+    caughtBy: /D8.*flush lag/,
+    seed: 1671581487,
   },
 ];
 

@@ -32,6 +32,14 @@ test('a round trip ends the delay that a clock step feigns, but not that of a qu
   expect(deliver(meter, [904, 70])).toEqual([6]);
 });
 
+test('a late response to the subscription counts as queued, until a round trip shows otherwise', () => {
+  const meter = new TransitMeter();
+  meter.subscribing(0);
+  expect(deliver(meter, [900, 10], [904, 10])).toEqual([10, 6]);
+  meter.answered(11_000);
+  expect(deliver(meter, [905, 11])).toEqual([0]);
+});
+
 test('the heartbeats of a sealed source are not late', () => {
   const meter = new TransitMeter();
   expect([0, 3_000].map(now => meter.delayMicros(9e8, now, false))).toEqual([0, 0]);
