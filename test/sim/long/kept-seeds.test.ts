@@ -20,8 +20,10 @@ test.for(['group', 'arbitration'] as const)('seeds of %s that failed once do not
 /** Seeds that `npm run hunt` has found. They run as drawn. */
 const hunted = [
   ['group', 1544591879, 'a learner restarts between two heartbeats'],
+  ['group', 217894001, 'an overloaded leader pauses for a lease during a write'],
   ['leases', 708835062, 'no server can stretch its leases at first'],
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
+  ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
 ] as const;
 
 test.for(inShards('hunted', hunted))('%s, seed %i: %s', async ([swarm, seed]) => {

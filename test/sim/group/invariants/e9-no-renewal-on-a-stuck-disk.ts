@@ -2,7 +2,7 @@
  * E9: a leader whose oldest write has been in flight for longer than the hard bound, a lease, renews nothing.
  * Its server renews for parked followers without looking at the disk, so the leader's next tick wakes them,
  * and their grants end a lease later. After a pause of the process the disk gets a lease again, up to four in
- * all, but only with renewals.
+ * all. A server that is overloaded keeps its followers parked for three of those.
  */
 import type { NodeId } from '../../../../src/base/scalars.ts';
 import { clockDrift } from '../../../../src/palf/settings.ts';
@@ -35,9 +35,12 @@ export const e9: MakeInvariant = world => {
         if (input.kind === 'ioDone') own?.delete(input.ioId);
         for (const effect of effects) if ('ioId' in effect) own?.set(effect.ioId, now);
         const ageMs = now - (view.writingSince ?? now);
+        const isInTime =
+          ageMs <= world.options.leaseMs ||
+          (ageMs <= 3 * world.options.leaseMs && world.quiescence.isPatient(world.node(self)));
         hold(
           'E9',
-          ageMs <= world.options.leaseMs || view.peers.every(({ rest }) => rest !== 'parked'),
+          isInTime || view.peers.every(({ rest }) => rest !== 'parked'),
           () => `${self} has a parked follower, and its disk has not answered for ${ageMs} ms`,
         );
       }
