@@ -3,17 +3,17 @@
  * Each tenant commits about every 10 s, on a connection that is replaced every minute. Ten more tenants are
  * visited so rarely that they cool in between. The sites switch over every `--every` minutes, under that load.
  *
- * No request may fail, and no commit may be lost. For each server and the proxy, the median memory and
- * descriptors of the run's last third must be within 20 % of those of its second third.
+ * No request may fail, and no commit may be lost. For each server and the proxy, the peak of each figure in
+ * the run's last third must be within 5 % of that in its second third. Peaks are compared because a server
+ * needs more as a primary, so each third should have at least two switchovers.
  *
- * The same holds for its live heap and its number of processes, which tell a leak from a new child process.
+ * Child processes are counted apart, and for all servers together, because they move with the work.
  * It prints one line of JSON a minute. The last line is the verdict.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { median } from '../../src/lab/bench/bench.ts';
 import { DayLoad } from '../../src/lab/bench/day-load.ts';
 import { DaySites } from '../../src/lab/bench/day-sites.ts';
 import { residentMiB, sumOverTree } from '../../src/lab/bench/machine.ts';
@@ -28,15 +28,21 @@ const { values } = parseArgs({
 const named = (prefix: string, length: number) => Array.from({ length }, (_, index) => prefix + index);
 const [regulars, visitors] = [named('regular', Number(values.tenants)), named('visitor', 10)];
 
-const usageOf = (sites: DaySites): Record<string, number> =>
-  Object.fromEntries(
-    sites.processes.flatMap(({ name, pid }) => [
-      [`${name} MiB`, Math.round(sumOverTree(pid, each => residentMiB({ pid: each }) || 0))],
-      [`${name} processes`, sumOverTree(pid, () => 1)],
-      [`${name} heap MiB`, Number(readFileSync(join(directory, `heap-${pid}`), 'utf8'))],
-      [`${name} descriptors`, sumOverTree(pid, each => readdirSync(`/proc/${each}/fd`).length)],
-    ]),
-  );
+const noise = 0.05;
+
+function usageOf({ processes }: DaySites): Record<string, number> {
+  const usage: Record<string, number> = { 'child processes': 0, 'child processes MiB': 0 };
+  for (const { name, pid } of processes) {
+    usage[`${name} MiB`] = Math.round(residentMiB({ pid }));
+    usage[`${name} heap MiB`] = Number(readFileSync(join(directory, `heap-${pid}`), 'utf8'));
+    usage[`${name} descriptors`] = readdirSync(`/proc/${pid}/fd`).length;
+    usage['child processes'] += sumOverTree(pid, () => 1) - 1;
+    usage['child processes MiB'] += sumOverTree(pid, each =>
+      each === pid ? 0 : Math.round(residentMiB({ pid: each }) || 0),
+    );
+  }
+  return usage;
+}
 
 /** Logs in with its first commit, so that logins are spread out and their failures are counted. */
 function customerOf(sites: DaySites, name: string) {
@@ -78,11 +84,11 @@ async function soak() {
   const third = Math.floor(samples.length / 3);
   const levels = Object.keys(samples[0]).map(name => ({
     name,
-    second: median(samples.slice(-2 * third, -third).map(sample => sample[name])),
-    last: median(samples.slice(-third).map(sample => sample[name])),
+    second: Math.max(...samples.slice(-2 * third, -third).map(sample => sample[name])),
+    last: Math.max(...samples.slice(-third).map(sample => sample[name])),
   }));
   const [errors, lostCommits] = [load.errorCount, await sites.lostCommits()];
-  const isLevel = levels.every(({ second, last }) => last <= 1.2 * second);
+  const isLevel = levels.every(({ second, last }) => last <= (1 + noise) * second);
   const ok = isLevel && errors + lostCommits + failedSwitchovers.length === 0;
   return { ok, commits, switchovers, failedSwitchovers, errors, lostCommits, levels };
 }
