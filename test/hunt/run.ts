@@ -22,15 +22,29 @@ const turnMsMax = 60_000;
 /** A seed that takes this long counts as a failure. */
 const hangMs = 30 * 60_000;
 
-const { values } = parseArgs({ options: { minutes: { type: 'string' }, only: { type: 'string' } } });
-const totalMs = Number(values.minutes) * 60_000;
-const names = values.only?.split(',') ?? targets.map(({ name }) => name);
-if (!(totalMs > 0) || names.some(name => !targets.some(each => each.name === name))) {
-  console.error('Usage: npm run hunt -- --minutes N [--only NAME,NAME]');
-  console.error(`Names: ${targets.map(({ name }) => name).join(', ')}`);
-  process.exit(2);
+const allNames = targets.map(({ name }) => name);
+const usage = `Usage: npm run hunt -- --minutes N [--only NAME,NAME]\nNames: ${allNames.join(', ')}`;
+
+function readArguments(): { totalMs: number; names: readonly string[] } {
+  try {
+    const { values } = parseArgs({ options: { minutes: { type: 'string' }, only: { type: 'string' } } });
+    const totalMs = Number(values.minutes) * 60_000;
+    if (!(totalMs > 0)) throw new Error('--minutes needs a number above 0.');
+    const names = values.only?.split(',') ?? allNames;
+    const unknown = names.find(name => !allNames.includes(name));
+    if (unknown !== undefined) throw new Error(`No target is named "${unknown}".`);
+    return { totalMs, names };
+  } catch (error) {
+    console.error(`${(error as Error).message}\n${usage}`);
+    process.exit(2);
+  }
 }
 
+if (process.argv.includes('--help')) {
+  console.log(usage);
+  process.exit(0);
+}
+const { totalMs, names } = readArguments();
 setPriority(constants.priority.PRIORITY_LOW);
 const tallies = targets
   .filter(({ name }) => names.includes(name))

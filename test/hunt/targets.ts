@@ -35,7 +35,7 @@ const simulator = (name: string): Target => ({
     const last = Number([...output.matchAll(/^begins seed (\d+)$/gm)].at(-1)?.[1] ?? seed);
     const replays = [...output.matchAll(/^replay: (.+)$/gm)].map(match => match[1]);
     // A process that crashed or hung has printed no summary, and no command for its last seed.
-    const isCutShort = !hasPassed && !new RegExp(`^\\{"seed":${last + 1},`, 'm').test(output);
+    const isCutShort = !hasPassed && !new RegExp(`^\\{"nextSeed":${last + 1},`, 'm').test(output);
     const unfinished = isCutShort ? [`npm run sim -- --swarm ${name} --seed ${last}`] : [];
     return { seeds: last - seed + 1, replays: [...replays, ...unfinished] };
   },

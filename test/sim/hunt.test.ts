@@ -6,7 +6,7 @@ const outcomeOf = (name, ...parameters) => targets.find(each => each.name === na
 test('a turn reports each failed seed, and the one in which its process died', () => {
   const begun = 'begins seed 7\nbegins seed 8\nbegins seed 9\n';
   const replay = seed => `npm run sim -- --swarm cold --seed ${seed}`;
-  const summary = '{"seed":10,"violations":1}\n';
+  const summary = '{"nextSeed":10,"violations":1}\n';
   expect(outcomeOf('cold', 7, begun + summary, true)).toEqual({ seeds: 3, replays: [] });
   expect(outcomeOf('cold', 7, `${begun}${summary}replay: ${replay(8)}\n`, false).replays).toEqual([
     replay(8),

@@ -127,9 +127,14 @@ async function runSeeds(): Promise<void> {
   const totals: Totals = { seeds: 0 };
   let violations = 0;
   let saidAt = Date.now();
-  const say = (seed: number) =>
+  const say = (nextSeed: number) =>
     console.log(
-      JSON.stringify({ seed, violations, ...totals, seconds: Math.round((Date.now() - startedAt) / 1000) }),
+      JSON.stringify({
+        nextSeed,
+        violations,
+        ...totals,
+        seconds: Math.round((Date.now() - startedAt) / 1000),
+      }),
     );
   let seed = first;
   run: for (; seed <= last && Date.now() < endsAt; seed += Number(values.step)) {
@@ -147,7 +152,7 @@ async function runSeeds(): Promise<void> {
       totals['seeds'] = (totals['seeds'] ?? 0) + 1;
     }
     if (Date.now() - saidAt > 60_000) {
-      say(seed);
+      say(seed + Number(values.step));
       saidAt = Date.now();
     }
   }
@@ -198,7 +203,7 @@ async function share(): Promise<void> {
     });
   });
   const totals: Totals = {};
-  for (const { seed: _, seconds, ...part } of await Promise.all(parts)) {
+  for (const { nextSeed: _, seconds, ...part } of await Promise.all(parts)) {
     add(totals, part);
     totals['seconds'] = Math.max(totals['seconds'] ?? 0, seconds ?? 0);
   }
