@@ -405,6 +405,10 @@ export function newOperation(id: string, kind: OperationKind, startTime: WallMic
   };
 }
 
+/** A failover or its rollback is under way. */
+export const isFailingOver = ({ operation }: RoleRow): boolean =>
+  operation?.kind === 'activate' || operation?.kind === 'undo-activate';
+
 /** The order by which this standby becomes primary without a further probe. A newer epoch voids it. */
 export const decidedOrder = ({ order, epoch }: RoleRow): FailoverOrder | undefined =>
   order?.isDecided === true && order.oldEpoch === epoch ? order : undefined;

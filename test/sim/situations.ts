@@ -107,7 +107,7 @@ const situations: Record<SwarmName, Counts> = {
     'refused behind archive',
     'promoted',
   ),
-  mistaken: once('waited for the right site', 'echoes', 'echoes of a claim'),
+  mistaken: once('waited for the right site', 'echoes', 'echoes of a claim', 'late requests to follow'),
   overrides: once(
     'decided',
     'resumed',

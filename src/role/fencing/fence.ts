@@ -16,6 +16,7 @@ import {
   forkPoint,
   handedTo,
   holdsWrites,
+  isFailingOver,
   type LogSuffix,
   type LossCertificate,
   learnedOpenings,
@@ -285,12 +286,17 @@ function* settleSealed(context: RoleContext, sign: EpochSign): Procedure<RoleRow
   return yield* fence(context, sign);
 }
 
+/** True if this site is already a standby in that epoch, and has a role change of its own under way. */
+export const hasRoleChangeIn = (row: RoleRow, epoch: RoleEpoch): boolean =>
+  row.epoch >= epoch && row.operation !== null && !wroteHistory(row);
+
 /** Makes this site an ordinary standby, because the new primary continues exactly at its seal. */
 export function* releaseSeal(context: RoleContext, sign: EpochSign): Procedure<RoleRow> {
   return yield* change(
     context,
     row => {
-      if (holdsWrites(row)) throw rowChanged(row);
+      // Only its own rollback may end a later role change, because that also restores the log and its pull.
+      if (holdsWrites(row) || isFailingOver(row) || hasRoleChangeIn(row, sign.epoch)) throw rowChanged(row);
     },
     row => ({
       ...row,

@@ -9,7 +9,7 @@ import { ObError } from '../../base/errors.ts';
 import type { RoleEpoch, WallMicros } from '../../base/scalars.ts';
 import { leaseEndPollMs, leaseEndSlackMs, protectionTimeoutDefaultMs } from '../limits.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
-import { holdsWrites, isUnfinished, type RoleRow } from '../row.ts';
+import { holdsWrites, isFailingOver, isUnfinished, type RoleRow } from '../row.ts';
 import { change, rowChanged } from '../transition.ts';
 
 export type ProtectionMode =
@@ -164,10 +164,6 @@ export function withoutPromise(record: ProtectionRecord): ProtectionRecord {
 const isSamePromise = (a?: FailoverPromise, b?: FailoverPromise): boolean =>
   a?.enrolment === b?.enrolment && a?.epoch === b?.epoch && a?.version === b?.version;
 
-/** A failover may truncate the log, so a standby holds no promise during one. */
-const isFailingOver = ({ operation }: RoleRow): boolean =>
-  operation?.kind === 'activate' || operation?.kind === 'undo-activate';
-
 /** The lease stays: only the primary's core knows when it has ended. */
 function withSetting(
   record: ProtectionRecord,
@@ -267,6 +263,7 @@ export function withChange(row: RoleRow, asked: ProtectionChange, now: WallMicro
   const record = { ...withSetting(before, asked.setting, now), epoch: row.epoch };
   if (asked.kind !== 'copy') return { ...row, protection: record };
   const synchronizedIn = isUnfinished(row) ? null : (asked.synchronizedIn ?? null);
+  // A failover may truncate the log, so a standby holds no promise during one.
   const promise = isFailingOver(row) ? undefined : asked.promise;
   const copy = {
     lease: null,

@@ -10,7 +10,7 @@ import { ObError } from '../../base/errors.ts';
 import { roleEpoch } from '../../base/scalars.ts';
 import type { ControlReply, ControlRequest } from './control-ops.ts';
 import { describe } from './description.ts';
-import { heedEpoch, heedReport, releaseSeal, staleEpoch } from '../fencing/fence.ts';
+import { hasRoleChangeIn, heedEpoch, heedReport, releaseSeal, staleEpoch } from '../fencing/fence.ts';
 import { answerNotice } from '../fencing/fence-notice.ts';
 import { refuseAlone } from '../group/membership.ts';
 import { storeTargetNotice } from '../switchover/target-notice.ts';
@@ -21,13 +21,14 @@ import { beginReopen } from '../switchover/rollback.ts';
 import {
   cededAfter,
   holdsWrites,
+  isFailingOver,
   isUnfinished,
   type RoleRow,
   type SealRecord,
   withCancelled,
 } from '../row.ts';
 import { beginSeal } from '../switchover/switchover-to-standby.ts';
-import { change, claimLost, load, refuseFenced, rowChanged } from '../transition.ts';
+import { change, claimLost, load, refuseFenced, refuseUnfinished, rowChanged } from '../transition.ts';
 
 type Request<Op extends ControlRequest['op']> = Extract<ControlRequest, { op: Op }>;
 
@@ -210,6 +211,9 @@ function* follow(context: RoleContext, request: Request<'follow'>): Procedure<Co
   }
   const onOurSeal = row.sealed === null || row.sealed.operationId === request.operationId;
   if (!onOurSeal) throw rowChanged(row);
+  // W24: the request is late, and this site has since begun to take the tenant back.
+  if (isFailingOver(row)) refuseUnfinished(row);
+  if (hasRoleChangeIn(row, epoch)) return { kind: 'following' };
   yield* call('local', 'follow', address);
   yield* releaseSeal(context, sign);
   return { kind: 'following' };

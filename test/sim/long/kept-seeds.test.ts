@@ -24,6 +24,7 @@ const hunted = [
   ['leases', 708835062, 'no server can stretch its leases at first'],
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
   ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
+  ['tenant-groups', 1334530005, 'a switchover is resumed while the old primary fails over'],
 ] as const;
 
 test.for(inShards('hunted', hunted))('%s, seed %i: %s', async ([swarm, seed]) => {

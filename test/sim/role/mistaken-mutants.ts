@@ -2,6 +2,7 @@
 import { RoleCore } from '../../../src/role/core.ts';
 import type { Mutant } from '../mutation.ts';
 import { pretend, wrap } from '../patch.ts';
+import { World } from './world.ts';
 
 /** The site to which each control request of a core was addressed, by effect. */
 const addressees = new WeakMap<RoleCore, Map<number, string>>();
@@ -59,6 +60,21 @@ export const mistakenMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^W23: /,
+    seed: 1,
+  },
+  {
+    mistake: 'a request to follow ends whichever role change is under way',
+    patches: [
+      wrap(
+        World.prototype,
+        it => it.deliver,
+        (_real, site) => {
+          const ended = { operation: null, step: null, switchoverStatus: 'NORMAL' };
+          site.row = { ...site.row, ...ended, revision: site.row.revision + 1 };
+        },
+      ),
+    ],
+    caughtBy: /^W24: /,
     seed: 1,
   },
 ];

@@ -1,6 +1,6 @@
 /**
  * Messages that a site could take for something else: the response of a site that has another's address
- * (W18), and the echo of its own failover (Z12, W23).
+ * (W18), the echo of its own failover (Z12, W23), and the last request of an earlier switchover (W24).
  */
 import { must } from '../../../src/base/assert.ts';
 import { given, ordered, requestOf } from '../../../src/role/deferred.ts';
@@ -14,6 +14,7 @@ export const runMistaken = (seed: number): Counts => ({
   ...misdirect(integers(seed)),
   ...echo(integers(seed)),
   ...echoClaim(integers(seed)),
+  ...lateFollow(integers(seed)),
 });
 
 /** One standby is promoted and goes down. The other has its address when the old primary returns. */
@@ -100,4 +101,28 @@ function echoClaim(random: () => number): Counts {
   if (primaries(world).join() !== 'A')
     throw new InvariantBroken(`W23: after an echo of its claim, writable are [${primaries(world).join()}]`);
   return { 'echoes of a claim': slow.length };
+}
+
+/** B has taken over, and its request to follow comes again during an interrupted failover at A. */
+function lateFollow(random: () => number): Counts {
+  const world = new World({ sites: 2, transport: 'network', random });
+  const [a, b] = world.sites;
+  command(world, 'B', 'switchover');
+  const { epoch, openings, opening } = b.row;
+  world.crash('B');
+  world.command('A', freshCommand(world, 'activate'));
+  const advance = () => world.event() || world.wake();
+  for (let events = 0; events < 2_000 && a.row.operation === null; events += 1) advance();
+  for (let events = random() * 10; events > 1; events -= 1) advance();
+  const { step } = a.row;
+  world.crash('A');
+  restart(world, 'A');
+  const { operationId } = must(opening, 'the opening of B');
+  world.deliver(a, { op: 'follow', operationId, epoch, site: 'B', address: b.address, openings });
+  world.settle();
+  world.command('A', { kind: 'resume' });
+  for (let events = 0; events < 2_000 && !a.writable; events += 1) advance();
+  if (primaries(world).join() !== 'A')
+    throw new InvariantBroken(`W24: a late request to follow has ended the failover at ${step}`);
+  return { 'late requests to follow': Number(step !== null) };
 }
