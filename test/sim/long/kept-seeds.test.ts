@@ -22,6 +22,7 @@ const hunted = [
   ['group', 1544591879, 'a learner restarts between two heartbeats'],
   ['group', 217894001, 'an overloaded leader pauses for a lease during a write'],
   ['leases', 708835062, 'no server can stretch its leases at first'],
+  ['mistaken', 919222564, 'the first switchover finds its standby behind'],
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
   ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
   ['tenant-groups', 1334530005, 'a switchover is resumed while the old primary fails over'],

@@ -17,6 +17,12 @@ export const runMistaken = (seed: number): Counts => ({
   ...lateFollow(integers(seed)),
 });
 
+/** A switchover is refused if the standby has been too slow to catch up with the writes. */
+function switchToB(world: World): void {
+  for (let attempt = 0; attempt < 3 && !world.site('B').writable; attempt += 1)
+    command(world, 'B', 'switchover');
+}
+
 /** One standby is promoted and goes down. The other has its address when the old primary returns. */
 function misdirect(random: () => number): Counts {
   const world = new World({ sites: 3, transport: 'network', random });
@@ -46,7 +52,7 @@ function misdirect(random: () => number): Counts {
 function echo(random: () => number): Counts {
   const world = new World({ sites: 2, transport: 'network', random });
   const [a, b] = world.sites;
-  command(world, 'B', 'switchover');
+  switchToB(world);
   world.writeBudget = 0;
   world.settle();
   for (const { name } of world.sites) world.crash(name);
@@ -81,7 +87,7 @@ function echo(random: () => number): Counts {
 function echoClaim(random: () => number): Counts {
   const world = new World({ sites: 2, transport: 'network', random });
   const [a, b] = world.sites;
-  command(world, 'B', 'switchover');
+  switchToB(world);
   world.crash('B');
   const epoch = a.row.epoch + 1;
   const sign = { epoch, site: 'B', address: b.address, certainty: 'opened', openings: [], isReport: true };
@@ -107,7 +113,7 @@ function echoClaim(random: () => number): Counts {
 function lateFollow(random: () => number): Counts {
   const world = new World({ sites: 2, transport: 'network', random });
   const [a, b] = world.sites;
-  command(world, 'B', 'switchover');
+  switchToB(world);
   const { epoch, openings, opening } = b.row;
   world.crash('B');
   world.command('A', freshCommand(world, 'activate'));
