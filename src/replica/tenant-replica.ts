@@ -11,7 +11,7 @@
 import type { ReplicaFailure } from '../api/tenant-types.ts';
 import { isObError, isSurvivable, ObError } from '../base/errors.ts';
 import type { LogHold } from '../base/log-access.ts';
-import { type LogStreamId, lsn, type NodeId } from '../base/scalars.ts';
+import { type LogStreamId, type Lsn, lsn, type NodeId } from '../base/scalars.ts';
 import type { Asker } from '../logstream/election-turn.ts';
 import type { LogStream } from '../logstream/log-stream.ts';
 import type { RoleChange } from '../logstream/log-stream-options.ts';
@@ -417,6 +417,12 @@ export class TenantReplica {
 
   #noteServed(moment: Moment): void {
     if (this.#served === null || moment.at > this.#served.at) this.#served = moment;
+  }
+
+  /** Recycles at the leader's request, without waiting for a poll: the tenant may be cold before that. */
+  recycleBelow(from: Lsn): Promise<void> {
+    this.#leaderPoll?.releaseBelow(from);
+    return this.log.recycleBelow(from);
   }
 
   #holdLog(): void {

@@ -378,6 +378,11 @@ export class LeaderPoll {
     onTold(guidance, asked);
   }
 
+  /** The leader has said between two polls that it keeps no log below `from`. */
+  releaseBelow(from: Lsn): void {
+    this.#hold?.advance(from);
+  }
+
   /** Replaces the hold. It may also move back to older log that is still present. */
   #move(from: Lsn | null): void {
     const old = this.#hold;

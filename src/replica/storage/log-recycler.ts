@@ -35,7 +35,7 @@ export async function serveRecycle(
 ): Promise<void> {
   const { tenantId, incarnation, below } = parseBody(request, body);
   const replica = find(tenantId);
-  if (replica?.tenant.incarnation === incarnation) await replica.log.recycleBelow(below);
+  if (replica?.tenant.incarnation === incarnation) await replica.recycleBelow(below);
 }
 
 export class LogRecycler {

@@ -25,6 +25,7 @@ const hunted = [
   ['mistaken', 919222564, 'the first switchover finds its standby behind'],
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
   ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
+  ['site-roles', 527808653, 'a tenant cools before its followers have polled for the retention'],
   ['tenant-groups', 1334530005, 'a switchover is resumed while the old primary fails over'],
 ] as const;
 
