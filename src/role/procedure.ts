@@ -57,6 +57,8 @@ export interface EpochSign {
   readonly openings: readonly EpochStart[];
   /** The site has only said that it knows the epoch, which may be this site's own. */
   readonly isReport?: true;
+  /** It prevails over this site's equal epoch, whatever their site ids. */
+  readonly winsTie?: true;
 }
 
 /** The witnesses that a tenant's restart check need not hear from. Sites are named by id. */

@@ -441,10 +441,15 @@ export const cededAfter = (row: RoleRow, epoch: RoleEpoch): RoleEpoch =>
  * reports an epoch is no rival: it may have read this site's claim just before this site opened (W23).
  */
 export function supersedes(
-  theirs: { readonly epoch: RoleEpoch; readonly site: string; readonly isReport?: true },
+  theirs: {
+    readonly epoch: RoleEpoch;
+    readonly site: string;
+    readonly isReport?: true;
+    readonly winsTie?: true;
+  },
   row: RoleRow,
 ): boolean {
   if (theirs.epoch !== row.epoch || theirs.isReport === true) return theirs.epoch > row.epoch;
   // A primary can still withdraw a seal that it has not granted.
-  return (holdsWrites(row) || row.sealed?.target === null) && theirs.site > row.site;
+  return (holdsWrites(row) || row.sealed?.target === null) && (theirs.winsTie ?? theirs.site > row.site);
 }

@@ -54,6 +54,9 @@ export function* fencePairedArchive({ operation, opening, site }: RoleRow): Proc
   }
 }
 
+const sharesOnlyArchive = ({ unfenced, replaced }: RoleRow): boolean =>
+  ((unfenced ?? replaced)?.address ?? null) === null;
+
 function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<EpochSign | null> {
   const { archive, epoch, operationId, cut } = owed;
   const known = yield* call('archives', 'list');
@@ -69,15 +72,16 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
     }
     if (head.epoch < epoch) return null;
     const row = context.row();
-    if (head.site !== row.site && holdsWrites(row) && supersedes(head, row)) {
-      return {
-        epoch: head.epoch,
-        site: head.site,
-        address: null,
-        certainty: 'claimed',
-        openings: head.openings,
-      };
-    }
+    const sign: EpochSign = {
+      epoch: head.epoch,
+      site: head.site,
+      address: null,
+      certainty: 'claimed',
+      openings: head.openings,
+      // A tie is otherwise ended by a fence notice. Without one, the claim's owner would never learn of it.
+      ...(sharesOnlyArchive(row) && { winsTie: true }),
+    };
+    if (head.site !== row.site && holdsWrites(row) && supersedes(sign, row)) return sign;
     // Any later epoch fences the old primary too. An equal one of another site cannot be outbid.
     const isRival = head.epoch === epoch && head.site !== row.site;
     return yield* record(

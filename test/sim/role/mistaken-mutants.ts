@@ -78,3 +78,24 @@ export const mistakenMutants: readonly Mutant[] = [
     seed: 1,
   },
 ];
+
+export const tieMutants: readonly Mutant[] = [
+  {
+    mistake: 'a site counts on a fence notice to end a tie, although it knows no address of its rival',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        function (real, input, now) {
+          const { row } = this.view();
+          if (!row.unfencedArchive) return real(input, now);
+          return pretend(row, { unfenced: null, replaced: { site: 'A', address: 'A:2882' } }, () =>
+            real(input, now),
+          );
+        },
+      ),
+    ],
+    caughtBy: /^W3: 2 primaries/,
+    seed: 379711065,
+  },
+];

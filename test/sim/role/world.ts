@@ -613,6 +613,8 @@ export class World {
       this.epochSeen(site, { ...head, address: null, certainty: 'claimed', openings });
       return false;
     }
+    // Another site's claim of the same epoch keeps this archiver out.
+    if (head.epoch === site.row.epoch && head.site !== site.name) return false;
     if (this.chain.log.length === site.log.length && head.epoch === site.row.epoch) return false;
     if (head.epoch < site.row.epoch) {
       const { epoch, opening } = site.row;
