@@ -8,7 +8,7 @@ import type { Counts } from '../simulators.ts';
 import { GroupWorld } from '../tenant-groups/world.ts';
 import { checkAll, InvariantBroken } from './invariants/all.ts';
 import { integers } from './random-run.ts';
-import { command, freshCommand, primaries, restart, runUntil } from './scenario.ts';
+import { command, freshCommand, primaries, refusalOf, restart, runUntil } from './scenario.ts';
 import { type Transport, World } from './world.ts';
 
 export const runAbsent = (seed: number): Counts => ({
@@ -24,8 +24,10 @@ function withdrawNotice(random: () => number): Counts {
   const world = new World({ sites: 3, transport: 'network', random, check: checkAll });
   const [, b, c] = world.sites;
   const switchUntil = (step: string): void => {
-    world.command('B', freshCommand(world, 'switchover'));
-    runUntil(world, () => b.row.step === step);
+    const token = world.command('B', freshCommand(world, 'switchover'));
+    runUntil(world, () => b.row.step === step || refusalOf(world, token) === 'OBS_ROLE_NOT_SYNCED');
+    // The standby was too slow to catch up, and the error says to repeat the command.
+    if (b.row.step !== step) return switchUntil(step);
     world.crash('A');
     world.settle();
   };

@@ -89,9 +89,7 @@ export const tieMutants: readonly Mutant[] = [
         function (real, input, now) {
           const { row } = this.view();
           if (!row.unfencedArchive) return real(input, now);
-          return pretend(row, { unfenced: null, replaced: { site: 'A', address: 'A:2882' } }, () =>
-            real(input, now),
-          );
+          return pretend(row, { unfenced: { site: 'A', address: 'A:2882' } }, () => real(input, now));
         },
       ),
     ],
