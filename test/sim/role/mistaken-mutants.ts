@@ -88,12 +88,13 @@ export const tieMutants: readonly Mutant[] = [
         it => it.step,
         function (real, input, now) {
           const { row } = this.view();
-          if (!row.unfencedArchive) return real(input, now);
-          return pretend(row, { unfenced: { site: 'A', address: 'A:2882' } }, () => real(input, now));
+          if (row.unfencedArchive) row.replaced = { site: 'A', address: 'A:2882' };
+          return real(input, now);
         },
       ),
     ],
     caughtBy: /^W3: 2 primaries/,
     seed: 379711065,
+    seedsMax: 1,
   },
 ];

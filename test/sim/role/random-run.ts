@@ -138,7 +138,8 @@ function overridingFailover(world: World): RoleCommand {
 function promoteWithoutArchive(world: World, promoted: 'B' | 'C'): void {
   endFaults(world);
   restart(world, ...world.sites.map(site => site.name));
-  for (let round = 0; round < 6 && world.primaries().length === 0; round += 1) {
+  // The last command is a failover, because `resume` may only have finished this site's own seal.
+  for (let round = 0; round < 7 && world.primaries().length === 0; round += 1) {
     // A site that has committed to its promotion waits for the archive after a restart, until `tenant open`.
     if (round > 2) world.site(promoted).step({ kind: 'open-anyway' }, world.now);
     command(world, promoted, round % 2 === 0 ? 'activate' : 'resume', true);
