@@ -54,8 +54,14 @@ export function* fencePairedArchive({ operation, opening, site }: RoleRow): Proc
   }
 }
 
-const sharesOnlyArchive = ({ unfenced, replaced }: RoleRow): boolean =>
-  ((unfenced ?? replaced)?.address ?? null) === null;
+/** True unless a fence notice can pass between the two sites, or may have been forwarded to the rival. */
+function* sharesOnlyArchive(context: RoleContext, rival: string): Procedure<boolean> {
+  const { unfenced, replaced } = context.row();
+  const isNotified =
+    unfenced === null ? Boolean(replaced?.address) : unfenced.address !== null && unfenced.site === rival;
+  if (isNotified) return false;
+  return (yield* call('peers', 'followers')).every(({ site }) => site !== rival);
+}
 
 function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<EpochSign | null> {
   const { archive, epoch, operationId, cut } = owed;
@@ -71,6 +77,9 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
       head = yield* call('archives', 'inspect', archive);
     }
     if (head.epoch < epoch) return null;
+    const isRival = head.epoch === epoch && head.site !== context.row().site;
+    // A tie is otherwise ended by a fence notice. Without one, the claim's owner would never learn of it.
+    const winsTie = isRival && (yield* sharesOnlyArchive(context, head.site));
     const row = context.row();
     const sign: EpochSign = {
       epoch: head.epoch,
@@ -78,12 +87,10 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
       address: null,
       certainty: 'claimed',
       openings: head.openings,
-      // A tie is otherwise ended by a fence notice. Without one, the claim's owner would never learn of it.
-      ...(sharesOnlyArchive(row) && { winsTie: true }),
+      ...(winsTie && { winsTie }),
     };
     if (head.site !== row.site && holdsWrites(row) && supersedes(sign, row)) return sign;
     // Any later epoch fences the old primary too. An equal one of another site cannot be outbid.
-    const isRival = head.epoch === epoch && head.site !== row.site;
     return yield* record(
       context,
       owed,

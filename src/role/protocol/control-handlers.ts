@@ -212,7 +212,8 @@ function* follow(context: RoleContext, request: Request<'follow'>): Procedure<Co
   const onOurSeal = row.sealed === null || row.sealed.operationId === request.operationId;
   if (!onOurSeal) throw rowChanged(row);
   // W24: the request is late, and this site has since begun to take the tenant back.
-  if (isFailingOver(row)) refuseUnfinished(row);
+  // If the epoch is news here, the failover becomes its own rollback.
+  if (isFailingOver(row)) refuseUnfinished(epoch > row.epoch ? yield* heedEpoch(context, sign) : row);
   if (hasRoleChangeIn(row, epoch)) return { kind: 'following' };
   yield* call('local', 'follow', address);
   yield* releaseSeal(context, sign);
