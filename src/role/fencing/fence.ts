@@ -111,6 +111,8 @@ export function* fence(context: RoleContext, sign: EpochSign): Procedure<RoleRow
       operation: null,
       step: null,
       sealed: null,
+      // A failover stops recovery at the log's end until it opens. This one never will.
+      ...(row.operation?.kind === 'activate' && { recoveryUntilScn: row.operation.previousRecoveryUntilScn }),
       cancelled: row.operation === null ? row.cancelled : withCancelled(row, row.operation.id),
       fenced: row.fenced ?? { ...fencedRecord(context, row, sign), by },
     }),

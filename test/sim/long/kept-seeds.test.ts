@@ -29,6 +29,7 @@ const hunted = [
   ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
   ['site-roles', 527808653, 'a tenant cools before its followers have polled for the retention'],
   ['tenant-groups', 1334530005, 'a switchover is resumed while the old primary fails over'],
+  ['tenant-groups', 1334534510, 'a failover is fenced between its decision and its opening'],
 ] as const;
 
 test.for(inShards('hunted', hunted))('%s, seed %i: %s', async ([swarm, seed]) => {

@@ -4,6 +4,7 @@
  * finishes what is left. One seed decides everything.
  */
 import { must } from '../../../src/base/assert.ts';
+import { scnUnlimited } from '../../../src/base/scalars.ts';
 import type { RoleCommand } from '../../../src/role/commands.ts';
 import { isUnfinished } from '../../../src/role/row.ts';
 import { archiveFaults } from './chain.ts';
@@ -90,6 +91,8 @@ export function runRandom(run: RandomRun): string {
   if (promoted !== null && world.chain.fault !== null) promoteWithoutArchive(world, promoted);
   heal(world, promoted);
   checkAtRest(world);
+  const paused = world.sites.find(({ row }) => row.recoveryUntilScn !== scnUnlimited);
+  if (paused !== undefined) throw new InvariantBroken(`W3: a role change has left ${paused.name} paused`);
   return JSON.stringify(world.sites.map(site => [site.row, site.end, site.log.length]));
 }
 
