@@ -26,6 +26,7 @@ import { pullProblem } from './pull-problem.ts';
 import { PullerCore } from './puller-core.ts';
 import type { LinkId, PullerEffect, PullerInput, PullerView } from './puller-messages.ts';
 import { lagBehind, type SourceEnd, type StandbyLag, type SyncStatus } from './sync-status.ts';
+import { countedDelayMicros } from './transit-meter.ts';
 
 /** A source reached over the network. */
 export interface NetworkSource {
@@ -412,7 +413,8 @@ export class StandbyPuller {
       this.#links.set(link, connection);
       connection.onClosed(error => this.#linkLost(link, error));
       if (!connection.open) return;
-      const { roleEpoch, staleMicros, closedScn } = connection.peer;
+      const { roleEpoch, closedScn } = connection.peer;
+      const staleMicros = connection.peer.staleMicros + countedDelayMicros(connection.loginMs);
       const told = connection.peer.log;
       const log = told === null ? null : { beginLsn: told.beginLsn, end: withClosed(told.end, closedScn) };
       const wall = this.#options.clock.wall();

@@ -8,6 +8,9 @@
  */
 import { transitIgnoredMs } from './limits.ts';
 
+export const countedDelayMicros = (ms: number): number =>
+  ms > transitIgnoredMs ? Math.round(ms * 1_000) : 0;
+
 export class TransitMeter {
   /** The local time minus the source's, for a message that was not queued. */
   #offsetMs = Number.POSITIVE_INFINITY;
@@ -39,6 +42,6 @@ export class TransitMeter {
     this.#subscribedAt = null;
     const sentAt = Math.min(now, Math.max(sourceMs + this.#offsetMs, this.#askedAt));
     this.#offsetMs = sentAt - sourceMs;
-    return now - sentAt > transitIgnoredMs ? Math.round((now - sentAt) * 1_000) : 0;
+    return countedDelayMicros(now - sentAt);
   }
 }

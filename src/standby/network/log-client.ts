@@ -148,9 +148,10 @@ async function logInOn(
     channel.close(new ObError('OBS_PEER_TIMEOUT', { address: shown(address), what: 'the login', timeoutMs })),
   );
   try {
+    const beganAt = clock.now();
     const peer = await login(options, channel, inbox);
     options.onPeer?.(peer);
-    peerConnection = new PeerConnection(channel, clock, peer);
+    peerConnection = new PeerConnection(channel, clock, peer, clock.now() - beganAt);
     inbox.handOver(peerConnection);
     return peerConnection;
   } catch (error) {

@@ -26,6 +26,8 @@ export interface AckPositions {
 export class PeerConnection {
   /** The server's description of the tenant at login. */
   readonly peer: PeerDescription;
+  /** How long the login took, and so the longest that this description can have been on its way. */
+  readonly loginMs: number;
   /** The owner of the login's connection forwards its messages and its close to this channel. */
   readonly channel: SessionChannel;
   readonly #clock: Clock;
@@ -41,13 +43,14 @@ export class PeerConnection {
   #lastMessage: { readonly at: number; readonly scn: Scn } | null = null;
   #onClosed: ((error: ObError) => void) | null = null;
 
-  constructor(channel: PeerChannel, clock: Clock, peer: PeerDescription) {
+  constructor(channel: PeerChannel, clock: Clock, peer: PeerDescription, loginMs = 0) {
     this.channel = new SessionChannel(channel, {
       onMessage: message => this.#message(message),
       onClosed: error => this.#ended(error),
     });
     this.#clock = clock;
     this.peer = peer;
+    this.loginMs = loginMs;
   }
 
   get open(): boolean {

@@ -26,6 +26,7 @@ const hunted = [
   ['leases', 708835062, 'no server can stretch its leases at first'],
   ['mistaken', 919222564, 'the first switchover finds its standby behind'],
   ['quiet', 1671581077, 'a primary is dropped between the login of its standby and the subscription'],
+  ['quiet', 1910972453, 'a partition delays the end of a login'],
   ['rearming', 527241161, 'the leader of sys changes just as its site is readmitted'],
   ['site-roles', 527808653, 'a tenant cools before its followers have polled for the retention'],
   ['tenant-groups', 1334530005, 'a switchover is resumed while the old primary fails over'],
