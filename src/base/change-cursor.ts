@@ -12,13 +12,10 @@ export class ChangeCursor<Key> {
   readonly #slowsDown: boolean;
   /** The number of rounds since the rotation last began. */
   #rounds = 0;
-  /** The keys that this rotation has passed, and those of the whole last one. */
-  #passed = 0;
-  #lastLength = Number.POSITIVE_INFINITY;
   #marked = new Set<Key>();
   #sweep: Iterator<Key> | null = null;
 
-  /** Each `take` adds `sweepKeys` unmarked keys; with `slowsDown`, that is only the most. */
+  /** Each `take` adds `sweepKeys` unmarked keys; with `slowsDown`, fewer after a rotation's `fastRounds`. */
   constructor(keys: () => Iterator<Key>, sweepKeys: number, { slowsDown = false } = {}) {
     this.#slowsDown = slowsDown;
     this.#keys = keys;
@@ -39,26 +36,16 @@ export class ChangeCursor<Key> {
     this.#marked = new Set();
     this.#sweep ??= this.#keys();
     this.#rounds += 1;
-    const due = this.#slowsDown ? this.#pacedKeys : this.#sweepKeys;
-    for (let count = 0; count < due; count += 1) {
+    const share = this.#slowsDown && this.#rounds > fastRounds ? slowShare : 1;
+    for (let count = 0; count < this.#sweepKeys * share; count += 1) {
       const next = this.#sweep.next();
       if (next.done === true) {
         this.#sweep = null;
         this.#rounds = 0;
-        this.#lastLength = this.#passed;
-        this.#passed = 0;
         break;
       }
-      this.#passed += 1;
       taken.add(next.value);
     }
     return taken;
-  }
-
-  /** A rotation is spread over `fastRounds`. One that is too long for that continues at the slowest pace. */
-  get #pacedKeys(): number {
-    const fewest = this.#sweepKeys * slowShare;
-    if (this.#rounds > fastRounds) return fewest;
-    return Math.max(fewest, Math.min(this.#sweepKeys, this.#lastLength / fastRounds));
   }
 }

@@ -1,11 +1,10 @@
 /** Drives `warm-set.ts`: samples the use of this server's tenants, and cools the primaries that are due. */
 import { isTight } from '../../base/resource-plan.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
-import { housekeepingMs } from '../../platform/tick.ts';
 import type { TenantHost } from '../host.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
-import { coolingsAtOnceMax, rankingMs, stillMsMax, sweepsBeforeCooling } from './limits.ts';
+import { coolingsAtOnceMax, rankingMs } from './limits.ts';
 import { type CoolingPolicy, dueAfterMs, dueToCool, hasWarmSet, type Visit, warmSetOf } from './warm-set.ts';
 
 export interface CoolingSweepOptions {
@@ -27,18 +26,6 @@ export class CoolingSweep {
 
   constructor(options: CoolingSweepOptions) {
     this.#options = options;
-  }
-
-  /**
-   * A run looks at every warm tenant, so with a warm set it is only as frequent as the idle time needs.
-   * Without one, each replica must have seen the whole idle time itself, and a late sample would make it
-   * refuse to cool.
-   */
-  get intervalMs(): number {
-    const { policy } = this.#options;
-    if (!hasWarmSet(policy)) return housekeepingMs;
-    const shareMs = dueAfterMs(policy) / sweepsBeforeCooling;
-    return Math.max(housekeepingMs, Math.min(shareMs, stillMsMax / 2));
   }
 
   /** A follower's visits count too, because a tenant often moves to its primary zone just after a wake. */

@@ -15,8 +15,6 @@ export const beatTokensMax = 1_000_000;
 export const coolingsAtOnceMax = 8;
 /** How often a server with idle tenants works out which of them are in the warm set. */
 export const rankingMs = 10_000;
-/** How many times the use of a tenant is sampled during the idle time after which it cools. */
-export const sweepsBeforeCooling = 60;
 /** A login takes no longer than this, so a tenant that has been idle this long has none under way. */
 export const stillMsMax = 10_000;
 /**

@@ -15,7 +15,7 @@ import { ColdArchives } from '../../ops/site/cold-archives.ts';
 import { ColdRoles, coolingRequest, handoverRequest } from '../../ops/site/cold-roles.ts';
 import { stuckFindings } from '../../ops/stuck-findings.ts';
 import { Periodic } from '../../platform/periodic.ts';
-import { onTick } from '../../platform/tick.ts';
+import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { CoolingSweep } from '../../replica/cold/cooling-sweep.ts';
@@ -142,7 +142,7 @@ export class ColdComponents implements Service {
     this.#loops = [
       new Periodic(onTick(clock), scrubPollMs, () => scrub.run(), onFatal),
       new Periodic(onTick(clock), coldPollMs, () => this.#poll(), onFatal),
-      new Periodic(onTick(clock), this.#sweep.intervalMs, () => this.#sweep.run(), onFatal),
+      new Periodic(onTick(clock), housekeepingMs, () => this.#sweep.run(), onFatal),
     ];
   }
 

@@ -53,11 +53,3 @@ test('a long rotation slows down, still reaches every key, and begins again at f
   expect(rounds.slice(9).map(({ length }) => length)).toEqual([10, 2, 2, 1, 10]);
   expect(rounds.slice(0, 13).flat()).toEqual(keys);
 });
-
-test('a short rotation is spread over ten rounds, once its length is known', () => {
-  const keys = Array.from({ length: 29 }, (_, key) => key);
-  const cursor = new ChangeCursor(() => keys.values(), 10, { slowsDown: true });
-  const rounds = Array.from({ length: 13 }, () => [...cursor.take()]);
-  expect(rounds.map(({ length }) => length)).toEqual([10, 10, 9, 3, 3, 3, 3, 3, 3, 3, 3, 3, 2]);
-  expect(rounds.slice(3).flat()).toEqual(keys);
-});
