@@ -95,7 +95,7 @@ export class Leadership {
   readonly proposal: ProposalId;
   readonly #replica: Replica;
   readonly #host: LeadershipHost;
-  readonly #elected: ElectedLeader;
+  #elected: ElectedLeader;
   readonly #peers = new Map<NodeId, PeerProgress>();
   readonly #leaving = new Map<NodeId, number>();
   readonly #replicator: Replicator;
@@ -215,6 +215,8 @@ export class Leadership {
     });
     out.trace({ event: 'leader', proposalId: this.proposal, lsn: this.#start.lsn });
     const { opening } = this.#elected;
+    // The request's closures refer to the previous term, so keeping it would keep every term in memory.
+    this.#elected = { ...this.#elected, opening: undefined };
     if (opening !== undefined)
       this.#replica.meta.thenReply(opening.token, opening.outcome(this.#agreed, log.committed));
   }

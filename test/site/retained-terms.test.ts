@@ -15,7 +15,6 @@ beforeAll(async () => {
 });
 afterAll(() => place.close());
 
-// A `Leadership` keeps the request that opened its term, and that request's closures refer to the term before.
-test.fails('an expected failure: after 20 promotions, a leader still has all 21 terms in memory', () => {
+test('after 20 promotions, a leader has only its current term in memory', () => {
   expect(queryObjects(Leadership, { format: 'count' })).toBe(1);
 });
