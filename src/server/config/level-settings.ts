@@ -73,6 +73,10 @@ export function atLevel(config: ServerConfig, level: DefaultsLevel | null): Serv
   return filled;
 }
 
+/** Earlier releases of `init` wrote `coolAfterMs`, so an operator who adds `warmMax` may overlook it. */
+export const isWarmMaxIgnored = ({ written }: ServerConfig): boolean =>
+  ['tenant.warmMax', 'tenant.coolAfterMs'].every(path => written?.levelKeys.includes(path));
+
 /** Leaves out the keys that the level decides, so that a copy of the sections follows a later raise too. */
 export function withoutImplied(
   config: ServerConfig,
