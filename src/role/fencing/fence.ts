@@ -136,6 +136,17 @@ function* openerOf(
   return opener === undefined ? { epoch, site, address } : { epoch, site: opener, address: null };
 }
 
+/** A standby that knew only the epoch may be on record as its opener, until a sign names the real one. */
+function* correctedOpener(
+  context: RoleContext,
+  by: FencedRecord['by'],
+  sign: EpochSign | null,
+): Procedure<FencedRecord['by']> {
+  if (sign?.epoch !== by.epoch) return by;
+  const opener = sign.openings.find(({ epoch }) => epoch === by.epoch)?.site ?? by.site;
+  return opener === by.site || opener === context.row().site ? by : yield* openerOf(context, sign);
+}
+
 /** Every login reports these starts with the epoch, so a site that only claimed it recognises its claim. */
 const openingsWith = ({ openings }: RoleRow, sign: EpochSign): readonly EpochStart[] =>
   sign.openings.length === 0 ? openings : learnedOpenings(openings, sign.openings, sign.epoch);
@@ -167,6 +178,7 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
   // The first newer epoch starts at the fork point. The log before it is common history.
   const prefix = end.lsn < cut.lsn || (end.lsn === cut.lsn && end.checksum === cut.checksum);
   if (prefix) yield* followNewer(context, row.fenced.by, sign);
+  const by = prefix ? row.fenced.by : yield* correctedOpener(context, row.fenced.by, sign);
   row = yield* change(
     context,
     each => {
@@ -182,7 +194,7 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
             // an ordinary standby.
             openings:
               sign === null ? each.openings : learnedOpenings(each.openings, sign.openings, sign.epoch),
-            fenced: prefix ? null : { ...each.fenced, cut, suffix },
+            fenced: prefix ? null : { ...each.fenced, by, cut, suffix },
           },
   );
   yield* reportSuffix(context, row, suffix, sign);

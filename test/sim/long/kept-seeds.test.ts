@@ -21,6 +21,7 @@ test.for(['group', 'arbitration'] as const)('seeds of %s that failed once do not
 const hunted = [
   ['absent', 956938641, 'a switchover finds its standby behind'],
   ['failovers', 379713485, 'the archive is damaged while a new primary seals itself'],
+  ['failovers', 5452, 'a primary is fenced by a standby that does not know who opened the epoch'],
   ['group', 1544591879, 'a learner restarts between two heartbeats'],
   ['group', 217894001, 'an overloaded leader pauses for a lease during a write'],
   ['leases', 708835062, 'no server can stretch its leases at first'],
