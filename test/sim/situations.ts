@@ -107,7 +107,13 @@ const situations: Record<SwarmName, Counts> = {
     'refused behind archive',
     'promoted',
   ),
-  mistaken: once('waited for the right site', 'echoes', 'echoes of a claim', 'late requests to follow'),
+  mistaken: once(
+    'waited for the right site',
+    'echoes',
+    'echoes of a claim',
+    'late requests to follow',
+    'untold rivals',
+  ),
   overrides: once(
     'decided',
     'resumed',

@@ -11,6 +11,7 @@ import { isArchiveFailure } from '../archive-failure.ts';
 import { lateFencePauses } from '../limits.ts';
 import { briefError, call, type EpochSign, type Procedure, type RoleContext } from '../procedure.ts';
 import { holdsWrites, type RoleRow, supersedes, type UnfencedArchive } from '../row.ts';
+import { describeSite } from '../switchover/seal-search.ts';
 import { change } from '../transition.ts';
 
 /** The archive that this site still has to fence. A site that is fenced itself has no right to. */
@@ -54,13 +55,20 @@ export function* fencePairedArchive({ operation, opening, site }: RoleRow): Proc
   }
 }
 
-/** True unless a fence notice can pass between the two sites, or may have been forwarded to the rival. */
-function* sharesOnlyArchive(context: RoleContext, rival: string): Procedure<boolean> {
-  const { unfenced, replaced } = context.row();
-  const isNotified =
-    unfenced === null ? Boolean(replaced?.address) : unfenced.address !== null && unfenced.site === rival;
-  if (isNotified) return false;
-  return (yield* call('peers', 'followers')).every(({ site }) => site !== rival);
+/**
+ * Whether the site ids may decide a tie with the site that has the claim. That site learns of losing only
+ * through a fence notice, so this one must still be sending it one, or must see that it has stopped.
+ */
+function* willRivalStop(context: RoleContext, rival: string): Procedure<boolean> {
+  const { unfenced, replaced, siblings = [] } = context.row();
+  if (unfenced?.site === rival && unfenced.address !== null) return true;
+  const known = [...(yield* call('peers', 'followers')), ...siblings, replaced];
+  const address = known.find(each => each?.site === rival)?.address ?? null;
+  if (address === null) return false;
+  const { found } = yield* describeSite(context, address);
+  if (found === null) return false;
+  const { site, role, switchoverStatus, sealed } = found.description;
+  return site === rival && role === 'STANDBY' && switchoverStatus === 'NORMAL' && sealed === null;
 }
 
 function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<EpochSign | null> {
@@ -78,8 +86,7 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
     }
     if (head.epoch < epoch) return null;
     const isRival = head.epoch === epoch && head.site !== context.row().site;
-    // A tie is otherwise ended by a fence notice. Without one, the claim's owner would never learn of it.
-    const winsTie = isRival && (yield* sharesOnlyArchive(context, head.site));
+    const winsTie = isRival && !(yield* willRivalStop(context, head.site));
     const row = context.row();
     const sign: EpochSign = {
       epoch: head.epoch,

@@ -77,18 +77,37 @@ export const mistakenMutants: readonly Mutant[] = [
     caughtBy: /^W24: /,
     seed: 1,
   },
+  {
+    mistake: 'a site takes a rival that is still primary for a standby',
+    patches: [
+      wrap(
+        RoleCore.prototype,
+        it => it.step,
+        function (real, input, now) {
+          const reply = input.kind === 'done' && input.outcome.kind === 'ok' ? input.outcome.value : null;
+          if (reply?.kind === 'description' && this.view().row.unfencedArchive)
+            reply.description.role = 'STANDBY';
+          return real(input, now);
+        },
+      ),
+    ],
+    caughtBy: /^W25: /,
+    seed: 1,
+  },
 ];
 
 export const tieMutants: readonly Mutant[] = [
   {
-    mistake: 'a site counts on a fence notice to end a tie, although it knows no address of its rival',
+    mistake: 'a site that fences its archive late takes any claim of its epoch for its own',
     patches: [
       wrap(
         RoleCore.prototype,
         it => it.step,
         function (real, input, now) {
           const { row } = this.view();
-          if (row.unfencedArchive) row.replaced = { site: 'A', address: 'A:2882' };
+          const head = input.kind === 'done' && input.outcome.kind === 'ok' ? input.outcome.value : null;
+          if (row.unfencedArchive && head?.epoch === row.epoch && head.site !== undefined)
+            return real({ ...input, outcome: { kind: 'ok', value: { ...head, site: row.site } } }, now);
           return real(input, now);
         },
       ),

@@ -1,6 +1,7 @@
 /**
  * Messages that a site could take for something else: the response of a site that has another's address
- * (W18), the echo of its own failover (Z12, W23), and the last request of an earlier switchover (W24).
+ * (W18), the echo of its own failover (Z12, W23), and the last request of an earlier switchover (W24). Also
+ * a fence notice that has been answered, but has not reached a rival (W25).
  */
 import { must } from '../../../src/base/assert.ts';
 import { given, ordered, requestOf } from '../../../src/role/deferred.ts';
@@ -15,6 +16,7 @@ export const runMistaken = (seed: number): Counts => ({
   ...echo(integers(seed)),
   ...echoClaim(integers(seed)),
   ...lateFollow(integers(seed)),
+  ...untoldRival(integers(seed)),
 });
 
 /** A switchover is refused if the standby has been too slow to catch up with the writes. */
@@ -131,4 +133,34 @@ function lateFollow(random: () => number): Counts {
   if (primaries(world).join() !== 'A')
     throw new InvariantBroken(`W24: a late request to follow has ended the failover at ${step}`);
   return { 'late requests to follow': Number(step !== null) };
+}
+
+/**
+ * B has claimed an epoch, and C has opened the same one without the archive. Their old primary returns for a
+ * while, but only C reaches it. C wins a tie by the site ids, of which nobody tells B.
+ */
+function untoldRival(random: () => number): Counts {
+  const world = new World({ sites: 3, transport: 'both', random });
+  const pass = (): void => {
+    for (let round = 0; round < 12; round += 1) restart(world);
+  };
+  for (const name of ['B', 'C']) world.standbySeen(world.site(name));
+  pass();
+  for (const name of ['A', 'C']) world.crash(name);
+  for (const link of ['B>C', 'C>B', 'A>B', 'B>A']) world.cut.add(link);
+  command(world, 'B', 'activate', true);
+  pass();
+  world.chain.up = false;
+  restart(world, 'C');
+  command(world, 'C', 'activate', true);
+  restart(world, 'A');
+  pass();
+  world.crash('A');
+  const isUntold = primaries(world).join() === 'B,C' && world.site('C').row.unfenced === null;
+  if (random() < 0.5) world.cut.clear();
+  world.chain.up = true;
+  pass();
+  if (primaries(world).join() !== 'B')
+    throw new InvariantBroken(`W25: after a tie, writable are [${primaries(world).join()}]`);
+  return { 'untold rivals': Number(isUntold) };
 }

@@ -9,7 +9,7 @@ function pass(world: World): void {
 }
 
 /** B claims epoch 2. C then opens the same epoch, without the archive. */
-function forceBoth(world: World): void {
+function forceBoth(world: World, meanwhile = () => {}): void {
   world.write();
   pass(world);
   for (const name of ['A', 'C']) world.crash(name);
@@ -22,6 +22,7 @@ function forceBoth(world: World): void {
   pass(world);
   expect(primaries(world)).toEqual(['B', 'C']);
   world.cut.clear();
+  meanwhile();
   pass(world);
   world.chain.up = true;
   pass(world);
@@ -41,6 +42,27 @@ test('a site that has won a tie against its own standby does not yield to the cl
   world.site('B').restoreSource = world.site('C').address;
   forceBoth(world);
   expect(primaries(world)).toEqual(['C']);
+});
+
+test('a site does not yield to the claim of a sibling that their old primary has made stop', () => {
+  const world = new World({ sites: 3, transport: 'both' });
+  for (const name of ['B', 'C']) world.standbySeen(world.site(name));
+  forceBoth(world, () => restart(world, 'A'));
+  expect(primaries(world)).toEqual(['C']);
+});
+
+test('having fenced the rival in an earlier failover does not end a later tie', () => {
+  const world = new World({ sites: 3, transport: 'archive' });
+  const [, b, c] = world.sites;
+  c.row = { ...c.row, replaced: { site: 'B', address: b.address } };
+  forceBoth(world);
+  expect(primaries(world)).toEqual(['B']);
+});
+
+test('a rival that has merely logged in here is not taken to have stopped', () => {
+  const world = new World({ sites: 3, transport: 'both' });
+  forceBoth(world, () => world.site('C').followers.add(world.site('B').address));
+  expect(primaries(world)).toEqual(['B']);
 });
 
 test('a request to follow a newer epoch turns an interrupted failover into its rollback', () => {
