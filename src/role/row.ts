@@ -215,6 +215,8 @@ export interface UnfencedArchive {
   readonly cut: LogPosition;
   /** The last error. */
   readonly why: string;
+  /** Sites that are known to have stopped, so that their claim of this epoch is no danger. */
+  readonly stopped?: readonly string[];
 }
 
 /**

@@ -15,7 +15,13 @@ import type { ChainHead } from '../ports.ts';
 import { describePrimary, knownPrimary } from '../fencing/primary-search.ts';
 import { primarySiteOf, watchNetwork } from './primary-watch.ts';
 import { call, type Procedure, type RoleContext } from '../procedure.ts';
-import { describeSite, describeSource, type FoundSource, type Search } from '../switchover/seal-search.ts';
+import {
+  describeSite,
+  describeSource,
+  type FoundSource,
+  probeSite,
+  type Search,
+} from '../switchover/seal-search.ts';
 
 export interface Probe extends Pick<Search, 'found'> {
   readonly addresses: readonly string[];
@@ -159,21 +165,8 @@ function* refuseSiblings(context: RoleContext): Procedure<void> {
   const row = context.row();
   const probed = [knownPrimary(row), ...possibleTargets(row)].map(each => each?.site);
   for (const { address } of row.siblings?.filter(({ site }) => !probed.includes(site)) ?? []) {
-    const found = yield* findDescribed(context, () => describeSibling(address));
+    const found = yield* findDescribed(context, () => probeSite(address));
     if (found !== null) refuseSuccessor(context, found);
-  }
-}
-
-function* describeSibling(address: string): Procedure<Search> {
-  try {
-    const reply = yield* call('peers', 'probe', address);
-    return {
-      found: reply.kind === 'description' ? { address, description: reply.description } : null,
-      failure: null,
-    };
-  } catch (error) {
-    if (isObError(error)) return { found: null, failure: error };
-    throw error;
   }
 }
 

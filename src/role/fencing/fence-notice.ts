@@ -67,7 +67,7 @@ export function* notifyOldPrimary(context: RoleContext): Procedure<EpochSign | n
         const counts =
           reply.kind === 'fenced' && (unfenced.isPastOwnSeal !== true || reply.ownEpoch >= oldEpoch);
         const suffix = counts ? reply.suffix : null;
-        const after = yield* completeCertificate(context, newEpoch, suffix);
+        const after = yield* completeCertificate(context, newEpoch, suffix, unfenced.site);
         if (after.unfenced === null) return null;
       } catch (error) {
         if (!isObError(error)) throw error;

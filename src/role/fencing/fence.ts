@@ -28,6 +28,7 @@ import {
 } from '../row.ts';
 import { describePeer, describeSource } from '../switchover/seal-search.ts';
 import { change, load, rowChanged } from '../transition.ts';
+import { withStopped } from './late-fence.ts';
 
 /** True if this site wrote its epoch's history, so its log may hold entries that a newer primary lacks. */
 export const wroteHistory = (row: RoleRow): boolean =>
@@ -137,14 +138,10 @@ function* openerOf(
 }
 
 /** A standby that knew only the epoch may be on record as its opener, until a sign names the real one. */
-function* correctedOpener(
-  context: RoleContext,
-  by: FencedRecord['by'],
-  sign: EpochSign | null,
-): Procedure<FencedRecord['by']> {
-  if (sign?.epoch !== by.epoch) return by;
-  const opener = sign.openings.find(({ epoch }) => epoch === by.epoch)?.site ?? by.site;
-  return opener === by.site || opener === context.row().site ? by : yield* openerOf(context, sign);
+function correctedOpener(by: FencedRecord['by'], sign: EpochSign | null, own: string): FencedRecord['by'] {
+  const site = sign?.openings.find(({ epoch }) => epoch === by.epoch)?.site ?? by.site;
+  if (sign?.epoch !== by.epoch || site === by.site || site === own) return by;
+  return { epoch: by.epoch, site, address: site === sign.site ? sign.address : null };
 }
 
 /** Every login reports these starts with the epoch, so a site that only claimed it recognises its claim. */
@@ -178,7 +175,6 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
   // The first newer epoch starts at the fork point. The log before it is common history.
   const prefix = end.lsn < cut.lsn || (end.lsn === cut.lsn && end.checksum === cut.checksum);
   if (prefix) yield* followNewer(context, row.fenced.by, sign);
-  const by = prefix ? row.fenced.by : yield* correctedOpener(context, row.fenced.by, sign);
   row = yield* change(
     context,
     each => {
@@ -194,7 +190,9 @@ export function* completeFence(context: RoleContext, sign: EpochSign | null): Pr
             // an ordinary standby.
             openings:
               sign === null ? each.openings : learnedOpenings(each.openings, sign.openings, sign.epoch),
-            fenced: prefix ? null : { ...each.fenced, by, cut, suffix },
+            fenced: prefix
+              ? null
+              : { ...each.fenced, by: correctedOpener(each.fenced.by, sign, each.site), cut, suffix },
           },
   );
   yield* reportSuffix(context, row, suffix, sign);
@@ -346,6 +344,7 @@ export function* completeCertificate(
   context: RoleContext,
   newEpoch: RoleEpoch,
   suffix: LogSuffix | null,
+  stoppedSite: string,
 ): Procedure<RoleRow> {
   const row = context.row();
   const certificate = row.certificate;
@@ -357,7 +356,7 @@ export function* completeCertificate(
       if (each.certificate?.newEpoch !== newEpoch) throw rowChanged(each);
     },
     each => ({
-      ...each,
+      ...withStopped(each, stoppedSite),
       unfenced: null,
       replaced: each.unfenced ?? each.replaced ?? null,
       certificate: each.certificate === null ? null : withSuffix(each.certificate, suffix),
@@ -371,13 +370,18 @@ export function* completeCertificate(
  */
 export function* heedReport(
   context: RoleContext,
-  report: { readonly epoch: RoleEpoch; readonly ownEpoch: RoleEpoch; readonly suffix: LogSuffix },
+  report: {
+    readonly epoch: RoleEpoch;
+    readonly ownEpoch: RoleEpoch;
+    readonly site: string;
+    readonly suffix: LogSuffix;
+  },
 ): Procedure<void> {
   const { certificate } = yield* load(context);
   if (certificate === null) return;
   const { oldEpoch, newEpoch } = certificate;
   if (report.epoch < newEpoch || report.ownEpoch < oldEpoch || report.ownEpoch > newEpoch) return;
-  yield* completeCertificate(context, newEpoch, report.suffix);
+  yield* completeCertificate(context, newEpoch, report.suffix, report.site);
 }
 
 const withSuffix = (certificate: LossCertificate, suffix: LogSuffix | null): LossCertificate =>

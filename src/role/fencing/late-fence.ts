@@ -10,8 +10,9 @@ import { isObError } from '../../base/errors.ts';
 import { isArchiveFailure } from '../archive-failure.ts';
 import { lateFencePauses } from '../limits.ts';
 import { briefError, call, type EpochSign, type Procedure, type RoleContext } from '../procedure.ts';
+import { searchLeader } from '../protocol/site-request.ts';
 import { holdsWrites, type RoleRow, supersedes, type UnfencedArchive } from '../row.ts';
-import { describeSite } from '../switchover/seal-search.ts';
+import { probeSite } from '../switchover/seal-search.ts';
 import { change } from '../transition.ts';
 
 /** The archive that this site still has to fence. A site that is fenced itself has no right to. */
@@ -56,19 +57,33 @@ export function* fencePairedArchive({ operation, opening, site }: RoleRow): Proc
 }
 
 /**
- * Whether the site ids may decide a tie with the site that has the claim. That site learns of losing only
- * through a fence notice, so this one must still be sending it one, or must see that it has stopped.
+ * Whether the site that has claimed this site's epoch has stopped. Nothing may ever tell it of the tie,
+ * so this one yields otherwise. A yes is stored, because a later outage of that site must not stop this one.
  */
-function* willRivalStop(context: RoleContext, rival: string): Procedure<boolean> {
-  const { unfenced, replaced, siblings = [] } = context.row();
-  if (unfenced?.site === rival && unfenced.address !== null) return true;
-  const known = [...(yield* call('peers', 'followers')), ...siblings, replaced];
-  const address = known.find(each => each?.site === rival)?.address ?? null;
+function* hasStopped(context: RoleContext, rival: string): Procedure<boolean> {
+  const { unfencedArchive, unfenced, replaced, siblings = [], epoch, incarnation } = context.row();
+  if (unfencedArchive?.stopped?.includes(rival) === true) return true;
+  const known = [...(yield* call('peers', 'followers')), ...siblings].find(({ site }) => site === rival);
+  // A failover that never reached its old primary knows that site's address, but not its id.
+  const address = (known ?? unfenced ?? replaced)?.address ?? null;
   if (address === null) return false;
-  const { found } = yield* describeSite(context, address);
-  if (found === null) return false;
-  const { site, role, switchoverStatus, sealed } = found.description;
-  return site === rival && role === 'STANDBY' && switchoverStatus === 'NORMAL' && sealed === null;
+  const theirs = (yield* searchLeader(context, () => probeSite(address))).found?.description;
+  if (theirs?.site !== rival || theirs.incarnation !== incarnation || theirs.epoch > epoch) return false;
+  if (theirs.role !== 'STANDBY' || theirs.switchoverStatus !== 'NORMAL' || theirs.sealed !== null)
+    return false;
+  yield* change(
+    context,
+    () => {},
+    row => withStopped(row, rival),
+  );
+  return true;
+}
+
+/** Notes a site that has stopped, if an archive in which it may have a claim is still to be fenced. */
+export function withStopped(row: RoleRow, site: string): RoleRow {
+  const { unfencedArchive: owed = null } = row;
+  if (owed === null || owed.stopped?.includes(site) === true) return row;
+  return { ...row, unfencedArchive: { ...owed, stopped: [...(owed.stopped ?? []), site] } };
 }
 
 function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<EpochSign | null> {
@@ -86,7 +101,8 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
     }
     if (head.epoch < epoch) return null;
     const isRival = head.epoch === epoch && head.site !== context.row().site;
-    const winsTie = isRival && !(yield* willRivalStop(context, head.site));
+    const isTie = isRival && holdsWrites(context.row()) && context.row().epoch === epoch;
+    const winsTie = isTie && !(yield* hasStopped(context, head.site));
     const row = context.row();
     const sign: EpochSign = {
       epoch: head.epoch,
@@ -113,11 +129,13 @@ function* tryFence(context: RoleContext, owed: UnfencedArchive): Procedure<Epoch
 /** Stores why the archive is still not fenced, or with null that nothing is left to do. */
 function* record(context: RoleContext, owed: UnfencedArchive, why: string | null): Procedure<null> {
   if (why === owed.why) return null;
-  const next = why === null ? null : { ...owed, why };
   yield* change(
     context,
     () => {},
-    row => (row.unfencedArchive?.epoch === owed.epoch ? { ...row, unfencedArchive: next } : row),
+    row =>
+      row.unfencedArchive?.epoch === owed.epoch
+        ? { ...row, unfencedArchive: why === null ? null : { ...row.unfencedArchive, why } }
+        : row,
   );
   return null;
 }

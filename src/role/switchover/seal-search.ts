@@ -51,6 +51,20 @@ export function* describeSite(context: RoleContext, address: string): Procedure<
   }
 }
 
+/** As `describeSite`, but that site does not register this one as a standby. It may name another tenant. */
+export function* probeSite(address: string): Procedure<Search> {
+  try {
+    const reply = yield* call('peers', 'probe', address);
+    return {
+      found: reply.kind === 'description' ? { address, description: reply.description } : null,
+      failure: null,
+    };
+  } catch (error) {
+    if (isObError(error)) return { found: null, failure: error };
+    throw error;
+  }
+}
+
 /** One site's description of itself; refuses another tenant. */
 export function* describePeer(context: RoleContext, address: string): Procedure<SiteDescription> {
   const reply = yield* call('peers', 'control', address, { op: 'describe' });

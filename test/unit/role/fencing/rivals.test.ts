@@ -41,6 +41,8 @@ test('a site that has won a tie against its own standby does not yield to the cl
   const world = new World({ sites: 3, transport: 'archive' });
   world.site('B').restoreSource = world.site('C').address;
   forceBoth(world);
+  world.crash('B');
+  pass(world);
   expect(primaries(world)).toEqual(['C']);
 });
 
@@ -48,6 +50,8 @@ test('a site does not yield to the claim of a sibling that their old primary has
   const world = new World({ sites: 3, transport: 'both' });
   for (const name of ['B', 'C']) world.standbySeen(world.site(name));
   forceBoth(world, () => restart(world, 'A'));
+  world.crash('B');
+  pass(world);
   expect(primaries(world)).toEqual(['C']);
 });
 
@@ -63,6 +67,21 @@ test('a rival that has merely logged in here is not taken to have stopped', () =
   const world = new World({ sites: 3, transport: 'both' });
   forceBoth(world, () => world.site('C').followers.add(world.site('B').address));
   expect(primaries(world)).toEqual(['B']);
+});
+
+test.for([
+  { link: 'stays cut', survivor: 'B' },
+  { link: 'heals until the old primary dies', survivor: 'C' },
+])('a tie with the old primary leaves $survivor if their link $link', ({ survivor }) => {
+  const world = new World({ sites: 3, transport: 'archive' });
+  world.site('C').restoreSource = world.site('B').address;
+  forceBoth(world, () => {
+    expect(world.site('C').row.unfenced?.address).toBe(world.site('B').address);
+    if (survivor === 'B') return world.cut.add('B>C').add('C>B');
+    pass(world);
+    world.crash('B');
+  });
+  expect(primaries(world)).toEqual([survivor]);
 });
 
 test('a request to follow a newer epoch turns an interrupted failover into its rollback', () => {
