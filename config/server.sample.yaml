@@ -143,7 +143,7 @@ tenant:
   checkpointIntervalMs: 300000
   # Idle time after which a database is closed until it is needed again. 0: never. (0 … 86400000)
   closeAfterMs: 240000
-  # Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never. (0 … 604800000; delete it to let defaults set it)
+  # Time without connections after which a tenant becomes cold. Setting it turns warmMax off. Use the same on all servers. 0: never. (0 … 604800000; delete it to let defaults set it)
   coolAfterMs: 0
   # How many of its most recently used tenants a site keeps warm. Ignored if you set coolAfterMs. 0: tenants cool by time alone. (0 … 20000; delete it to let defaults set it)
   warmMax: 0

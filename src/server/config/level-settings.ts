@@ -46,7 +46,11 @@ const withoutLevel = configSchema.parse({ dataDirectory: '.' });
 
 /** The configuration as it is for a new site. `explicit` has the paths that the file or a variable sets. */
 export function withConfiguredLevel(config: ServerConfig, explicit: ReadonlySet<string>): ServerConfig {
-  const written = { defaults: config.defaults, levelKeys: [...explicit].filter(isLevelKey) };
+  const written = {
+    defaults: config.defaults,
+    levelKeys: [...explicit].filter(isLevelKey),
+    isWarmMaxIgnored: config.tenant.warmMax > 0 && explicit.has('tenant.coolAfterMs'),
+  };
   return atLevel({ ...config, written }, config.defaults);
 }
 
@@ -72,10 +76,6 @@ export function atLevel(config: ServerConfig, level: DefaultsLevel | null): Serv
   if (config.written?.levelKeys.includes('tenant.coolAfterMs') === true) filled.tenant.warmMax = 0;
   return filled;
 }
-
-/** Earlier releases of `init` wrote `coolAfterMs`, so an operator who adds `warmMax` may overlook it. */
-export const isWarmMaxIgnored = ({ written }: ServerConfig): boolean =>
-  ['tenant.warmMax', 'tenant.coolAfterMs'].every(path => written?.levelKeys.includes(path));
 
 /** Leaves out the keys that the level decides, so that a copy of the sections follows a later raise too. */
 export function withoutImplied(

@@ -258,7 +258,7 @@ export const configSchema = z.strictObject({
         0,
         604_800_000,
         0,
-        'Time without connections after which a tenant becomes cold. Use the same on all servers. 0: never.',
+        'Time without connections after which a tenant becomes cold. Setting it turns warmMax off. Use the same on all servers. 0: never.',
       ),
       warmMax: whole(
         0,
@@ -424,7 +424,11 @@ export const configSchema = z.strictObject({
 
 export type ServerConfig = z.output<typeof configSchema> & {
   /** What the file and the variables say about the level. `defaults` is the level that the values are for. */
-  readonly written?: { readonly defaults: DefaultsLevel | null; readonly levelKeys: readonly string[] };
+  readonly written?: {
+    readonly defaults: DefaultsLevel | null;
+    readonly levelKeys: readonly string[];
+    readonly isWarmMaxIgnored: boolean;
+  };
 };
 
 /** Every key of the schema, sections before their keys, in the order of the file. */

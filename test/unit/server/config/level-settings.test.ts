@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { newestDefaults } from '../../../../src/base/defaults-level.ts';
 import { firstConfigText } from '../../../../src/server/config/first-config.ts';
-import { effectiveConfig, isWarmMaxIgnored } from '../../../../src/server/config/level-settings.ts';
+import { effectiveConfig } from '../../../../src/server/config/level-settings.ts';
 import { memberSettings } from '../../../../src/server/config/member-settings.ts';
 import { parseConfig, sampleConfig } from '../../../../src/server/config/server-config.ts';
 import { ServerSettings } from '../../../../src/server/config/shared-settings.ts';
@@ -131,7 +131,8 @@ test('a raise lists the keys that change, and the level is in effect only after 
 test.each([
   ['warmMax: 500', false],
   ['coolAfterMs: 5m', false],
+  ['warmMax: 0, coolAfterMs: 0', false],
   ['warmMax: 500, coolAfterMs: 5m', true],
 ])('warmMax counts as ignored only beside an explicit time: %s', (keys, isIgnored) => {
-  expect(isWarmMaxIgnored(parsed(`defaults: '0.6'\ntenant: { ${keys} }`))).toBe(isIgnored);
+  expect(parsed(`defaults: '0.6'\ntenant: { ${keys} }`).written.isWarmMaxIgnored).toBe(isIgnored);
 });
