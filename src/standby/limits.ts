@@ -103,8 +103,6 @@ export const standbyCallMs = { afterTakeover: 1_500, afterCommit: 10_000 } as co
  * source, a client or an operator.
  */
 export const pullUrgentMs = 30_000;
-/** A pull logs in before even the urgent ones if its source had committed this recently when last heard. */
-export const pullCommittingMs = 3_000;
 /**
  * A tunnel opens when this many tenants log in at one server within `tunnelIdleMs`. It is not used after
  * being idle for that long.

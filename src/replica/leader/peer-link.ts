@@ -10,7 +10,6 @@ import type { RoleEpoch } from '../../base/scalars.ts';
 import { pinsOf } from '../../codec/pinned-user.ts';
 import { connectLeader } from '../../standby/network/leader-connect.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
-import type { LoginRank } from '../../standby/network/source-servers.ts';
 import { type NetworkSourceOptions, PeerNetworkSource } from '../../standby/network-source.ts';
 import { isSameSite, parseSiteAddress } from '../../standby/site-address.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
@@ -101,21 +100,21 @@ export class PeerLink {
 
   /**
    * Returns the route as a source to pull from. `nodes` has the nodes reported earlier, and listeners for new
-   * reports. A login wakes a dormant source unless its rank is `idle`.
+   * reports. `isUrgent`: the tenant is in use, so it reconnects before others and wakes a dormant source.
    */
   source(
     route: PeerRoute,
     nodes: Pick<NetworkSourceOptions, 'told' | 'onTold'> = {},
-    rank: () => LoginRank = () => 'urgent',
+    isUrgent: () => boolean = () => true,
   ): PeerNetworkSource {
     const { sourceServers } = this.#options.host;
     return new PeerNetworkSource({
       ...this.#identity(route),
       addresses: this.current(route).addresses,
       ...nodes,
-      mayWait: () => rank() === 'idle',
+      mayWait: () => !isUrgent(),
       inTurn: (address, login) =>
-        sourceServers.login(address, rank(), login, this, pinsOf(route.credential.user)),
+        sourceServers.login(address, isUrgent(), login, this, pinsOf(route.credential.user)),
     });
   }
 

@@ -22,7 +22,6 @@ import type { ClosedEnd } from '../../standby/closed-scn.ts';
 import type { LocalApply } from '../../standby/follower-apply.ts';
 import { isWaking } from '../../standby/network/leader-connect.ts';
 import type { PeerConnection } from '../../standby/network/peer-connection.ts';
-import type { LoginRank } from '../../standby/network/source-servers.ts';
 import {
   type ArchiveSource,
   type NetworkSource,
@@ -31,7 +30,7 @@ import {
   type StandbyStatus,
 } from '../../standby/puller.ts';
 import { isSameSite, joinAddresses, parseSiteAddress, siteAddressText } from '../../standby/site-address.ts';
-import { pullCommittingMs, pullUrgentMs } from '../../standby/limits.ts';
+import { pullUrgentMs } from '../../standby/limits.ts';
 import { type SourceEnd, staleSince } from '../../standby/sync-status.ts';
 import type { PeerRoute } from '../../sys/peer-route.ts';
 import type { SourceSite, StoredRestoreSource, StoredSourceEnd } from '../../sys/sys-store.ts';
@@ -186,14 +185,11 @@ export class StandbyPull implements TenantPull {
   }
 
   /** A source that was committing when it was last heard may have log that this site lacks. */
-  get #loginRank(): LoginRank {
+  get #isUrgent(): boolean {
     const { host, log, isProtecting } = this.#options;
     const { time } = this.contact();
-    if (time === null) return 'urgent';
-    const idleMs = (time - log.state().end.scn) / 1_000;
-    if (idleMs < pullCommittingMs) return 'committing';
-    const isWanted = isProtecting?.() === true || host.clock.now() < this.#urgentUntil;
-    return idleMs < pullUrgentMs || isWanted ? 'urgent' : 'idle';
+    if (time === null || time - log.state().end.scn < pullUrgentMs * 1_000) return true;
+    return isProtecting?.() === true || host.clock.now() < this.#urgentUntil;
   }
 
   /** Null while the tenant does not pull. */
@@ -426,7 +422,7 @@ export class StandbyPull implements TenantPull {
           this.#site = nodes === null || source === null ? null : { source, nodes, id };
         },
       },
-      () => this.#loginRank,
+      () => this.#isUrgent,
     );
   }
 

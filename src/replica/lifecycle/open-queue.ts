@@ -16,7 +16,6 @@ import type { Asker } from '../../logstream/election-turn.ts';
 import type { Clock, Timer } from '../../platform/clock.ts';
 import {
   backgroundOpenPause,
-  busyOwedGapMs,
   clientWakesMax,
   clientWakesMin,
   extraWakeMs,
@@ -30,8 +29,7 @@ import {
  *   one while clients wait.
  * - `peer`: an election, a commit or another site waits. Turns alternate between the newest request, because
  *   many older ones may have timed out, and the oldest, which a stream of new ones would otherwise starve.
- * - `owed`: nobody waits yet, but the replica has work to do. After a restart that can be the whole warm set,
- *   so a busy server spaces these out, and leaves its time to the tenants in use.
+ * - `owed`: nobody waits yet, but the replica has work to do.
  */
 export type Demand = 'client' | 'guest' | 'peer' | 'owed';
 
@@ -61,7 +59,6 @@ export class OpenQueue {
   #isOldestNext = false;
   #pause: Timer | null = null;
   #extraWake: Timer | null = null;
-  #owedGap: Timer | null = null;
   /** Wakes that a client waits for, whichever lane has opened them. */
   #clientWakes = 0;
   #guestWakes = 0;
@@ -102,7 +99,6 @@ export class OpenQueue {
   close(): void {
     this.#pause?.cancel();
     this.#extraWake?.cancel();
-    this.#owedGap?.cancel();
     this.#waiting.clear();
     this.#clients.clear();
     this.#guests.clear();
@@ -121,7 +117,7 @@ export class OpenQueue {
       void this.#open(id);
     }
     while (this.#peerOpens < openingsAtOnce.peer) {
-      const id = this.#nextPeer() ?? this.#nextOwed();
+      const id = this.#nextPeer() ?? first(this.#owed);
       if (id === undefined) break;
       this.#peerOpens += 1;
       this.#run(id, () => {
@@ -144,18 +140,6 @@ export class OpenQueue {
       if (id !== undefined && this.#clientWakes < clientWakesMax) void this.#open(id);
       this.#admit();
     });
-  }
-
-  #nextOwed(): TenantId | undefined {
-    const { clock, isBusy } = this.#options;
-    const id = first(this.#owed);
-    if (id === undefined || !isBusy()) return id;
-    if (this.#owedGap !== null) return undefined;
-    this.#owedGap = clock.after(busyOwedGapMs, () => {
-      this.#owedGap = null;
-      this.#admit();
-    });
-    return id;
   }
 
   #nextPeer(): TenantId | undefined {

@@ -31,12 +31,6 @@ import type { ServerLinks } from './pull-stream.ts';
 import { SourceLink, type SourceLinkOptions } from './source-link.ts';
 import { type Tunnel, TunnelSlot } from './tunnel.ts';
 
-/**
- * In order of precedence. `committing`: clients were writing when the source was last heard, and their
- * commits may wait for this standby. `urgent`: the standby is synchronous, was asked for, or may lack log.
- */
-export type LoginRank = 'committing' | 'urgent' | 'idle';
-
 export interface SourceServersOptions extends Omit<SourceLinkOptions, 'address'> {
   readonly onFatal: (error: unknown) => void;
 }
@@ -50,16 +44,17 @@ export class SourceServers {
   }
 
   /**
-   * Runs `login` in its turn, and lets its session use that server's links. `pull` identifies the standby.
+   * Runs `login` in its turn, and lets its session use that server's links. Urgent logins go first. `pull`
+   * identifies the standby.
    */
   login(
     address: NetAddress,
-    rank: LoginRank,
+    isUrgent: boolean,
     login: () => Promise<PeerConnection>,
     pull: object = {},
     pins?: readonly string[],
   ): Promise<PeerConnection> {
-    return this.#serverAt(address, pins).login(rank, login, pull);
+    return this.#serverAt(address, pins).login(isUrgent, login, pull);
   }
 
   /** Makes that standby's waiting login urgent. */
@@ -95,7 +90,8 @@ class SourceServer implements ServerLinks {
   readonly #options: SourceLinkOptions;
   #shared: SourceLink | null = null;
   #opening: Promise<SourceLink> | null = null;
-  readonly #queues = { committing: new Set<Waiter>(), urgent: new Set<Waiter>(), idle: new Set<Waiter>() };
+  readonly #urgent = new Set<Waiter>();
+  readonly #waiting = new Set<Waiter>();
   readonly #waiters = new WeakMap<object, Waiter>();
   #logins = 0;
   readonly #pacer = new Pacer(pullLoginBurst * pullLoginGapMs);
@@ -117,7 +113,7 @@ class SourceServer implements ServerLinks {
   }
 
   async open(isShared: boolean): Promise<SourceLink> {
-    if (!isShared) return this.#inTurn(this.#queues.idle, {}, () => SourceLink.open(this.#options, false));
+    if (!isShared) return this.#inTurn(this.#waiting, {}, () => SourceLink.open(this.#options, false));
     if (this.#shared?.open === true) return this.#shared;
     this.#opening ??= SourceLink.open(this.#options, true).finally(() => {
       this.#opening = null;
@@ -126,10 +122,14 @@ class SourceServer implements ServerLinks {
     return this.#shared;
   }
 
-  async login(rank: LoginRank, login: () => Promise<PeerConnection>, pull: object): Promise<PeerConnection> {
+  async login(
+    isUrgent: boolean,
+    login: () => Promise<PeerConnection>,
+    pull: object,
+  ): Promise<PeerConnection> {
     try {
-      const connection = await this.#inTurn(this.#queues[rank], pull, login);
-      if (rank === 'idle') this.#gapMs /= 2;
+      const connection = await this.#inTurn(isUrgent ? this.#urgent : this.#waiting, pull, login);
+      if (!isUrgent) this.#gapMs /= 2;
       connection.useLinks(this);
       return connection;
     } catch (error) {
@@ -141,8 +141,8 @@ class SourceServer implements ServerLinks {
 
   hurry(pull: object): void {
     const waiter = this.#waiters.get(pull);
-    if (waiter === undefined || !this.#queues.idle.delete(waiter)) return;
-    this.#queues.urgent.add(waiter);
+    if (waiter === undefined || !this.#waiting.delete(waiter)) return;
+    this.#urgent.add(waiter);
     this.#admit();
   }
 
@@ -183,11 +183,11 @@ class SourceServer implements ServerLinks {
     const { clock } = this.#options;
     this.#timer?.cancel();
     while (this.#logins < pullLoginsMax) {
-      const queue = Object.values(this.#queues).find(({ size }) => size > 0) ?? this.#queues.idle;
+      const queue = this.#urgent.size > 0 ? this.#urgent : this.#waiting;
       const [next] = queue;
       if (next === undefined) return;
       const now = clock.now();
-      const isSlowed = queue === this.#queues.idle && queue.size > pullLoginBurst;
+      const isSlowed = queue === this.#waiting && queue.size > pullLoginBurst;
       const waitMs = Math.max(this.#pacer.waitMs(now), isSlowed ? Math.ceil(this.#gapUntil - now) : 0);
       if (waitMs > 0) {
         this.#timer = clock.after(waitMs, () => this.#admit());
@@ -208,7 +208,7 @@ class SourceServer implements ServerLinks {
 
   #fellSilent(error: ObError): void {
     this.#silence = { error, at: this.#options.clock.now() };
-    for (const queue of Object.values(this.#queues)) {
+    for (const queue of [this.#urgent, this.#waiting]) {
       for (const waiter of queue) waiter.reject(error);
       queue.clear();
     }

@@ -141,7 +141,7 @@ export class Site {
         tenant: copy.name,
         incarnation: copy.name,
         credential: { kind: 'keys', user: 'root', ...keys },
-        inTurn: (address, login) => servers.login(address, 'idle', login),
+        inTurn: (address, login) => servers.login(address, false, login),
         onTold: (_nodes, archive) => {
           if (archive !== copy.archive) copy.revision += 1;
           copy.archive = archive;

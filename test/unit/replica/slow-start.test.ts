@@ -15,7 +15,6 @@ import { silentLogger } from '../../../src/platform/logger.ts';
 import { flushArchives } from '../../../src/replica/lifecycle/final-flush.ts';
 import { LeaderTerm } from '../../../src/replica/leader-term.ts';
 import {
-  busyOwedGapMs,
   clientWakesMax,
   clientWakesMin,
   eagerReplicasMax,
@@ -273,28 +272,6 @@ test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to
   expect(begun).toHaveLength(clientWakesMin + 1);
   for (let n = 0; n < clientWakesMax; n += 1) clock.advance(extraWakeMs[state]);
   expect(begun).toHaveLength(clientWakesMax);
-});
-
-test('a busy server spaces out the replicas that nobody waits for, until it is calm', async () => {
-  const [clock, begun] = [new ManualClock(), []];
-  let isBusy = true;
-  const open = async id => void begun.push(id);
-  const queue = new OpenQueue({ clock, isBusy: () => isBusy, open, wakeEnded: endless });
-  for (let id = 0; id < 10; id += 1) {
-    queue.add(id);
-    queue.want(id, 'owed');
-  }
-  queue.want(8, 'peer');
-  queue.want(9, 'client');
-  await turn();
-  expect(begun.splice(0)).toEqual([0, 8, 9]);
-  clock.advance(busyOwedGapMs);
-  await turn();
-  expect(begun.splice(0)).toEqual([1]);
-  isBusy = false;
-  clock.advance(busyOwedGapMs);
-  await turn();
-  expect(begun).toEqual([2, 3, 4, 5, 6, 7]);
 });
 
 test('guests take no slot of a client, and wake one at a time while clients do', async () => {

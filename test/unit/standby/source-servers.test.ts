@@ -13,13 +13,13 @@ import { VirtualTime } from '../../support/sim/virtual-time.ts';
 const address = { host: 'a', port: 1 };
 const connection = { useLinks() {} };
 
-test('a thousand logins are paced and bounded, and those of higher ranks overtake them', async () => {
+test('a thousand logins are paced and bounded, and an urgent one overtakes them', async () => {
   const clock = new VirtualTime();
   const servers = new SourceServers({ clock });
   const order = [];
   let [running, runningMax] = [0, 0];
-  const login = (name, rank = 'idle') =>
-    servers.login(address, rank, async () => {
+  const login = (name, isUrgent = false) =>
+    servers.login(address, isUrgent, async () => {
       order.push(name);
       running += 1;
       runningMax = Math.max(runningMax, running);
@@ -28,14 +28,10 @@ test('a thousand logins are paced and bounded, and those of higher ranks overtak
       return connection;
     });
   await clock.until(
-    Promise.all([
-      ...Array.from({ length: 1_000 }, (_, index) => login(index)),
-      login('urgent', 'urgent'),
-      login('committing', 'committing'),
-    ]),
+    Promise.all([...Array.from({ length: 1_000 }, (_, index) => login(index)), login('urgent', true)]),
   );
   expect(runningMax).toBe(pullLoginsMax);
-  expect(order.slice(pullLoginsMax, pullLoginsMax + 2)).toEqual(['committing', 'urgent']);
+  expect(order.indexOf('urgent')).toBe(pullLoginsMax);
   expect(clock.now()).toBeGreaterThanOrEqual((1_000 - pullLoginBurst) * pullLoginGapMs);
 });
 
@@ -49,7 +45,7 @@ test('a server that does not respond fails all who wait, and is then probed by o
     throw new ObError('OBS_PEER_UNREACHABLE', { address: 'a:1', why: 'ETIMEDOUT' });
   };
   const many = login =>
-    clock.until(Promise.allSettled(Array.from({ length: 100 }, () => servers.login(address, 'idle', login))));
+    clock.until(Promise.allSettled(Array.from({ length: 100 }, () => servers.login(address, false, login))));
   expect(new Set((await many(silent)).map(({ reason }) => reason.code))).toEqual(
     new Set(['OBS_PEER_UNREACHABLE']),
   );
@@ -58,7 +54,7 @@ test('a server that does not respond fails all who wait, and is then probed by o
   await many(silent);
   expect(attempts).toBe(pullLoginsMax + 1);
   await clock.run(100);
-  await servers.login(address, 'idle', () => Promise.resolve(connection));
+  await servers.login(address, false, () => Promise.resolve(connection));
   expect((await many(() => Promise.resolve(connection))).every(({ status }) => status === 'fulfilled')).toBe(
     true,
   );
@@ -75,7 +71,7 @@ test('logins slow down while they find dormant tenants, but not one that is hurr
     if (isDormant) throw new ObError('OBS_PEER_NOT_READY', { isWaking: true });
     return connection;
   };
-  const all = Promise.allSettled(pulls.map(pull => servers.login(address, 'idle', () => login(pull), pull)));
+  const all = Promise.allSettled(pulls.map(pull => servers.login(address, false, () => login(pull), pull)));
   await clock.run(20 * dormantLoginGapMs);
   expect(tried.length).toBeLessThan(40);
   servers.hurry(pulls[900]);
