@@ -132,11 +132,18 @@ export class RoleBatch {
       command,
     );
     const cold = await command.coldStandbys(tenants.filter(info => info.cold === true));
-    const first = await change.run(planSiteChange(candidates, cold, 'command'));
-    // Standbys that cooled before or in their turn in a switchover share a second handover.
+    const postponed = command.movesColdLast ? cold : [];
+    const isPostponed = new Set(postponed.map(({ row }) => row.tenant));
+    const early = candidates.filter(({ name }) => !isPostponed.has(name));
+    const first = await change.run(planSiteChange(early, cold, 'command'));
+    // Standbys that cooled before or in their turn in a switchover share the handover of the cold ones.
     const isLeft = ({ name }: { name: string }): boolean => !first.has(name);
-    const cooled = await command.cooledStandbys(tenants.filter(isLeft));
-    const outcomes = await change.run(planSiteChange(candidates.filter(isLeft), cooled, 'command'));
+    const cooled = await command.cooledStandbys(
+      tenants.filter(info => isLeft(info) && !isPostponed.has(info.name)),
+    );
+    const outcomes = await change.run(
+      planSiteChange(candidates.filter(isLeft), [...postponed, ...cooled], 'command'),
+    );
     return tenants.map(({ name }) => must(outcomes.get(name), "a tenant's outcome"));
   }
 

@@ -57,7 +57,7 @@ export class SiteCommand implements Authority {
   readonly #cold: ColdBatch | null;
   /** The cold tenants whose orders an interrupted failover has decided, and that must still wake. */
   readonly #ordered: ReadonlySet<TenantInfo>;
-  /** The standbys that share a second handover if they have cooled by their turn in a switchover. */
+  /** The standbys that are handed over cold if they have cooled by their turn in a switchover. */
   readonly #mayCool: Set<string>;
   /** The primary sites at which this command has had tenants cooled. */
   readonly #cooledAt = new Set<string>();
@@ -94,6 +94,16 @@ export class SiteCommand implements Authority {
     );
     const standbys = kind === 'switchover' ? tenants.filter(({ role }) => role === 'STANDBY') : [];
     this.#mayCool = new Set(standbys.map(({ name }) => name));
+  }
+
+  /**
+   * Handing thousands of cold tenants over keeps `sys` busy at both sites. A warm tenant's switchover needs
+   * several commits there while its clients are paused, so it must not run beside that (Z16). In a failover,
+   * the cold tenants have no primary either, and do not wait.
+   */
+  get movesColdLast(): boolean {
+    const { kind } = this.#request;
+    return (kind === 'resume' ? this.#journal?.request.kind : kind) === 'switchover';
   }
 
   /** The standbys among these cold tenants whose roles the command can change without a leader. */

@@ -1,10 +1,11 @@
-/** Scripts about the warm set (Z14, Z15). The seed chooses the script, and the later seeds have a cluster. */
+/** Scripts about the warm set (Z14 to Z16). The seed chooses the script, and the later seeds have a cluster. */
 import type { TenantInfo } from '../../../src/api/tenant-types.ts';
 import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
+import { SiteCommand } from '../../../src/ops/site/site-command.ts';
 import { UserTenant } from '../../../src/replica/user-tenant.ts';
 import { SimRandom } from '../../support/sim/random.ts';
 import type { Mutant } from '../mutation.ts';
-import { misreport, wrap } from '../patch.ts';
+import { applyPatches, misreport, wrap } from '../patch.ts';
 import { totals } from './costs.ts';
 import { Violation } from './history.ts';
 import type { Site } from './server.ts';
@@ -50,8 +51,30 @@ const switchover: Script = async world => {
   const { open } = totals(await scheduler.costs.during(() => world.changeRoles(b, { kind: 'switchover' })));
   if (open > 0) throw new Violation(`Z15: the switchover has opened ${open} databases`);
   await mustServe(world, b, a);
+  await switchBackBesideClient(world);
   world.count('calm switchovers');
 };
+
+async function switchBackBesideClient(world: SiteRoles): Promise<void> {
+  const { a, b } = world;
+  await world.scheduler.sleep(settleMs);
+  await world.mustWrite(b, 't3');
+  const rolesAtHandovers: string[] = [];
+  const undo = applyPatches([
+    wrap(
+      ColdRoles.prototype,
+      it => it.switchOver,
+      async (real, ...request) => {
+        rolesAtHandovers.push((await world.call<TenantInfo>(a, 'tenant-show', { name: 't3' })).role);
+        return real(...request);
+      },
+    ),
+  ]);
+  await world.changeRoles(a, { kind: 'switchover' }).finally(undo);
+  if (rolesAtHandovers.join() !== 'PRIMARY')
+    throw new Violation(`Z16: at the handovers, the tenant in use was [${rolesAtHandovers.join()}]`);
+  await mustServe(world, a, b);
+}
 
 /** While the switchover cools the warm set, a customer returns, and a site may restart. */
 const disturbedSwitchover =
@@ -149,6 +172,19 @@ export const warmSetMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /Z15/,
+    seed: 2,
+    seedsMax: 1,
+  },
+  {
+    mistake: 'a switchover hands cold tenants over while those in use are paused',
+    patches: [
+      misreport(
+        SiteCommand.prototype,
+        it => it.movesColdLast,
+        () => false,
+      ),
+    ],
+    caughtBy: /Z16/,
     seed: 2,
     seedsMax: 1,
   },
