@@ -223,11 +223,19 @@ export class ColdTable {
     });
   }
 
-  /** As `rewrite`, a page at a time, for changes of protection. These cost a primary no restart check. */
+  /**
+   * As `rewrite`, a page at a time, for changes of protection. These cost a primary no restart check.
+   *
+   * A new root service reviews all cold tenants, and usually changes none. The leaders of recovering tenants
+   * would wait for each of those transactions, so a plain query first finds the rows that need one.
+   */
   async reprotect(ids: readonly TenantId[], change: Parameters<ColdTable['rewrite']>[1]): Promise<RoleRow[]> {
     const rows: RoleRow[] = [];
-    for (let start = 0; start < ids.length; start += pageRecordsMax)
-      rows.push(...(await this.rewrite(ids.slice(start, start + pageRecordsMax), change, true)));
+    for (let start = 0; start < ids.length; start += pageRecordsMax) {
+      const page = await this.standing(ids.slice(start, start + pageRecordsMax));
+      const due = page.flatMap(({ row, record }) => (change(row, record) === null ? [] : record.id));
+      if (due.length > 0) rows.push(...(await this.rewrite(due, change, true)));
+    }
     return rows;
   }
 

@@ -1,7 +1,7 @@
 /**
  * Cold records in the sys tenant: late writes, clearances, earlier releases, and the beat between two tables.
  */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { must } from '../../../src/base/assert.ts';
 import { lsn, scn } from '../../../src/base/scalars.ts';
 import { Beat, beatPageOf } from '../../../src/ops/cold/beat.ts';
@@ -61,6 +61,16 @@ test('a change of the role row reaches the readers, and keeps a pending record f
   expect((await store.cold.changes(entry.change)).entries).toMatchObject([{ role: 'STANDBY' }]);
   await store.cold.confirm([entry]);
   expect(await entries()).toEqual([]);
+});
+
+test('a review of protection begins a transaction only if it changes a row', async () => {
+  const { store, id, row, entry } = await site();
+  await store.cold.confirm([entry]);
+  const transactions = vi.spyOn(SysSession.prototype, 'change');
+  onTestFinished(() => transactions.mockRestore());
+  expect(await store.cold.reprotect([id], () => null)).toEqual([]);
+  expect(transactions).not.toHaveBeenCalled();
+  expect(await store.cold.reprotect([id], same => same)).toMatchObject([{ revision: row.revision + 1 }]);
 });
 
 test('a waking leader writes above all that was said for it, and its clearance expires', async () => {
