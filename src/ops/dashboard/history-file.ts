@@ -5,9 +5,15 @@ import { zstdCompress, zstdDecompress } from 'node:zlib';
 import type { Logger } from '../../platform/logger.ts';
 import { LagHistory } from './lag-history.ts';
 
+/**
+ * Each chunk takes a turn of the event loop, and a server's HTTP API opens only after the last one. Node's
+ * default would be almost a turn for each warm tenant, and turns are slow while a site recovers.
+ */
+const chunkSize = 16 * 1_048_576;
+
 export async function readHistory(path: string, logger: Logger): Promise<LagHistory> {
   try {
-    return LagHistory.decode(await promisify(zstdDecompress)(await readFile(path)));
+    return LagHistory.decode(await promisify(zstdDecompress)(await readFile(path), { chunkSize }));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
       logger.warn({ path, error: String(error) }, 'cannot read the lag history; starting a new one');

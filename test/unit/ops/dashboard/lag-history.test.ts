@@ -1,3 +1,4 @@
+import { createHook } from 'node:async_hooks';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -89,4 +90,20 @@ test('the history survives in its file; a damaged or unwritable file is no failu
   expect(known(recent(await readHistory(path, silentLogger), 150))).toEqual([]);
   await writeHistory(join(directory, 'gone/lag-history'), history, silentLogger);
   expect(readdirSync(directory)).toEqual(['lag-history']);
+});
+
+test('the history of a warm set is decompressed in a few turns of the event loop', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'obstandby-history-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const [path, history] = [join(directory, 'lag-history'), new LagHistory()];
+  history.record(start, new Map(Array.from({ length: 200 }, (_, index) => [`t${index}`, {}])));
+  await writeHistory(path, history, silentLogger);
+  const streams = new Set();
+  let turns = 0;
+  const hook = createHook({
+    init: (id, type) => type === 'ZLIB' && streams.add(id),
+    before: id => (turns += Number(streams.has(id))),
+  }).enable();
+  await readHistory(path, silentLogger).finally(() => hook.disable());
+  expect(turns).toBeOneOf([1, 2]);
 });
