@@ -19,7 +19,6 @@ import { ActiveClients } from './fleet-clients.ts';
 import { type Fleet, forEach, secondsSince } from './fleet-sites.ts';
 import { Visitors } from './fleet-visitors.ts';
 
-const activeMax = 50;
 /** Idle tenants that are asked for together. */
 const crowdMax = 1_000;
 /** Idle tenants that get their first write right after a fault. */
@@ -27,13 +26,6 @@ const dormantSamples = 10;
 const parallelWrites = 16;
 /** The active clients can saturate a small machine, so they rest if other work takes longer than this. */
 const loadedMsMax = 120_000;
-
-/** At most `count` items, evenly spread. */
-export const spread = <Item>(items: readonly Item[], count: number): Item[] =>
-  Array.from(
-    { length: Math.min(count, items.length) },
-    (_, index) => items[Math.floor(index * Math.max(1, items.length / count))] as Item,
-  );
 
 /** The totals at the start of a measurement. */
 interface Mark {
@@ -49,8 +41,9 @@ export class FleetEvents {
   readonly #note: (text: string) => void;
   readonly #figures: Figures = {};
 
-  private constructor(fleet: Fleet, active: readonly string[], note: (text: string) => void) {
-    const idle = fleet.names.filter(name => !active.includes(name));
+  private constructor(fleet: Fleet, note: (text: string) => void) {
+    const { names, active, regulars } = fleet;
+    const idle = names.filter(name => !active.includes(name) && !regulars.includes(name));
     this.#fleet = fleet;
     this.#clients = new ActiveClients(fleet.proxy.sqlPort, active);
     this.#visitors = new Visitors(fleet, idle);
@@ -59,11 +52,10 @@ export class FleetEvents {
 
   /** `timeScale` shortens the faults. */
   static async run(fleet: Fleet, timeScale: number, note: (text: string) => void): Promise<Figures> {
-    const active = spread(fleet.names, Math.min(activeMax, Math.ceil(fleet.names.length / 2)));
     await fleet.proxy.start(fleet.sites);
-    for (const name of active)
+    for (const name of fleet.active)
       await fleet.query(name, ['DROP TABLE IF EXISTS active', 'CREATE TABLE active (n INT PRIMARY KEY)']);
-    const events = new FleetEvents(fleet, active, note);
+    const events = new FleetEvents(fleet, note);
     try {
       const started = events.#mark();
       await events.#faults(timeScale * 1_000);
@@ -89,6 +81,7 @@ export class FleetEvents {
     await this.#event('stop15PauseSeconds', async () => stall([(await this.#busiest()).server], 15));
     await this.#event('stopAllPauseSeconds', () => stall(fleet.servers, 10));
     await this.#event('busyPauseSeconds', () => burnProcessors(60 * secondMs));
+    await this.#refill('warmBeforeRestart', fleet.cluster);
     const restarted = this.#mark();
     await this.#event('siteRestartPauseSeconds', async () => {
       await Promise.all(fleet.servers.map(server => server.kill()));
@@ -116,10 +109,17 @@ export class FleetEvents {
     await this.#disaster('autoFailover', standby, cluster);
     await this.#disaster('autoFailback', cluster, standby);
     await standby.call('auto-failover-disable', {});
+    await this.#refill('warmBeforeFailover', standby);
     await this.#event('failoverPauseSeconds', async () => {
       await standby.kill();
       await change(cluster, 'failover');
     });
+  }
+
+  /** The loss of a server and a role change both cool idle tenants, which would make later faults easier. */
+  async #refill(figure: string, primary: LocalCluster): Promise<void> {
+    await this.#finish(this.#fleet.fillWarmSet(this.#fleet.proxy));
+    this.#record(figure, (await primary.call('tenant-list', {})).filter(({ cold }) => cold !== true).length);
   }
 
   /** A site dies and returns, and no command is given. Meanwhile a client waits for an idle tenant. */

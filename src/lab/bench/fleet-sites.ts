@@ -21,6 +21,7 @@ import { waitFor } from '../wait.ts';
 export const password = 'bench-password';
 /** By default, mysql2 allocates room for 16,000 prepared statements on each attempt to connect. */
 const login = { host: '127.0.0.1', password, maxPreparedStatements: 1 };
+const activeMax = 50;
 const parallelCreates = 8;
 const retryMs = 50;
 const giveUpMs = 300_000;
@@ -29,6 +30,13 @@ const healthyMsMax = 1_800_000;
 const mode = 'maximum-availability';
 
 export const secondsSince = (started: number): number => (performance.now() - started) / 1_000;
+
+/** At most `count` items, evenly spread. */
+export const spread = <Item>(items: readonly Item[], count: number): Item[] =>
+  Array.from(
+    { length: Math.min(count, items.length) },
+    (_, index) => items[Math.floor(index * Math.max(1, items.length / count))] as Item,
+  );
 
 /** Runs `work` for every item, `parallel` at a time. No more are started after a failure. */
 export async function forEach<Item>(
@@ -62,6 +70,10 @@ const warmOf = (tenants: number): number => Math.min(warmMaxOfInit, Math.ceil(te
 
 export class Fleet {
   readonly names: readonly string[];
+  /** The tenants that are written all the time during the faults. */
+  readonly active: readonly string[];
+  /** These fill the warm set, and are only read. With a protection mode, too few of them could stay warm. */
+  readonly regulars: readonly string[];
   readonly servers: readonly LocalSite[];
   readonly proxy: LocalProxy;
   /** The sites, named for the roles with which they begin. */
@@ -70,6 +82,7 @@ export class Fleet {
   readonly #observer: LocalObserver;
   /** Null for single servers, so that more tenants fit on one machine. */
   readonly #archive: string | null;
+  readonly #coolOthersAfterMs: number;
   readonly #routes = new Map<string, TenantRoute>();
   readonly #nodes = new Map<string, LocalSite>();
   readonly #cursors = new Map<LocalSite, string>();
@@ -79,9 +92,12 @@ export class Fleet {
   private constructor(
     cluster: LocalCluster,
     standby: LocalCluster,
-    { tenants, servers, data, directory }: FleetOptions,
+    { tenants, servers, data, directory, coolOthersAfterMs }: FleetOptions,
   ) {
     this.names = Array.from({ length: tenants }, (_, index) => `tenant${index}`);
+    this.active = spread(this.names, Math.min(activeMax, Math.ceil(tenants / 2)));
+    this.regulars = this.names.filter(name => !this.active.includes(name)).slice(-warmOf(tenants));
+    this.#coolOthersAfterMs = coolOthersAfterMs;
     this.cluster = cluster;
     this.standby = standby;
     this.proxy = new LocalProxy(directory);
@@ -119,17 +135,36 @@ export class Fleet {
   async enableAutoFailover(thresholdMs: number): Promise<void> {
     await this.#observer.start();
     const { address: observer, secret } = this.#observer;
-    const settings = { others: 'block', thresholdMs, intervalMs: 0, reinstates: true } as const;
+    const settings = { others: 'promote', thresholdMs, intervalMs: 0, reinstates: true } as const;
     await this.standby.call('auto-failover-enable', { observer, secret, ...settings });
   }
 
-  /** Waits until `successor` could take every tenant over without loss. */
+  /** Waits until `successor` could take every tenant over, and all but the regulars without loss. */
   untilArmed(successor: LocalCluster): Promise<void> {
     return this.#untilNone(`are not ready to fail over to ${successor.name}`, async () => {
       const { autoFailover } = await successor.call('site-status', {});
       const takeover = autoFailover?.takeovers.find(({ to }) => to === successor.name);
-      return Math.max(this.names.length - (takeover?.synchronous ?? 0), takeover?.obstacles.length ?? 0);
+      const { synchronous = 0, unbounded = 0, obstacles = [] } = takeover ?? {};
+      const ready = synchronous + Math.min(unbounded, this.regulars.length);
+      return Math.max(this.names.length - ready, obstacles.length);
     });
+  }
+
+  /** Makes the regulars exceptions to the pairing's protection policy. */
+  async exemptRegulars(): Promise<void> {
+    await forEach(this.regulars, parallelCreates, async name => {
+      await this.#retried(() =>
+        this.cluster.call('tenant-protection', { name, mode: 'maximum-performance' }),
+      );
+    });
+  }
+
+  /** Visits the regulars, and waits until they are idle. */
+  async fillWarmSet(proxy?: LocalProxy): Promise<void> {
+    await forEach(this.regulars, parallelCreates, async name => {
+      await this.query(name, ['SELECT n FROM beat'], proxy);
+    });
+    await sleep(this.#coolOthersAfterMs);
   }
 
   /** Waits until all tenants outside the warm set are cold, and returns their names. */
@@ -138,8 +173,8 @@ export class Fleet {
     for (const site of this.sites.toReversed())
       await this.#untilNone(`of ${site.name} are not protected, archived and cold`, async () => {
         const ready = (await site.call('tenant-list', {})).filter(
-          ({ protection, role, logMode }) =>
-            protection?.level === mode &&
+          ({ name, protection, role, logMode }) =>
+            (protection?.level === mode || this.regulars.includes(name)) &&
             (role === 'STANDBY' || this.#archive === null || logMode === 'ARCHIVELOG'),
         );
         const { length } = this.names;

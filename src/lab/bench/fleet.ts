@@ -1,7 +1,7 @@
 /**
  * The cost of idle tenants, and their recovery. Each tenant has a standby on another server, and either three
- * replicas and an archive, or one replica. It is in maximum availability, and becomes cold within seconds
- * unless it is in the warm set. A figure that belongs to one server is that of the worst.
+ * replicas and an archive, or one replica. Except for those that fill the warm set, it is in maximum
+ * availability, and becomes cold within seconds. A figure that belongs to one server is that of the worst.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,8 +10,8 @@ import type { ClusterLayout } from '../local-cluster.ts';
 import type { LocalSite } from '../local-site.ts';
 import { type Bench, type BenchContext, median, mustBeZero, percentile, secondsOf } from './bench.ts';
 import { KeptData } from './fleet-data.ts';
-import { FleetEvents, spread } from './fleet-events.ts';
-import { Fleet, secondsSince } from './fleet-sites.ts';
+import { FleetEvents } from './fleet-events.ts';
+import { Fleet, secondsSince, spread } from './fleet-sites.ts';
 import { cpuTicks, residentMiB } from './machine.ts';
 
 /** `settleMs`: until the servers have freed the memory of the tenants that became cold. */
@@ -64,6 +64,8 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
     const { setupSeconds, empty } = earlier ?? (await setUp(fleet, kept, context));
     context.note(`Set up in ${setupSeconds.toFixed(0)} s${earlier ? ' by an earlier run' : ''}, in ${data}`);
     await fleet.start();
+    await fleet.exemptRegulars();
+    await fleet.fillWarmSet();
     await fleet.untilCold();
     await sleep(size.settleMs);
     const restMs = context.minutes === null ? size.restMs : context.minutes * 60_000;
@@ -74,6 +76,7 @@ async function run(context: BenchContext): Promise<Record<string, number>> {
       ...(await measureColdQueries(fleet)),
     };
     context.note(JSON.stringify(figures));
+    await fleet.fillWarmSet();
     await fleet.untilCold();
     return {
       ...figures,
