@@ -6,21 +6,26 @@ interface Waiting {
 }
 
 export class TaskLimiter {
-  #free: number;
+  readonly #tasksMax: number;
+  #running = 0;
   readonly #waiting: Waiting[] = [];
 
   constructor(tasksMax: number) {
-    this.#free = tasksMax;
+    this.#tasksMax = tasksMax;
+  }
+
+  get running(): number {
+    return this.#running;
   }
 
   async run<Value>(work: () => Promise<Value>, key?: number): Promise<Value> {
-    if (this.#free > 0) this.#free -= 1;
+    if (this.#running < this.#tasksMax) this.#running += 1;
     else await new Promise<void>(start => this.#waiting.push({ key, start }));
     try {
       return await work();
     } finally {
       const next = this.#waiting.shift();
-      if (next === undefined) this.#free += 1;
+      if (next === undefined) this.#running -= 1;
       else next.start();
     }
   }

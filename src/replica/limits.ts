@@ -121,6 +121,8 @@ export const wakeMsMax = 60_000;
 export const waitRecheckMs = 250;
 /** An open that takes longer than this no longer counts towards `openingsAtOnce`. */
 export const openTurnMsMax = 1_000;
+/** A server that cannot keep up begins to open one replica that nobody waits for at this interval. */
+export const strainedOpenGapMs = 5_000;
 /** The pause after a background open: this multiple of its duration, and at least this long. */
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
 /**

@@ -1,11 +1,20 @@
 /** Drives `warm-set.ts`: samples the use of this server's tenants, and cools the primaries that are due. */
 import { isTight } from '../../base/resource-plan.ts';
 import { TaskLimiter } from '../../base/task-limiter.ts';
+import { protectionOf, wantsStandby } from '../../role/protection/record.ts';
 import type { TenantHost } from '../host.ts';
 import type { TenantRegistry } from '../lifecycle/tenant-registry.ts';
 import type { UserTenant } from '../user-tenant.ts';
 import { coolingsAtOnceMax, rankingMs } from './limits.ts';
-import { type CoolingPolicy, dueAfterMs, dueToCool, hasWarmSet, type Visit, warmSetOf } from './warm-set.ts';
+import {
+  type CoolingPolicy,
+  dueAfterMs,
+  dueToCool,
+  hasWarmSet,
+  placesFor,
+  type Visit,
+  warmSetOf,
+} from './warm-set.ts';
 
 export interface CoolingSweepOptions {
   readonly host: TenantHost;
@@ -63,14 +72,21 @@ export class CoolingSweep {
   async #outsideWarmSet(idle: readonly UserTenant[]): Promise<UserTenant[]> {
     const { host, policy, warmTenants, visitsElsewhere } = this.#options;
     this.#rankAt = host.clock.now() + Math.min(rankingMs, dueAfterMs(policy));
+    const places = new Map(
+      idle.map(({ record, role }) => [
+        record.id,
+        placesFor(policy, wantsStandby(protectionOf(role.view().row))),
+      ]),
+    );
     const areAllMembers =
-      warmTenants() <= policy.warmMax && idle.every(({ unvisitedMs }) => unvisitedMs < policy.coolAfterMs);
+      warmTenants() <= Math.min(...places.values()) &&
+      idle.every(({ unvisitedMs }) => unvisitedMs < policy.coolAfterMs);
     const elsewhere = areAllMembers ? [] : await visitsElsewhere();
     const { budget } = host.pool;
     // A closed database has no descriptors, so only memory counts.
     const hasRoom = budget === undefined || !isTight({ ...budget.resources, descriptors: null });
     const warmSet = warmSetOf(policy, [...this.visits(), ...elsewhere]);
-    const due = dueToCool(new Set(idle.map(({ record }) => record.id)), warmSet, hasRoom);
+    const due = dueToCool(places, warmSet, hasRoom);
     for (const tenant of idle) if (!due.has(tenant.record.id)) tenant.staysWarm = null;
     return idle.filter(({ record }) => due.has(record.id));
   }

@@ -15,6 +15,8 @@ export const beatTokensMax = 1_000_000;
 export const coolingsAtOnceMax = 8;
 /** How often a server with idle tenants works out which of them are in the warm set. */
 export const rankingMs = 10_000;
+/** The most recently used part of the warm set, in which tenants with a protection mode may stay too. */
+export const protectedWarmShare = 0.25;
 /** A login takes no longer than this, so a tenant that has been idle this long has none under way. */
 export const stillMsMax = 10_000;
 /**
@@ -25,6 +27,8 @@ export const changeSearchBytes = 16_384;
 export const optionalArchiveMs = 2_000;
 /** The cold replicas whose files a server examines at once. */
 export const fileChecksAtOnceMax = 8;
+/** A server that is busy after its start pauses this long between the checks of two cold replicas. */
+export const busyFileCheckGapMs = 100;
 /** How long a handover waits for the beats that renew its tenants' protection. */
 export const rearmMsMax = 30_000;
 /** A tenant whose record is still pending after this long is woken, because its leader has failed. */

@@ -7,7 +7,7 @@
  * so a migration of all tenants leaves the set as it was.
  */
 import type { TenantId } from '../../base/scalars.ts';
-import { coolingsAtOnceMax, stillMsMax } from './limits.ts';
+import { coolingsAtOnceMax, protectedWarmShare, stillMsMax } from './limits.ts';
 
 /** These are the keys under `tenant` in the configuration. */
 export interface CoolingPolicy {
@@ -41,14 +41,25 @@ export function warmSetOf(policy: CoolingPolicy, visits: readonly Visit[]): Visi
   return [...latest].slice(0, policy.warmMax);
 }
 
-/** Returns those of a server's idle primaries that are due. `hasRoom` is false if it is short of memory. */
+/**
+ * An idle tenant stays warm while it is among this many most recently used ones. After a fault, most idle
+ * tenants stay dormant until the servers have time for them. One with a protection mode recovers at once,
+ * beside the tenants in use, so far fewer of those may be warm.
+ */
+export const placesFor = ({ warmMax }: CoolingPolicy, hasProtectionMode: boolean): number =>
+  hasProtectionMode ? Math.ceil(warmMax * protectedWarmShare) : warmMax;
+
+/**
+ * Returns those of a server's idle primaries that are due. `idle` has the `placesFor` of each. `hasRoom` is
+ * false if the server is short of memory.
+ */
 export function dueToCool(
-  idle: ReadonlySet<TenantId>,
+  idle: ReadonlyMap<TenantId, number>,
   warmSet: readonly Visit[],
   hasRoom: boolean,
 ): Set<TenantId> {
-  const members = warmSet.flatMap(([id]) => (idle.has(id) ? id : []));
+  const members = warmSet.flatMap(([id], rank) => (rank < (idle.get(id) ?? 0) ? id : []));
   // A shortage may be brief, so each ranking gives up only the oldest few.
   const kept = new Set(hasRoom ? members : members.slice(0, -coolingsAtOnceMax));
-  return new Set([...idle].filter(id => !kept.has(id)));
+  return new Set([...idle.keys()].filter(id => !kept.has(id)));
 }

@@ -51,6 +51,10 @@ export class DormantReplicas {
     this.#queue = new OpenQueue({
       clock,
       isBusy: () => options.host.load.isBusy,
+      isStrained() {
+        const { load, takeovers } = options.host;
+        return load.wasSaturated || (load.isBusy && takeovers.running > 0);
+      },
       open: id => this.#open(id).catch(onFatal),
       wakeEnded: id => this.#dormancyOf(id)?.wake?.ended ?? Promise.resolve(),
     });

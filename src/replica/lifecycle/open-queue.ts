@@ -10,6 +10,10 @@
  * The background lane opens one replica at a time, and then pauses for longer than that took. An open takes
  * several turns of the event loop, flushes and worker requests, so the lane slows down by itself when any of
  * those is short.
+ *
+ * Most of a tenant's recovery comes after its open: the election, the calls to `sys`, and its standby's
+ * login. While the server is behind with those, it opens only a trickle of replicas that nobody waits for.
+ * The whole warm set would otherwise compete with the tenants in use, and make their calls time out.
  */
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
@@ -21,6 +25,7 @@ import {
   extraWakeMs,
   openingsAtOnce,
   openTurnMsMax,
+  strainedOpenGapMs,
 } from '../limits.ts';
 
 /**
@@ -38,6 +43,8 @@ export const askerOf = (demand: Demand): Asker => (demand === 'client' ? 'client
 export interface OpenQueueOptions {
   readonly clock: Clock;
   readonly isBusy: () => boolean;
+  /** The server cannot keep up with the tenants that are already open. */
+  readonly isStrained: () => boolean;
   /** Must not reject. */
   readonly open: (id: TenantId) => Promise<void>;
   /** Called just before `open`, for a replica that a client or a guest waits for. */
@@ -59,6 +66,9 @@ export class OpenQueue {
   #isOldestNext = false;
   #pause: Timer | null = null;
   #extraWake: Timer | null = null;
+  #owedRetry: Timer | null = null;
+  /** When a strained server may next open a replica that nobody waits for. */
+  #trickleAt = 0;
   /** Wakes that a client waits for, whichever lane has opened them. */
   #clientWakes = 0;
   #guestWakes = 0;
@@ -99,6 +109,7 @@ export class OpenQueue {
   close(): void {
     this.#pause?.cancel();
     this.#extraWake?.cancel();
+    this.#owedRetry?.cancel();
     this.#waiting.clear();
     this.#clients.clear();
     this.#guests.clear();
@@ -117,7 +128,7 @@ export class OpenQueue {
       void this.#open(id);
     }
     while (this.#peerOpens < openingsAtOnce.peer) {
-      const id = this.#nextPeer() ?? first(this.#owed);
+      const id = this.#nextPeer() ?? this.#nextOwed();
       if (id === undefined) break;
       this.#peerOpens += 1;
       this.#run(id, () => {
@@ -140,6 +151,23 @@ export class OpenQueue {
       if (id !== undefined && this.#clientWakes < clientWakesMax) void this.#open(id);
       this.#admit();
     });
+  }
+
+  #nextOwed(): TenantId | undefined {
+    if (this.#owed.size === 0 || this.#takeIdleTurn()) return first(this.#owed);
+    this.#owedRetry ??= this.#options.clock.after(openTurnMsMax / 10, () => {
+      this.#owedRetry = null;
+      this.#admit();
+    });
+    return undefined;
+  }
+
+  /** Whether a replica that nobody waits for may open now. */
+  #takeIdleTurn(): boolean {
+    const { clock, isStrained } = this.#options;
+    if (isStrained() && clock.now() < this.#trickleAt) return false;
+    this.#trickleAt = clock.now() + strainedOpenGapMs;
+    return true;
   }
 
   #nextPeer(): TenantId | undefined {
@@ -171,7 +199,7 @@ export class OpenQueue {
 
   #nextInBackground(): void {
     const isYielding = this.#clients.size > 0 || this.#peerOpens >= openingsAtOnce.peer;
-    if (isYielding) return this.#pauseBackground(openTurnMsMax / 10);
+    if (isYielding || !this.#takeIdleTurn()) return this.#pauseBackground(openTurnMsMax / 10);
     const id = this.#pop(this.#background);
     if (id !== undefined) this.#run(id, tookMs => this.#pauseBackground(tookMs));
   }

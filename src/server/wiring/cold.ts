@@ -17,9 +17,10 @@ import { stuckFindings } from '../../ops/stuck-findings.ts';
 import { Periodic } from '../../platform/periodic.ts';
 import { housekeepingMs, onTick } from '../../platform/tick.ts';
 import { Cooler } from '../../replica/cold/cooler.ts';
+import { sleep } from '../../platform/clock.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { CoolingSweep } from '../../replica/cold/cooling-sweep.ts';
-import { coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
+import { busyFileCheckGapMs, coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
 import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import { type CoolingPolicy, dueAfterMs, hasWarmSet, type Visit } from '../../replica/cold/warm-set.ts';
@@ -186,9 +187,17 @@ export class ColdComponents implements Service {
     this.#checkFiles().catch(this.#options.host.onFatal);
   }
 
-  /** Files are most often lost while a server is down, and `status` must show that. */
+  /**
+   * Files are most often lost while a server is down, and `status` must show that. No client waits for this,
+   * and a wake or a role change makes its own check, so it yields to the recovery of the tenants in use.
+   */
   async #checkFiles(): Promise<void> {
-    for (const id of this.#options.registry.ids()) if (this.#isStarted) await this.#vouching.check(id);
+    const { host, registry } = this.#options;
+    for (const id of registry.ids()) {
+      if (host.load.isBusy) await sleep(host.clock, busyFileCheckGapMs);
+      if (!this.#isStarted) return;
+      await this.#vouching.check(id);
+    }
   }
 
   stop(): void {

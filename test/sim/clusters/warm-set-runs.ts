@@ -41,6 +41,8 @@ const guests: Script = async world => {
   await mustBeWarm(world, ['t1', 't2'], 'Z14');
   await world.mustWrite(world.a, 't0');
   await mustBeWarm(world, ['t0', 't2'], 'Z14');
+  await world.call(world.a, 'protection-policy', { mode: 'maximum-availability' });
+  await mustBeWarm(world, ['t0'], 'a protection mode');
   world.count('visits of guests');
 };
 

@@ -23,6 +23,7 @@ import {
   openTurnMsMax,
   wakeMsMax,
   wakeStageMs,
+  strainedOpenGapMs,
 } from '../../../src/replica/limits.ts';
 import { OpenQueue } from '../../../src/replica/lifecycle/open-queue.ts';
 import { writeReplicaFile } from '../../../src/replica/storage/replica-file.ts';
@@ -242,6 +243,7 @@ test('clients do not wait behind other servers, whose newest and oldest requests
   const begun = [];
   const queue = new OpenQueue({
     clock,
+    isStrained: () => false,
     isBusy: () => false,
     open: id => new Promise(() => begun.push(id)),
     wakeEnded: endless,
@@ -261,7 +263,13 @@ test('clients do not wait behind other servers, whose newest and oldest requests
 test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to the maximum', state => {
   const [clock, begun] = [new ManualClock(), []];
   const open = async id => void begun.push(id);
-  const queue = new OpenQueue({ clock, isBusy: () => state === 'busy', open, wakeEnded: endless });
+  const queue = new OpenQueue({
+    clock,
+    isStrained: () => false,
+    isBusy: () => state === 'busy',
+    open,
+    wakeEnded: endless,
+  });
   for (let id = 0; id < 2 * clientWakesMax; id += 1) {
     queue.add(id);
     queue.want(id, 'client');
@@ -274,10 +282,36 @@ test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to
   expect(begun).toHaveLength(clientWakesMax);
 });
 
+test.for(['owed', 'background'])('a strained server opens only a trickle of %s replicas', async lane => {
+  const [clock, begun, idle] = [new ManualClock(), [], [0, 1, 2, 3]];
+  let isStrained = true;
+  const queue = new OpenQueue({
+    clock,
+    isBusy: () => true,
+    isStrained: () => isStrained,
+    open: async id => void begun.push(id),
+    wakeEnded: endless,
+  });
+  const begunWithin = async ms => {
+    for (let passed = 0; passed < ms; passed += 100) await turn().then(() => clock.advance(100));
+    return begun.splice(0);
+  };
+  for (const id of [...idle, 8, 9]) queue.add(id);
+  if (lane === 'owed') for (const id of idle) queue.want(id, 'owed');
+  else queue.openInBackground(idle);
+  queue.want(8, 'peer');
+  queue.want(9, 'client');
+  expect(await begunWithin(strainedOpenGapMs / 2)).toEqual([0, 8, 9]);
+  expect(await begunWithin(strainedOpenGapMs)).toEqual([1]);
+  isStrained = false;
+  expect(await begunWithin(strainedOpenGapMs / 4)).toEqual([2, 3]);
+});
+
 test('guests take no slot of a client, and wake one at a time while clients do', async () => {
   const [begun, ends] = [[], new Map()];
   const queue = new OpenQueue({
     clock: new ManualClock(),
+    isStrained: () => false,
     isBusy: () => true,
     open: async id => void begun.push(id),
     wakeEnded: id => new Promise(resolve => ends.set(id, resolve)),
@@ -372,7 +406,13 @@ test('the background pauses for longer when opens take longer', async () => {
     begunAt.push(clock.now());
     await sleep(clock, tookMs);
   };
-  const queue = new OpenQueue({ clock, isBusy: () => false, open, wakeEnded: endless });
+  const queue = new OpenQueue({
+    clock,
+    isStrained: () => false,
+    isBusy: () => false,
+    open,
+    wakeEnded: endless,
+  });
   for (const id of [10, 100, 1]) queue.add(id);
   queue.openInBackground([10, 100, 1]);
   while (begunAt.length < 3) {

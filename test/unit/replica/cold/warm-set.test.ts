@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { dueAfterMs, dueToCool, warmSetOf } from '../../../../src/replica/cold/warm-set.ts';
+import { dueAfterMs, dueToCool, placesFor, warmSetOf } from '../../../../src/replica/cold/warm-set.ts';
 import { parseConfig } from '../../../../src/server/config/server-config.ts';
 
 const policyOf = yaml => parseConfig(`dataDirectory: data\n${yaml}`, '/site').tenant;
@@ -7,16 +7,23 @@ const pair = policyOf("defaults: '0.6'\ntenant: {warmMax: 2}");
 const minute = 60_000;
 
 /** Each tenant has the minutes since its last client, and since its last guest if that came later. */
-function due(policy, tenants, { elsewhere = [], hasRoom = true } = {}) {
+function due(policy, tenants, { elsewhere = [], hasRoom = true, withMode = [] } = {}) {
   const names = Object.keys(tenants);
   const idle = names.filter(name => tenants[name].at(-1) * minute >= dueAfterMs(policy));
   const visits = names.map(name => [name, tenants[name][0] * minute]);
-  return [...dueToCool(new Set(idle), warmSetOf(policy, [...visits, ...elsewhere]), hasRoom)];
+  const places = new Map(idle.map(name => [name, placesFor(policy, withMode.includes(name))]));
+  return [...dueToCool(places, warmSetOf(policy, [...visits, ...elsewhere]), hasRoom)];
 }
 
 test('the most recently used tenants stay, and those in use take a place too', () => {
   expect(due(pair, { old: [90], busy: [0], older: [600], recent: [10] })).toEqual(['old', 'older']);
   expect(due(pair, { one: [0], two: [1], three: [2] })).toEqual([]);
+});
+
+test('a tenant with a protection mode stays only in the most recent quarter', () => {
+  const eight = policyOf("defaults: '0.6'\ntenant: {warmMax: 8}");
+  const tenants = { busy: [0], second: [10], third: [20], fourth: [30] };
+  expect(due(eight, tenants, { withMode: ['second', 'third'] })).toEqual(['third']);
 });
 
 test('the number is that of the whole site', () => {
