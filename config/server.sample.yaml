@@ -145,7 +145,7 @@ tenant:
   closeAfterMs: 240000
   # Time without connections after which a tenant becomes cold. Setting it turns warmMax off. Use the same on all servers. 0: never. (0 … 604800000; delete it to let defaults set it)
   coolAfterMs: 0
-  # How many of its most recently used tenants a site keeps warm; with a protection mode, a quarter as many. Ignored if you set coolAfterMs. 0: tenants cool by time alone. (0 … 20000; delete it to let defaults set it)
+  # How many of its most recently used tenants a site keeps warm. One with a protection mode must be in the most recent quarter. Ignored if you set coolAfterMs. 0: tenants cool by time alone. (0 … 20000; delete it to let defaults set it)
   warmMax: 0
   # With warmMax: the time without connections after which any other tenant becomes cold. (1000 … 86400000)
   coolOthersAfterMs: 300000

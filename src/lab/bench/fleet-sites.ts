@@ -162,7 +162,8 @@ export class Fleet {
   /** Visits the regulars, and waits until they are idle. */
   async fillWarmSet(proxy?: LocalProxy): Promise<void> {
     await forEach(this.regulars, parallelCreates, async name => {
-      await this.query(name, ['SELECT n FROM beat'], proxy);
+      const rows = await this.query(name, ['SELECT n FROM beat'], proxy);
+      if (rows.length === 0) throw new Error(`${name} has lost its row`);
     });
     await sleep(this.#coolOthersAfterMs);
   }

@@ -132,17 +132,15 @@ export class RoleBatch {
       command,
     );
     const cold = await command.coldStandbys(tenants.filter(info => info.cold === true));
-    const postponed = command.movesColdLast ? cold : [];
-    const isPostponed = new Set(postponed.map(({ row }) => row.tenant));
-    const early = candidates.filter(({ name }) => !isPostponed.has(name));
+    const last = new Map((command.movesColdLast ? cold : []).map(each => [each.row.tenant, each]));
+    const early = candidates.filter(({ name }) => !last.has(name));
     const first = await change.run(planSiteChange(early, cold, 'command'));
-    // Standbys that cooled before or in their turn in a switchover share the handover of the cold ones.
+    // Reading them again adds the standbys that have cooled meanwhile, and renews the others. One that has
+    // woken keeps its place. The handover skips it, and it switches over afterwards.
     const isLeft = ({ name }: { name: string }): boolean => !first.has(name);
-    const cooled = await command.cooledStandbys(
-      tenants.filter(info => isLeft(info) && !isPostponed.has(info.name)),
-    );
+    for (const each of await command.cooledStandbys(tenants.filter(isLeft))) last.set(each.row.tenant, each);
     const outcomes = await change.run(
-      planSiteChange(candidates.filter(isLeft), [...postponed, ...cooled], 'command'),
+      planSiteChange(candidates.filter(isLeft), [...last.values()], 'command'),
     );
     return tenants.map(({ name }) => must(outcomes.get(name), "a tenant's outcome"));
   }

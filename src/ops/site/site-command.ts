@@ -116,7 +116,7 @@ export class SiteCommand implements Authority {
     return standbys;
   }
 
-  /** As `coldStandbys`, for the tenants that `changeTenant` has left. If it fails, they are all woken. */
+  /** As `coldStandbys`, for the tenants that the first plan has left. If it fails, it returns none. */
   async cooledStandbys(tenants: readonly TenantInfo[]): Promise<ColdStandby[]> {
     const cold = this.#options.coldRoles?.();
     for (const peer of this.#cooledAt)

@@ -16,7 +16,7 @@ export interface Page {
   /** The one with the latest write comes first. */
   readonly standbys: readonly ColdStandby[];
   /**
-   * - `at-once`: it spends its time waiting for the other site, so it runs beside all other units.
+   * - `at-once`: it spends its time waiting for the other site, so it runs beside the rest of its plan.
    * - `in-turn`: it starts after the earlier units have started, and after the earlier pages have ended.
    * - `after-pause`: it also lets the running changes end first, because it would delay their `sys` commits.
    */

@@ -43,8 +43,8 @@ export function warmSetOf(policy: CoolingPolicy, visits: readonly Visit[]): Visi
 
 /**
  * An idle tenant stays warm while it is among this many most recently used ones. After a fault, most idle
- * tenants stay dormant until the servers have time for them. One with a protection mode recovers at once,
- * beside the tenants in use, so far fewer of those may be warm.
+ * tenants stay dormant until the servers have time for them. One with a protection mode is woken by its
+ * standby and competes with the tenants in use, so far fewer of those may be warm.
  */
 export const placesFor = ({ warmMax }: CoolingPolicy, hasProtectionMode: boolean): number =>
   hasProtectionMode ? Math.ceil(warmMax * protectedWarmShare) : warmMax;

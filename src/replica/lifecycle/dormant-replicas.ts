@@ -2,7 +2,7 @@
  * The replicas that a server with many of them has not opened since it started. Each opens on its first
  * request, or on a message from another member. The rest follow in the background (`open-queue.ts`). The
  * tenants that were in use go first, because their log may not have reached their standbys and archives. A
- * tenant with a protection mode or an unfinished role change opens as soon as the sys tenant has named it.
+ * tenant with a protection mode or an unfinished role change moves ahead once the sys tenant has named it.
  *
  * A cold replica waits here too, but has no turn in the background.
  *
@@ -225,7 +225,8 @@ export class DormantReplicas {
           const replica = this.#options.replicas.get(role.id);
           if (replica?.dormant === undefined || replica.cold !== undefined) continue;
           replica.dormant.role = role;
-          if (role.isProtected || role.switchoverStatus !== 'NORMAL') void this.want(replica, 'owed');
+          if (role.switchoverStatus !== 'NORMAL') void this.want(replica, 'peer');
+          else if (role.isProtected) void this.want(replica, 'owed');
         }
       } catch (error) {
         if (!isSurvivable(error)) throw error;

@@ -264,7 +264,7 @@ export const configSchema = z.strictObject({
         0,
         20_000,
         0,
-        'How many of its most recently used tenants a site keeps warm; with a protection mode, a quarter as many. Ignored if you set coolAfterMs. 0: tenants cool by time alone.',
+        'How many of its most recently used tenants a site keeps warm. One with a protection mode must be in the most recent quarter. Ignored if you set coolAfterMs. 0: tenants cool by time alone.',
       ),
       coolOthersAfterMs: whole(
         1_000,

@@ -21,6 +21,7 @@ import { sleep } from '../../platform/clock.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { CoolingSweep } from '../../replica/cold/cooling-sweep.ts';
 import { busyFileCheckGapMs, coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
+import { idleWorkYieldsMs } from '../../replica/limits.ts';
 import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import { type CoolingPolicy, dueAfterMs, hasWarmSet, type Visit } from '../../replica/cold/warm-set.ts';
@@ -193,8 +194,9 @@ export class ColdComponents implements Service {
    */
   async #checkFiles(): Promise<void> {
     const { host, registry } = this.#options;
+    const yieldsUntil = host.clock.now() + idleWorkYieldsMs;
     for (const id of registry.ids()) {
-      if (host.load.isBusy) await sleep(host.clock, busyFileCheckGapMs);
+      if (host.load.isBusy && host.clock.now() < yieldsUntil) await sleep(host.clock, busyFileCheckGapMs);
       if (!this.#isStarted) return;
       await this.#vouching.check(id);
     }

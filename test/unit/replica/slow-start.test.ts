@@ -23,6 +23,7 @@ import {
   openTurnMsMax,
   wakeMsMax,
   wakeStageMs,
+  idleWorkYieldsMs,
   strainedOpenGapMs,
 } from '../../../src/replica/limits.ts';
 import { OpenQueue } from '../../../src/replica/lifecycle/open-queue.ts';
@@ -282,7 +283,11 @@ test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to
   expect(begun).toHaveLength(clientWakesMax);
 });
 
-test.for(['owed', 'background'])('a strained server opens only a trickle of %s replicas', async lane => {
+test.for([
+  ['owed', 'it is calm'],
+  ['background', 'it is calm'],
+  ['owed', 'the time is up'],
+])('a strained server opens a trickle of %s replicas until %s', async ([lane, end]) => {
   const [clock, begun, idle] = [new ManualClock(), [], [0, 1, 2, 3]];
   let isStrained = true;
   const queue = new OpenQueue({
@@ -303,7 +308,8 @@ test.for(['owed', 'background'])('a strained server opens only a trickle of %s r
   queue.want(9, 'client');
   expect(await begunWithin(strainedOpenGapMs / 2)).toEqual([0, 8, 9]);
   expect(await begunWithin(strainedOpenGapMs)).toEqual([1]);
-  isStrained = false;
+  if (end === 'it is calm') isStrained = false;
+  else clock.advance(idleWorkYieldsMs);
   expect(await begunWithin(strainedOpenGapMs / 4)).toEqual([2, 3]);
 });
 
