@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { advisesWaiting, awaitsRevocation } from '../../../../src/api/status/advice.ts';
 import { isLed, knowsRole, stateOf } from '../../../../src/api/status/tenant-state.ts';
 import { leaseWaitStep } from '../../../../src/base/catalogue/failover.ts';
-import { storedInfo } from '../../../../src/replica/cold/report.ts';
+import { coldState, storedInfo } from '../../../../src/replica/cold/report.ts';
 import { tenantJson } from '../../../../src/replica/status/tenant-json.ts';
 import { tenantInfo } from '../../../support/tenant-info.ts';
 
@@ -41,4 +41,15 @@ test('the code of advice decides, and the wording only for a server that sends n
 
 test('a cold replica stores only the fields that earlier releases keep current', () => {
   expect(storedInfo({ kind: 'leading', report, advice })).toEqual(tenantInfo({ nextStep: advice.text }));
+});
+
+test('a tenant that cooled while its log stream waited for a turn is no longer reported as dormant', () => {
+  const standing = {
+    entry: { role: 'PRIMARY', epoch: 1, peer: null, archive: null },
+    head: { scn: 0, archives: {}, contacts: {} },
+    forecast: { site: null, archive: null },
+  };
+  const { report } = coldState(tenantInfo({ dormant: 'unelected' }), standing, 0);
+  expect(report.cold).toBe(true);
+  expect(report).not.toHaveProperty('dormant');
 });
