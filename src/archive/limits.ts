@@ -139,6 +139,8 @@ export const deadWriterMs = 600_000;
 
 // --- listing ---
 export const listedKeysMaxDefault = 1_000;
+/** The keys that a directory archive lists within one time limit. */
+export const listedFilesPerCallMax = 200;
 /** A page of the search for base backups, which needs only one key of each. */
 export const listedBackupKeysMax = 64;
 /** A listing fails after this many consecutive pages without a new key. */

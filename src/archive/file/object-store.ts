@@ -1,6 +1,7 @@
 /** An object store in a directory, such as an NFS mount. Adds timeouts to `object-directory.ts`. */
 import { join } from 'node:path';
 import type { ObjectStore } from '../../platform/object-store.ts';
+import { listedFilesPerCallMax, listedKeysMaxDefault } from '../limits.ts';
 import { checkKey } from '../store/object-key.ts';
 import type { StoreSurroundings } from '../store/deadline.ts';
 import type { StoreAccess } from '../store/location.ts';
@@ -68,8 +69,19 @@ export class FileObjectStore implements ObjectStore {
     await this.#call(`removal of ${key}`, 'delete', [key]);
   }
 
-  list(prefix: string, options: { after?: string; max?: number } = {}): Promise<string[]> {
-    return this.#call(`listing of ${prefix}`, 'list', [prefix, options]);
+  /**
+   * Each key may be in a directory of its own, and those are read one after another. A long listing is
+   * therefore split into calls, each with its own time limit, so that a slow disk is not taken for dead.
+   */
+  async list(prefix: string, options: { after?: string; max?: number } = {}): Promise<string[]> {
+    const { after = '', max = listedKeysMaxDefault } = options;
+    const keys: string[] = [];
+    for (;;) {
+      const part = { after: keys.at(-1) ?? after, max: Math.min(listedFilesPerCallMax, max - keys.length) };
+      const found = await this.#call(`listing of ${prefix}`, 'list', [prefix, part]);
+      keys.push(...found);
+      if (found.length < part.max || keys.length >= max) return keys;
+    }
   }
 
   watch(key: string, listener: () => void): () => void {

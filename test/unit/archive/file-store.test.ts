@@ -2,9 +2,10 @@ import { chmod, mkdir, mkdtemp, readdir, rename, rm, stat, symlink, writeFile } 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { Media } from '../../../src/archive/file/media.ts';
 import { FileObjectStore } from '../../../src/archive/file/object-store.ts';
 import { openObjectStore } from '../../../src/archive/store/open.ts';
-import { probeKeptMs } from '../../../src/archive/limits.ts';
+import { listedFilesPerCallMax, probeKeptMs } from '../../../src/archive/limits.ts';
 import { defaultStoreTiming } from '../../../src/archive/store/deadline.ts';
 import type { StoreAccess } from '../../../src/archive/store/location.ts';
 import { nodeClock } from '../../../src/platform/clock.ts';
@@ -29,6 +30,20 @@ const open = (location: string, access: StoreAccess = 'begin') =>
   });
 
 conformsAsObjectStore('a directory', () => open(`file://${join(root, 'conformance')}?create=true`));
+
+test('a long listing is whole, and has a time limit for each of its parts', async () => {
+  const directory = join(root, 'many');
+  const store = await open(`file://${directory}?create=true`);
+  onTestFinished(() => store.close());
+  const keys = Array.from({ length: 2 * listedFilesPerCallMax + 5 }, (_, index) => `k/${1_000 + index}`);
+  await mkdir(join(directory, 'k'));
+  for (const key of keys) await writeFile(join(directory, key), '');
+  const calls = vi.spyOn(Media.prototype, 'call');
+  onTestFinished(() => calls.mockRestore());
+  expect(await store.list('k/')).toEqual(keys);
+  expect(calls.mock.calls.filter(([{ call }]) => call === 'list')).toHaveLength(3);
+  expect(await store.list('k/', { after: keys[0], max: keys.length - 2 })).toEqual(keys.slice(1, -1));
+});
 
 test('a missing directory is refused unless it may be created: it may be a mount that is not there', async () => {
   const location = `file://${join(root, 'missing')}`;
