@@ -123,11 +123,6 @@ export const waitRecheckMs = 250;
 export const openTurnMsMax = 1_000;
 /** A server that cannot keep up begins to open one replica that nobody waits for at this interval. */
 export const strainedOpenGapMs = 5_000;
-/**
- * Work on idle tenants yields to those in use for at most this long after a server's start. A lasting
- * overload must not keep their log from their standbys and archives, or hide damage.
- */
-export const idleWorkYieldsMs = 120_000;
 /** The pause after a background open: this multiple of its duration, and at least this long. */
 export const backgroundOpenPause = { factor: 2, msMin: 10 } as const;
 /**

@@ -6,7 +6,7 @@ import { pipelined } from '../../archive/store/pipeline.ts';
 import { isSurvivable } from '../../base/errors.ts';
 import type { NodeId, TenantId } from '../../base/scalars.ts';
 import { fingerprintOf } from '../../replica/cold/files.ts';
-import { fileChecksAtOnceMax } from '../../replica/cold/limits.ts';
+import { fileChecksAtOnceMax, fileChecksPerCallMax } from '../../replica/cold/limits.ts';
 import type { TenantHost } from '../../replica/host.ts';
 import type { TenantRegistry } from '../../replica/lifecycle/tenant-registry.ts';
 import type { ColdRecord } from '../../sys/cold-record.ts';
@@ -35,15 +35,19 @@ export class Vouching {
     const votes = new Map<TenantId, number>();
     const vouched = new Set<TenantId>();
     const complete = Promise.withResolvers<void>();
+    const addVote = (id: TenantId): void => {
+      const total = (votes.get(id) ?? 0) + 1;
+      votes.set(id, total);
+      if (total * 2 > (voters.get(id)?.length ?? 0)) vouched.add(id);
+    };
     const count = async (node: NodeId): Promise<void> => {
       const hosted = periods.flatMap(({ id, number }) =>
         voters.get(id)?.includes(node) ? { id, number } : [],
       );
       try {
-        for (const id of await (node === host.self ? this.vouch(hosted) : ask(node, hosted))) {
-          const total = (votes.get(id) ?? 0) + 1;
-          votes.set(id, total);
-          if (total * 2 > (voters.get(id)?.length ?? 0)) vouched.add(id);
+        while (hosted.length > 0) {
+          const some = hosted.splice(0, fileChecksPerCallMax);
+          for (const id of await (node === host.self ? this.vouch(some) : ask(node, some))) addVote(id);
         }
         if (vouched.size === periods.length) complete.resolve();
       } catch (error) {

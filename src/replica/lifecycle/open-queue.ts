@@ -12,8 +12,9 @@
  * those is short.
  *
  * Most of a tenant's recovery comes after its open: the election, the calls to `sys`, and its standby's
- * login. While a server that has just started is behind with those, it opens only a trickle of replicas that
- * nobody waits for. The whole warm set would otherwise compete with the tenants in use.
+ * login. While the server is behind with those, it opens only a trickle of replicas that nobody waits for.
+ * Those can be the whole warm set after a restart, or every cold tenant after a failover. At full speed they
+ * would make all calls to `sys` time out, and the retries would keep it so.
  */
 import type { TenantId } from '../../base/scalars.ts';
 import type { Asker } from '../../logstream/election-turn.ts';
@@ -23,7 +24,6 @@ import {
   clientWakesMax,
   clientWakesMin,
   extraWakeMs,
-  idleWorkYieldsMs,
   openingsAtOnce,
   openTurnMsMax,
   strainedOpenGapMs,
@@ -70,7 +70,6 @@ export class OpenQueue {
   #owedRetry: Timer | null = null;
   /** When a strained server may next open a replica that nobody waits for. */
   #trickleAt = 0;
-  readonly #yieldsUntil: number;
   /** Wakes that a client waits for, whichever lane has opened them. */
   #clientWakes = 0;
   #guestWakes = 0;
@@ -78,7 +77,6 @@ export class OpenQueue {
 
   constructor(options: OpenQueueOptions) {
     this.#options = options;
-    this.#yieldsUntil = options.clock.now() + idleWorkYieldsMs;
   }
 
   add(id: TenantId): void {
@@ -168,7 +166,7 @@ export class OpenQueue {
   /** Whether a replica that nobody waits for may open now. */
   #takeIdleTurn(): boolean {
     const { clock, isStrained } = this.#options;
-    if (isStrained() && clock.now() < Math.min(this.#trickleAt, this.#yieldsUntil)) return false;
+    if (isStrained() && clock.now() < this.#trickleAt) return false;
     this.#trickleAt = clock.now() + strainedOpenGapMs;
     return true;
   }

@@ -20,8 +20,7 @@ import { Cooler } from '../../replica/cold/cooler.ts';
 import { sleep } from '../../platform/clock.ts';
 import { FailureLog } from '../../platform/failure-log.ts';
 import { CoolingSweep } from '../../replica/cold/cooling-sweep.ts';
-import { busyFileCheckGapMs, coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
-import { idleWorkYieldsMs } from '../../replica/limits.ts';
+import { busyFileChecks, coldCallMs, coldPollMs, scrubPollMs } from '../../replica/cold/limits.ts';
 import { ColdScrub } from '../../replica/cold/scrub.ts';
 import { ColdView } from '../../replica/cold/view.ts';
 import { type CoolingPolicy, dueAfterMs, hasWarmSet, type Visit } from '../../replica/cold/warm-set.ts';
@@ -194,9 +193,9 @@ export class ColdComponents implements Service {
    */
   async #checkFiles(): Promise<void> {
     const { host, registry } = this.#options;
-    const yieldsUntil = host.clock.now() + idleWorkYieldsMs;
+    const yieldsUntil = host.clock.now() + busyFileChecks.yieldsMs;
     for (const id of registry.ids()) {
-      if (host.load.isBusy && host.clock.now() < yieldsUntil) await sleep(host.clock, busyFileCheckGapMs);
+      if (host.load.isBusy && host.clock.now() < yieldsUntil) await sleep(host.clock, busyFileChecks.gapMs);
       if (!this.#isStarted) return;
       await this.#vouching.check(id);
     }

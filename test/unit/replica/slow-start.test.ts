@@ -23,7 +23,6 @@ import {
   openTurnMsMax,
   wakeMsMax,
   wakeStageMs,
-  idleWorkYieldsMs,
   strainedOpenGapMs,
 } from '../../../src/replica/limits.ts';
 import { OpenQueue } from '../../../src/replica/lifecycle/open-queue.ts';
@@ -283,11 +282,7 @@ test.for(['calm', 'busy'] as const)('a %s server adds wakes one at a time, up to
   expect(begun).toHaveLength(clientWakesMax);
 });
 
-test.for([
-  ['owed', 'it is calm'],
-  ['background', 'it is calm'],
-  ['owed', 'the time is up'],
-])('a strained server opens a trickle of %s replicas until %s', async ([lane, end]) => {
+test.for(['owed', 'background'])('a strained server opens only a trickle of %s replicas', async lane => {
   const [clock, begun, idle] = [new ManualClock(), [], [0, 1, 2, 3]];
   let isStrained = true;
   const queue = new OpenQueue({
@@ -308,8 +303,7 @@ test.for([
   queue.want(9, 'client');
   expect(await begunWithin(strainedOpenGapMs / 2)).toEqual([0, 8, 9]);
   expect(await begunWithin(strainedOpenGapMs)).toEqual([1]);
-  if (end === 'it is calm') isStrained = false;
-  else clock.advance(idleWorkYieldsMs);
+  isStrained = false;
   expect(await begunWithin(strainedOpenGapMs / 4)).toEqual([2, 3]);
 });
 
