@@ -23,7 +23,7 @@ export interface FailoverPorts extends ServicePorts {
   readonly operations: ServerOperations;
   readonly changeGroup: GroupControl['change'];
   readonly promotions: Pick<PromotionQueue, 'run'>;
-  /** Null unless tenants become cold at this site. */
+  /** Null unless tenants become cold at this site. Throws unless the whole root service leads here. */
   readonly coldRoles?: () => ColdRoles | null;
   /** Whether this leadership of the sys tenant is inside its lease. */
   readonly leads: () => boolean;

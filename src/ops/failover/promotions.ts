@@ -1,4 +1,5 @@
 /** Handles tenants after a revocation: promotes them here, and reinstates them at the replaced site. */
+import { isDeepStrictEqual } from 'node:util';
 import { wakeTenant } from '../../api/status/awake-status.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { must } from '../../base/assert.ts';
@@ -14,6 +15,7 @@ import { isMember } from '../../role/group/membership.ts';
 import type { SiteCore } from '../../role/observer/site-core.ts';
 import { holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
 import type { GroupChange } from '../group/group-change.ts';
+import type { ColdRoles } from '../site/cold-roles.ts';
 import type { ColdStandby } from '../site/cold-standby.ts';
 import { type Authority, type Result, SiteChange } from '../site/site-change.ts';
 import { type Page, planSiteChange } from '../site/site-plan.ts';
@@ -41,6 +43,11 @@ function forEach(
   );
 }
 
+/** An interrupted attempt leaves an undecided order, which is later withdrawn. Neither counts here. */
+const isAsJudged = (row: RoleRow, judged: RoleRow): boolean =>
+  row.revision === judged.revision ||
+  isDeepStrictEqual({ ...row, revision: 0, order: null }, { ...judged, revision: 0, order: null });
+
 /** The authority of a revocation over a site's failover. Its guards are the lease and the promises. */
 class AutomaticFailover implements Authority {
   readonly parallel = promotionsParallel;
@@ -48,6 +55,8 @@ class AutomaticFailover implements Authority {
   readonly due: ReadonlyMap<string, RoleRow>;
   readonly #ports: FailoverPorts;
   readonly #core: SiteCore;
+  /** That of the term in which this pass began. */
+  readonly #cold: ColdRoles | null;
   readonly #members: ReadonlyMap<string | undefined, readonly RoleRow[]>;
   readonly #terms: Omit<AutomaticOrder, 'waiver'>;
   /** The time as of which the cold standbys are judged (Z6). */
@@ -56,6 +65,7 @@ class AutomaticFailover implements Authority {
   constructor(ports: FailoverPorts, core: SiteCore, rows: readonly RoleRow[]) {
     this.#ports = ports;
     this.#core = core;
+    this.#cold = ports.coldRoles?.() ?? null;
     this.#members = Map.groupBy(rows.filter(isMember), ({ group }) => group?.name);
     this.#terms = { ...termsOf(core), generation: core.state.generation };
     this.#time = ports.clock.wall();
@@ -64,11 +74,12 @@ class AutomaticFailover implements Authority {
     this.due = new Map([...rows.filter(isMidFailover), ...starting].map(row => [row.tenant, row]));
   }
 
-  /** The cold standbys whose rows are still the ones that were found eligible. */
-  async coldStandbys(): Promise<ColdStandby[]> {
-    const starting = new Set([...this.due.values()].flatMap(row => (isMidFailover(row) ? [] : row.tenant)));
-    const standbys = (await this.#ports.coldRoles?.()?.standbys(starting)) ?? [];
-    return standbys.filter(({ row }) => row.revision === this.due.get(row.tenant)?.revision);
+  /** The cold standbys among these tenants whose rows are still as they were found eligible. */
+  async coldStandbys(names: Iterable<string> = this.due.keys()): Promise<ColdStandby[]> {
+    const judged = (name: string): RoleRow => must(this.due.get(name), 'a tenant that is due');
+    const starting = new Set([...names].filter(name => !isMidFailover(judged(name))));
+    const standbys = (await this.#cold?.standbys(starting)) ?? [];
+    return standbys.filter(({ row }) => isAsJudged(row, judged(row.tenant)));
   }
 
   async changeTenant(name: string, group: GroupChange | null): Promise<Result> {
@@ -80,8 +91,21 @@ class AutomaticFailover implements Authority {
     return done;
   }
 
+  /**
+   * Each tenant without a result is then woken, which takes minutes for a page and holds up the later pages.
+   * So those get a second attempt (Z17). If this server no longer leads `sys`, reading them again throws, and
+   * leaves them to the next root service.
+   */
   async changePage({ standbys, isLast }: Page): Promise<ReadonlyMap<string, Result>> {
-    const rows = await this.#ports.coldRoles?.()?.tryFailOver(
+    const results = await this.#order(standbys, isLast);
+    const left = await this.coldStandbys(
+      standbys.flatMap(({ row }) => (results.has(row.tenant) ? [] : row.tenant)),
+    );
+    return left.length === 0 ? results : new Map([...results, ...(await this.#order(left, isLast))]);
+  }
+
+  async #order(standbys: readonly ColdStandby[], isLast: boolean): Promise<ReadonlyMap<string, Result>> {
+    const rows = await this.#cold?.tryFailOver(
       standbys,
       row => ({ time: this.#time, overrides: guards.overrides, automatic: this.#orderFor(row) }),
       async () => this.#isConfirmed(),

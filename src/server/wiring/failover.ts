@@ -93,7 +93,12 @@ export class FailoverComponents implements Service {
         run: (...batch) =>
           site().catalogue.names.holdDuring('failover', () => site().promotions.run(...batch)),
       },
-      coldRoles: this.#options.coldRoles,
+      coldRoles: () => {
+        // This service leads before the others. A failover that it resumed before they do would find no cold
+        // tenant, and wake them all. So this throws until then, and the failover is tried again.
+        node.root();
+        return this.#options.coldRoles();
+      },
       leads: () => {
         const log = this.#options.replicas.sys?.replica.log;
         return log?.state().proposalId === epoch && log.holdsLease();

@@ -45,4 +45,17 @@ export const protectedMutants: readonly Mutant[] = [
     seed: 4,
     seedsMax: 1,
   },
+  {
+    mistake: 'an automatic failover wakes the tenants that have an undecided order',
+    patches: [
+      wrap(
+        ColdRoles.prototype,
+        it => it.standbys,
+        async (real, names) => (await real(names)).filter(({ row }) => row.order === undefined),
+      ),
+    ],
+    caughtBy: /^Z17/,
+    seed: 4,
+    seedsMax: 1,
+  },
 ];

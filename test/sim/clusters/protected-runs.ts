@@ -4,8 +4,12 @@
  */
 import type { SiteInfo } from '../../../src/api/site/site-types.ts';
 import type { LossCertificate, TenantInfo } from '../../../src/api/tenant-types.ts';
+import { ObError } from '../../../src/base/errors.ts';
+import { ColdRoles } from '../../../src/ops/site/cold-roles.ts';
 import type { ProtectionMode } from '../../../src/role/protection/record.ts';
 import { SimRandom } from '../../support/sim/random.ts';
+import { applyPatches, wrap } from '../patch.ts';
+import { totals } from './costs.ts';
 import { Violation } from './history.ts';
 import { SimObserver } from './observer.ts';
 import type { Site } from './server.ts';
@@ -140,7 +144,24 @@ const outage: Script = async world => {
   check(role === 'STANDBY', 'X2: a degraded tenant was promoted');
 };
 
-/** The new primary site dies as soon as its switchover has ended. */
+/** Interrupts the next failover of cold tenants after it has stored their undecided orders. */
+function interruptOrdersOnce(): () => void {
+  let isFirst = true;
+  const patch = wrap(
+    ColdRoles.prototype,
+    it => it.failOver,
+    (real, standbys, termsOf, decide, isLast) => {
+      const interrupt = () => {
+        isFirst = false;
+        return Promise.reject(new ObError('OBS_TENANT_OUTCOME_UNKNOWN', { tenant: 'sys' }));
+      };
+      return real(standbys, termsOf, isFirst ? interrupt : decide, isLast);
+    },
+  );
+  return applyPatches([patch]);
+}
+
+/** The new primary site dies as soon as its switchover has ended, and the failover is interrupted once. */
 const lostTaker: Script = async world => {
   const { a, b, scheduler } = world;
   await protect(world, 'maximum-availability');
@@ -149,12 +170,13 @@ const lostTaker: Script = async world => {
   await world.untilCold();
   await world.changeRoles(b, { kind: 'switchover' });
   world.kill(b);
-  await scheduler.sleep(30_000);
+  const costs = await scheduler.costs.during(() => scheduler.sleep(30_000).finally(interruptOrdersOnce()));
   for (const name of world.names) {
     const { role } = await world.call<TenantInfo>(a, 'tenant-show', { name });
     check(role === 'PRIMARY', `X7: ${name} has no primary`);
     await mustKeep(world, a, name, 'X2');
   }
+  check(totals(costs).open === 0, 'Z17: an interrupted failover has woken cold tenants');
 };
 
 const scripts = [disasters, certified, outage, lostTaker];
