@@ -48,8 +48,8 @@ export class Vouching {
         while (hosted.length > 0) {
           const some = hosted.splice(0, fileChecksPerCallMax);
           for (const id of await (node === host.self ? this.vouch(some) : ask(node, some))) addVote(id);
+          if (vouched.size === periods.length) complete.resolve();
         }
-        if (vouched.size === periods.length) complete.resolve();
       } catch (error) {
         if (!isSurvivable(error)) return host.onFatal(error);
         host.logger.info({ server: node, code: error.code }, 'a server did not vouch for its cold replicas');

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { wakeTenant } from '../../api/status/awake-status.ts';
 import { outcomeSummary, runBatch, type TenantOutcome } from '../../api/tenant-batch.ts';
 import { must } from '../../base/assert.ts';
-import type { WallMicros } from '../../base/scalars.ts';
+import type { TenantId, WallMicros } from '../../base/scalars.ts';
 import {
   type AutomaticOrder,
   blocksReturn,
@@ -16,7 +16,7 @@ import type { SiteCore } from '../../role/observer/site-core.ts';
 import { holdsWrites, isDropped, type RoleRow } from '../../role/row.ts';
 import type { GroupChange } from '../group/group-change.ts';
 import type { ColdRoles } from '../site/cold-roles.ts';
-import type { ColdStandby } from '../site/cold-standby.ts';
+import { type ColdStandby, idsOf } from '../site/cold-standby.ts';
 import { type Authority, type Result, SiteChange } from '../site/site-change.ts';
 import { type Page, planSiteChange } from '../site/site-plan.ts';
 import { promotionsParallel, reinstatementsParallel } from './limits.ts';
@@ -65,21 +65,23 @@ class AutomaticFailover implements Authority {
   constructor(ports: FailoverPorts, core: SiteCore, rows: readonly RoleRow[]) {
     this.#ports = ports;
     this.#core = core;
-    this.#cold = ports.coldRoles?.() ?? null;
     this.#members = Map.groupBy(rows.filter(isMember), ({ group }) => group?.name);
     this.#terms = { ...termsOf(core), generation: core.state.generation };
     this.#time = ports.clock.wall();
     const { promote } = planFailover(rows, this.#terms, incarnation => core.waivers.of(incarnation));
     const starting = this.#isConfirmed() ? promote.map(({ row }) => row) : [];
     this.due = new Map([...rows.filter(isMidFailover), ...starting].map(row => [row.tenant, row]));
+    // A pass that only readmits the other site need not wait for the rest of the root service.
+    this.#cold = this.due.size === 0 ? null : (ports.coldRoles?.() ?? null);
   }
 
-  /** The cold standbys among these tenants whose rows are still as they were found eligible. */
-  async coldStandbys(names: Iterable<string> = this.due.keys()): Promise<ColdStandby[]> {
-    const judged = (name: string): RoleRow => must(this.due.get(name), 'a tenant that is due');
-    const starting = new Set([...names].filter(name => !isMidFailover(judged(name))));
-    const standbys = (await this.#cold?.standbys(starting)) ?? [];
-    return standbys.filter(({ row }) => isAsJudged(row, judged(row.tenant)));
+  /** The cold standbys whose rows are still as they were found eligible. `among` limits what is read. */
+  async coldStandbys(among?: readonly TenantId[]): Promise<ColdStandby[]> {
+    const starting = new Set([...this.due.values()].flatMap(row => (isMidFailover(row) ? [] : row.tenant)));
+    const standbys = (await this.#cold?.standbys(starting, among)) ?? [];
+    return standbys.filter(({ row }) =>
+      isAsJudged(row, must(this.due.get(row.tenant), 'a tenant that is due')),
+    );
   }
 
   async changeTenant(name: string, group: GroupChange | null): Promise<Result> {
@@ -98,9 +100,7 @@ class AutomaticFailover implements Authority {
    */
   async changePage({ standbys, isLast }: Page): Promise<ReadonlyMap<string, Result>> {
     const results = await this.#order(standbys, isLast);
-    const left = await this.coldStandbys(
-      standbys.flatMap(({ row }) => (results.has(row.tenant) ? [] : row.tenant)),
-    );
+    const left = await this.coldStandbys(idsOf(standbys.filter(({ row }) => !results.has(row.tenant))));
     return left.length === 0 ? results : new Map([...results, ...(await this.#order(left, isLast))]);
   }
 

@@ -173,10 +173,10 @@ export class ColdRoles {
   }
 
   /** The cold standbys among the tenants with these names. One whose archive may lack log needs a leader. */
-  async standbys(names: ReadonlySet<string>): Promise<ColdStandby[]> {
+  async standbys(names: ReadonlySet<string>, among?: readonly TenantId[]): Promise<ColdStandby[]> {
     const { table, view, clock, random } = this.#options;
     if (names.size === 0) return [];
-    const ids = [...view.entries.values()].flatMap(({ id, role }) => (role === 'STANDBY' ? id : []));
+    const ids = among ?? [...view.entries.values()].flatMap(({ id, role }) => (role === 'STANDBY' ? id : []));
     return (await withLease(clock, () => table.standing(ids))).flatMap(({ record, row }) => {
       if (!names.has(row.tenant) || this.#busy.has(record.id) || record.owes !== undefined) return [];
       const terms = { id: random.uuid(), time: clock.wall(), cut: record.end, run: table.site.run };

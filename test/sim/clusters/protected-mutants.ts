@@ -51,7 +51,7 @@ export const protectedMutants: readonly Mutant[] = [
       wrap(
         ColdRoles.prototype,
         it => it.standbys,
-        async (real, names) => (await real(names)).filter(({ row }) => row.order === undefined),
+        async (real, ...request) => (await real(...request)).filter(({ row }) => row.order === undefined),
       ),
     ],
     caughtBy: /^Z17/,
