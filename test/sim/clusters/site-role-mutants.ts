@@ -68,7 +68,8 @@ export const siteRoleMutants: readonly Mutant[] = [
       ),
     ],
     caughtBy: /^Z3/,
-    seed: 3,
+    // In this script's first seed, the notice in the archive often stops the old primary first.
+    seed: 55,
     seedsMax,
   },
   {
