@@ -207,7 +207,7 @@ export class ColdTable {
     change: (row: RoleRow, record: ColdRecord) => RoleRow | null,
     keepsRole = false,
   ): Promise<RoleRow[]> {
-    return this.#session.change(async draft => {
+    return this.#session.changeFor(ids, async draft => {
       const rows = new Map<TenantId, RoleRow>();
       const kept: ColdRecord[] = [];
       for (const { record, row } of await read(draft, ids)) {
@@ -281,7 +281,7 @@ export class ColdTable {
     const now = this.#clock.now();
     if (!hasRecords || now - this.#savedAt < contactSaveMs) return;
     this.#savedAt = now;
-    await this.#session.change(draft => saveSite(draft, this.#site));
+    await this.#session.changeFor([], draft => saveSite(draft, this.#site));
   }
 
   /** Call once the records that this archive shows as claimed are removed, and the unlisted ones flagged. */
@@ -289,7 +289,7 @@ export class ColdTable {
     const { run, checked = [] } = this.#site;
     if (run === 0 || checked.includes(key)) return;
     this.#site = { ...this.#site, checked: [...checked, key] };
-    await this.#session.change(draft => saveSite(draft, this.#site));
+    await this.#session.changeFor([], draft => saveSite(draft, this.#site));
   }
 
   #close(): Scn {
@@ -319,7 +319,7 @@ export class ColdTable {
       const numbers = new Map(
         records.slice(start, start + pageRecordsMax).map(each => [each.id, each.number]),
       );
-      await this.#session.change(async draft => {
+      await this.#session.changeFor(numbers.keys(), async draft => {
         const changed: ColdRecord[] = [];
         const removed: Stored[] = [];
         for (const stored of await read(draft, [...numbers.keys()])) {

@@ -5,7 +5,8 @@
  *
  * A group of plans (`sys-plan.ts`) and single statements is sent to the worker whole. If that fails, or if
  * the group has a `transaction`, the session holds the writer and runs each change under a savepoint. Every
- * statement then takes a turn of the event loop, so frequent changes should be plans.
+ * statement then takes a turn of the event loop, while the changes of all sessions wait. On a saturated server
+ * that can outlast their callers' timeouts, so whatever runs during a recovery must be a plan.
  *
  * Must never report the outcome of a change, even a refusal, before its group has committed: it may rest on
  * an earlier change of that group.
@@ -99,6 +100,17 @@ export class SysSession {
     return this.#holdReads('all', this.#submit({ statement: sysStatement(sql, parameters) }));
   }
 
+  /** As `run`, for a statement that changes only this tenant's rows. Reads of other tenants do not wait. */
+  runFor(tenant: TenantId, sql: string, ...parameters: Cell[]): Promise<number> {
+    return this.#holdReads(tenant, this.#submit({ statement: sysStatement(sql, parameters) }));
+  }
+
+  /** Leaves out each `CREATE … IF NOT EXISTS` whose object exists. A new leader usually finds all of them. */
+  async withoutExisting(statements: readonly string[]): Promise<string[]> {
+    const names = new Set((await this.query('SELECT name FROM sqlite_schema')).map(({ name }) => name));
+    return statements.filter(sql => !names.has(/^CREATE \w+ IF NOT EXISTS (\w+)/.exec(sql)?.[1]));
+  }
+
   /** Commits all of `work`'s statements or none. `work` must not catch the error of a statement. */
   transaction<Value>(work: (statements: Statements) => Promise<Value>): Promise<Value> {
     return this.#holdReads('all', this.#submit({ work }));
@@ -107,6 +119,13 @@ export class SysSession {
   /** Commits all of the plan's writes or none. Resolves with the value of the run that was committed. */
   change<Value>(plan: Plan<Value>): Promise<Value> {
     return this.#holdReads('all', this.#submit({ plan }));
+  }
+
+  /** As `change`. Of the rows that `rowsOf` reads, the plan must change only those of these tenants. */
+  changeFor<Value>(tenants: Iterable<TenantId>, plan: Plan<Value>): Promise<Value> {
+    const committed = this.#submit<Value>({ plan });
+    for (const tenant of tenants) void this.#holdReads(tenant, committed);
+    return committed;
   }
 
   /**

@@ -139,7 +139,7 @@ export class SysTables implements SysStore {
         await statements.run('INSERT INTO __obs_version (version) VALUES (?)', step + 1);
       });
     }
-    for (const sql of sysAdditions) await session.run(sql);
+    for (const sql of await session.withoutExisting(sysAdditions)) await session.run(sql);
     const polled = new PolledQueries({ session, engine, clock, holdsLease });
     const cold = new ColdTable(session, clock, polled);
     await cold.load(continuesRun);
@@ -380,7 +380,8 @@ export class SysTables implements SysStore {
     }
     // A restart check asks every standby, so their number is bounded. A known one stays, since it may have
     // been promoted.
-    const stored = await this.#session.run(
+    const stored = await this.#session.runFor(
+      id,
       `INSERT OR REPLACE INTO __obs_follower (tenant_id, site, address, sealed) SELECT ?, ?, ?, ?
        WHERE EXISTS (SELECT 1 FROM __obs_follower WHERE tenant_id = ? AND site = ?)
        OR (SELECT count(*) FROM __obs_follower WHERE tenant_id = ?) < ?`,

@@ -24,20 +24,19 @@ export async function readTokens(session: Pick<PolledQueries, 'query'>): Promise
 
 export function insertToken(session: SysSession, token: StoredToken): Promise<void> {
   const { name, scope, hash, createTime } = token;
-  return session.transaction(async ({ query, run }) => {
+  return session.changeFor([], async ({ query, write }) => {
     const [taken] = await query('SELECT hash FROM __obs_api_token WHERE name = ?', name);
     if (taken?.['hash'] === hash) return;
     if (taken !== undefined) throw new ObError('OBS_API_TOKEN_EXISTS', { name });
-    const added = await run(
-      `INSERT INTO __obs_api_token (name, scope, hash, create_time) SELECT ?, ?, ?, ?
-       WHERE (SELECT count(*) FROM __obs_api_token) < ?`,
+    const [tokens] = await query('SELECT count(*) >= ? AS is_full FROM __obs_api_token', apiTokensMax);
+    if (Number(tokens?.['is_full']) === 1) throw new ObError('OBS_API_TOKENS_FULL', { max: apiTokensMax });
+    write(
+      'INSERT INTO __obs_api_token (name, scope, hash, create_time) VALUES (?, ?, ?, ?)',
       name,
       scope,
       hash,
       createTime,
-      apiTokensMax,
     );
-    if (added === 0) throw new ObError('OBS_API_TOKENS_FULL', { max: apiTokensMax });
   });
 }
 

@@ -248,9 +248,10 @@ export class CatalogueStore {
   async #scan(): Promise<void> {
     const { session } = this.#options;
     const isFirst = this.#scanned === null;
-    if (isFirst)
+    const missing = isFirst ? await session.withoutExisting(catalogueSchema) : [];
+    if (missing.length > 0)
       await session.transaction(async ({ run }) => {
-        for (const sql of catalogueSchema) await run(sql);
+        for (const sql of missing) await run(sql);
       });
     const [changes] = await session.query(
       'SELECT max(number) AS last, json_group_array(tenant_id) AS ids FROM __obs_catalogue_change WHERE number > ?',
@@ -415,12 +416,12 @@ export class CatalogueStore {
     for (let at = 0; at < changed.length; at += catalogueRowsMax) {
       const part = changed.slice(at, at + catalogueRowsMax);
       const rows = part.map(entry => [keyOf(entry.record), encryptJson(box, context, entry)]);
-      await session.transaction(async ({ run }) => {
-        await run(
+      await session.change(({ write }) => {
+        write(
           'INSERT OR REPLACE INTO __obs_catalogue SELECT value ->> 0, value ->> 1 FROM json_each(?)',
           JSON.stringify(rows),
         );
-        await run('DELETE FROM __obs_catalogue_change WHERE number <= ?', this.#scanned ?? 0);
+        write('DELETE FROM __obs_catalogue_change WHERE number <= ?', this.#scanned ?? 0);
       });
       for (const entry of part) this.#keep(entry);
     }

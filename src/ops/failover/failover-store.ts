@@ -11,7 +11,8 @@ import type { RoleRow } from '../../role/row.ts';
 import { decryptJson, encryptJson } from '../../rpc/encrypted-json.ts';
 import type { SecretBox } from '../../rpc/secret-box.ts';
 import { enrolledVersion } from '../../sys/sys-schema.ts';
-import type { Statements, SysSession } from '../../sys/sys-session.ts';
+import type { Draft, Plan } from '../../sys/sys-plan.ts';
+import type { SysSession } from '../../sys/sys-session.ts';
 import { retryMs, rowsValidMs, rowsValidMsPerTenant } from './limits.ts';
 import type { ObserverRoute } from './observer-link.ts';
 
@@ -60,21 +61,21 @@ export class FailoverStore {
 
   /** Starts a new enrolment, to which earlier waivers do not apply. */
   replace(stored: StoredFailover): void {
-    this.#change(async statements => {
-      await statements.run('DELETE FROM __obs_waiver');
-      await this.#write(statements, stored);
+    this.#change(draft => {
+      draft.write('DELETE FROM __obs_waiver');
+      this.#write(draft, stored);
     });
   }
 
   save(stored: StoredFailover | null, waivers: readonly Waiver[]): void {
     if (stored === null && waivers.length === 0) return;
-    this.#change(async statements => {
-      await statements.run(
+    this.#change(draft => {
+      draft.write(
         `INSERT OR REPLACE INTO __obs_waiver
          SELECT value ->> 'incarnation', value ->> 'epoch', value ->> 'version' FROM json_each(?) ORDER BY key`,
         JSON.stringify(waivers),
       );
-      if (stored !== null) await this.#write(statements, stored);
+      if (stored !== null) this.#write(draft, stored);
     });
   }
 
@@ -108,20 +109,20 @@ export class FailoverStore {
     return this.#session.close();
   }
 
-  async #write({ run }: Statements, stored: StoredFailover): Promise<void> {
-    await run(
+  #write({ write }: Draft, stored: StoredFailover): void {
+    write(
       'INSERT OR REPLACE INTO __obs_auto_failover VALUES (1, ?)',
       encryptJson(this.#box, context, stored),
     );
-    await run('DELETE FROM __obs_version WHERE version = ?', enrolledVersion);
-    if (needsLease(stored.state)) await run('INSERT INTO __obs_version VALUES (?)', enrolledVersion);
+    write('DELETE FROM __obs_version WHERE version = ?', enrolledVersion);
+    if (needsLease(stored.state)) write('INSERT INTO __obs_version VALUES (?)', enrolledVersion);
   }
 
-  #change(work: (statements: Statements) => Promise<void>): void {
+  #change(plan: Plan<void>): void {
     this.#saved = this.#saved.then(async () => {
       for (;;) {
         try {
-          return await this.#session.transaction(work);
+          return await this.#session.change(plan);
         } catch (error) {
           if (!isSurvivable(error) || this.#isClosed) throw error;
         }

@@ -33,18 +33,18 @@ export class JobStore {
     if (rows.length === 0 && droppedTenants.length === 0) return;
     const added = finished.filter(({ id }) => !repeated.includes(id));
     const excess = Math.max(0, this.#runs + added.length - runsMax);
-    await this.#session.transaction(async ({ run }) => {
+    await this.#session.change(({ write }) => {
       for (const row of rows)
-        await run(
+        write(
           'INSERT OR REPLACE INTO __obs_schedule VALUES (?, ?, ?)',
           row.tenantId,
           row.kind,
           JSON.stringify(row),
         );
-      for (const id of droppedTenants) await run('DELETE FROM __obs_schedule WHERE tenant_id = ?', id);
+      for (const id of droppedTenants) write('DELETE FROM __obs_schedule WHERE tenant_id = ?', id);
       for (const each of added) {
         const { id, tenant, kind } = each;
-        await run(
+        write(
           'INSERT OR REPLACE INTO __obs_schedule_run VALUES (?, ?, ?, ?)',
           id,
           tenant,
@@ -53,7 +53,7 @@ export class JobStore {
         );
       }
       if (excess > 0)
-        await run(
+        write(
           'DELETE FROM __obs_schedule_run WHERE id IN (SELECT id FROM __obs_schedule_run ORDER BY id LIMIT ?)',
           excess,
         );
@@ -71,7 +71,7 @@ export class JobStore {
     const before = now - routineRunKeepMs * 1_000;
     const [found] = await this.#session.query(`SELECT count(*) AS runs ${old}`, before);
     const runs = Number(found?.['runs'] ?? 0);
-    if (runs > 0) await this.#session.transaction(({ run }) => run(`DELETE ${old}`, before));
+    if (runs > 0) await this.#session.run(`DELETE ${old}`, before);
     this.#runs -= runs;
   }
 

@@ -66,11 +66,12 @@ test('a change of the role row reaches the readers, and keeps a pending record f
 test('a review of protection begins a transaction only if it changes a row', async () => {
   const { store, id, row, entry } = await site();
   await store.cold.confirm([entry]);
-  const transactions = vi.spyOn(SysSession.prototype, 'change');
+  const transactions = vi.spyOn(SysSession.prototype, 'changeFor');
   onTestFinished(() => transactions.mockRestore());
   expect(await store.cold.reprotect([id], () => null)).toEqual([]);
   expect(transactions).not.toHaveBeenCalled();
   expect(await store.cold.reprotect([id], same => same)).toMatchObject([{ revision: row.revision + 1 }]);
+  expect(transactions).toHaveBeenCalledOnce();
 });
 
 test('a waking leader writes above all that was said for it, and its clearance expires', async () => {

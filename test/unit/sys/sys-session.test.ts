@@ -187,3 +187,26 @@ test('closing lets earlier changes finish, and sends later work to the next lead
   await closed;
   expect(site.engine.state().sessions).toBe(0);
 });
+
+test.for([
+  ['a statement', () => session.runFor(tenantId(1), 'INSERT INTO t VALUES (1)')],
+  ['a plan', () => session.changeFor([tenantId(1)], ({ write }) => write('INSERT INTO t VALUES (1)'))],
+])('%s for one tenant holds up the reads of that tenant alone', async ([, change]) => {
+  const release = Promise.withResolvers<void>();
+  const earlier = session.changeFor([], () => release.promise);
+  const changed = change();
+  const own = session.rowsOf('t', tenantId(1));
+  expect(await session.rowsOf('t', tenantId(2))).toEqual([]);
+  release.resolve();
+  expect(await own).toEqual([{ tenant_id: 1 }]);
+  await Promise.all([earlier, changed]);
+});
+
+test('of a schema, only the definitions of existing objects are left out', async () => {
+  const needed = [
+    'CREATE TABLE IF NOT EXISTS t2 (a)',
+    'CREATE INDEX IF NOT EXISTS i ON t (tenant_id)',
+    'INSERT INTO t VALUES (1)',
+  ];
+  expect(await session.withoutExisting(['CREATE TABLE IF NOT EXISTS t (a)', ...needed])).toEqual(needed);
+});

@@ -23,6 +23,8 @@ async function siteOf(
     query: async (sql: string, ...values: unknown[]) => database.prepare(sql).all(values),
     run: async (sql: string, ...values: unknown[]) => database.prepare(sql).run(values).changes,
     transaction: (work: (statements: object) => unknown) => work(session),
+    change: async (plan: (draft: object) => unknown) => plan({ write: session.run }),
+    withoutExisting: async (statements: string[]) => statements,
   };
   const box = new SecretBox(nodeRandom.bytes(32), nodeRandom);
   const store = new CatalogueStore({

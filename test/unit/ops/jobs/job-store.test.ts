@@ -1,4 +1,3 @@
-import Database from 'better-sqlite3';
 import { expect, onTestFinished, test } from 'vitest';
 import { ObError } from '../../../../src/base/errors.ts';
 import { wallMicros } from '../../../../src/base/scalars.ts';
@@ -6,18 +5,15 @@ import { failed, type RunReport, skipped, succeeded } from '../../../../src/ops/
 import { JobStore } from '../../../../src/ops/jobs/job-store.ts';
 import { ScheduleCore } from '../../../../src/ops/jobs/schedule-core.ts';
 import { cachedCalendars } from '../../../../src/platform/calendar.ts';
-import type { SysSession } from '../../../../src/sys/sys-session.ts';
+import { sysAdditions } from '../../../../src/sys/sys-schema.ts';
+import { SysSession } from '../../../../src/sys/sys-session.ts';
+import { DirectEngine } from '../../../support/direct-engine.ts';
 
 test('the history omits repeated skips and old routine runs, and keeps the newest runs however far apart their ids are', async () => {
-  const database = new Database(':memory:');
-  onTestFinished(() => void database.close());
-  database.exec(`CREATE TABLE __obs_schedule (tenant_id, kind, row, PRIMARY KEY (tenant_id, kind));
-    CREATE TABLE __obs_schedule_run (id INTEGER PRIMARY KEY, tenant, kind, run)`);
-  const run = async (sql: string, ...values: unknown[]) => database.prepare(sql).run(...values);
-  const session = {
-    query: async (sql: string, ...values: unknown[]) => database.prepare(sql).all(...values),
-    transaction: (work: (statements: object) => Promise<void>) => work({ run }),
-  } as unknown as SysSession;
+  const direct = new DirectEngine();
+  onTestFinished(() => direct.close());
+  const session = new SysSession(direct.engine);
+  for (const sql of sysAdditions) if (sql.includes('__obs_schedule')) await session.run(sql);
   let now = wallMicros(1e15);
   /** Each night has a new leader, and one run. */
   const night = async (report: RunReport): Promise<number[]> => {
